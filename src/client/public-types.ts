@@ -101,7 +101,7 @@ export type { DoneJob } from './queue/completed-jobs.ts'
 export type { QueueConfiguration } from './queue/configure.ts'
 export type { JobDetails, JobStatus } from './queue/inspection/job-status.ts'
 export type { JobState, ListJobsOptions } from './queue/inspection/list-jobs.ts'
-export type { StepStatus, JobTimeline } from './queue/inspection/timeline.ts'
+export type { StepStatus, JobTimeline, RunStatus } from './queue/inspection/timeline.ts'
 export type { JobFailure } from './queue/job-failure.ts'
 export type { JobGroup } from './queue/groups.ts'
 export type { AttemptOutcome, WorkerEvent } from './queue/worker/events.ts'
@@ -118,6 +118,7 @@ export type {
   ChildOutcome,
   ChildQueue,
   MapOptions,
+  RaceOutcome,
   StepContext,
   StepOptions,
   JobSteps,

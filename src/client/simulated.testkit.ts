@@ -1,6 +1,7 @@
 /** Test harness: two clients and a simulated cluster in virtual time. */
 import { test } from 'node:test'
 import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../lab/index.ts'
+import type { World } from '../platform/world/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import { connectClient, type CallReport, type Client } from './index.ts'
 
@@ -17,7 +18,12 @@ export type Scene = {
 /** With `beginsAsOlder`, servers act as before a finished upgrade, which forces client-side job dispatch. */
 type Servers = Parameters<typeof createSimCluster>[2]
 
-export function clusterTest(name: string, tell: (scene: Scene) => Promise<void>, servers: Servers = {}): void {
+export function clusterTest(
+  name: string,
+  tell: (scene: Scene) => Promise<void>,
+  servers: Servers = {},
+  extras: Partial<World> = {},
+): void {
   test(name, async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const cluster = createSimCluster(simulation, 1, servers)
@@ -34,7 +40,10 @@ export function clusterTest(name: string, tell: (scene: Scene) => Promise<void>,
         return calls.slice(before)
       }
       const connect = (process: string): Client =>
-        connectClient({ ...simulation.process(process).world, warn }, { endpoints, timeoutMs: 5_000, onCall })
+        connectClient(
+          { ...simulation.process(process).world, warn, ...extras },
+          { endpoints, timeoutMs: 5_000, onCall },
+        )
       const clients = [connect('ann'), connect('bob')] as const
       await tell({ simulation, cluster, clients, warnings, callsOf })
       for (const client of clients) client.close()

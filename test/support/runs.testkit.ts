@@ -26,7 +26,7 @@ export async function startOrder(
         backoffMs: 100,
       })
       await job.step(ODD_NAME, (step) => step.fail(new Error(ODD_NAME), { final: true })).catch(() => undefined)
-      await job.sleep('cool off', 300)
+      await job.sleep('cool off', 1_100)
       await job.map('ship', parcels, [0, 1, 2], { attempts: 1 })
       await job.waitFor('paid', async (tx) => tx.get(client.with({ prefix: 'events/' }), 'paid'), { timeout: '3d' })
     }, options),

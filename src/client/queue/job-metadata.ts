@@ -158,6 +158,27 @@ export function progressed(stored: StoredMetadata | undefined): JobMetadata | un
   return attemptsOf(stored) === 1 && interruptions === undefined ? undefined : withAttempts(metadata, stored.version, 1)
 }
 
+/** The run has reached a wait, so its earlier attempts no longer count: a poll may lose many workers over months. */
+export function suspended(
+  { failures: _failures, interruptions: _interruptions, ...metadata }: JobMetadata,
+  version: number,
+): JobMetadata {
+  return withAttempts(metadata, version, 0)
+}
+
+/** The job starts again at `atMs` without its run, and without the mark by which that would be found. */
+export function continued(
+  { run: _run, pushedMs, slot, ...metadata }: JobMetadata,
+  version: number,
+  atMs: number,
+): JobMetadata {
+  const kept = {
+    ...(pushedMs !== undefined && { pushedMs: Math.floor(pushedMs) }),
+    ...(slot !== undefined && { slot }),
+  }
+  return replaced({ ...revived({ ...metadata, tries: 0 }), ...kept }, version, atMs)
+}
+
 /** Another job takes over the key, and waits until `atMs`. */
 export function replaced(metadata: JobMetadata, version: number, atMs: number): JobMetadata {
   return withAttempts({ ...metadata, atMs }, version, 0)

@@ -58,6 +58,8 @@ import {
   retryDeadJobs,
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
+import { droppedSuccessor } from './steps/errors.ts'
+import { BODY } from './steps/scopes.ts'
 import { Sweeper } from './steps/sweep.ts'
 import { QUEUE_RECORDS } from './steps/map.ts'
 import { wakeOperation } from './steps/wake.ts'
@@ -315,6 +317,9 @@ function adminCalls<T, R>(
       // Replacements all wait alike, or a later one could overtake.
       if (!time.isSynced() && (isDelayed(options) || options.replace === true)) await time.synced(options)
       const pushed = await pusher.push(bytes, inClusterTime(time, options))
+      const body = pushed.isNew || options.replace === true ? undefined : BODY.get(parts.world)
+      if (body?.queue === records.name && body.id === pushed.id)
+        warnSparingly('operation-dropped', droppedSuccessor(records.name))
       return (options.withOutcome === true ? pushed : pushed.id) as never
     },
     async pushMany(values, given = {}) {

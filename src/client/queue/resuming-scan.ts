@@ -1,5 +1,6 @@
 /** Pages through a queue's records for a caller that acts on each page, and so may outlast the retained history. */
-import { SkeinError } from '../../platform/base/index.ts'
+import { SkeinError, utf8 } from '../../platform/base/index.ts'
+import { prefixEnd } from '../bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ScanOptions } from '../keys/scan.ts'
 import type { View } from '../watches/view-types.ts'
@@ -10,13 +11,16 @@ import type { View } from '../watches/view-types.ts'
  */
 export async function* resumingPages<T>(
   view: View<T>,
-  options: Omit<ScanOptions, 'revision' | 'limit' | 'reverse'>,
+  { prefix = '', ...options }: Omit<ScanOptions, 'revision' | 'limit' | 'reverse'> & { readonly prefix?: string },
 ): AsyncGenerator<readonly Entry<T>[], void, void> {
+  const end = prefix === '' ? {} : { to: prefixEnd(utf8(prefix)) }
   let startRevision: number | undefined
   let lastKey: string | undefined
   for (;;) {
     // The zero byte makes the first key after `lastKey`.
-    const scan = view.scan(lastKey === undefined ? options : { ...options, from: `${lastKey}\0` })
+    const scan = view.scan(
+      lastKey === undefined ? { ...options, prefix } : { ...options, from: `${lastKey}\0`, ...end },
+    )
     try {
       for await (const page of scan.pages()) {
         const limit = (startRevision ??= scan.revision ?? Number.POSITIVE_INFINITY)

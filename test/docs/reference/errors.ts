@@ -23,6 +23,14 @@ const WARNINGS = [
     '`step-delayed`',
     'A job with steps waits longer than it should: an event came without `op.wake`, I/O is outside a step, or names change between replays.',
   ],
+  [
+    '`step-abandoned`',
+    'A step that has lost in `Promise.race` or `Promise.all` still has effects. Use `job.race` or `job.all`.',
+  ],
+  ['`replay-diverged`', 'A job’s code or value no longer matches its stored steps.'],
+  ['`run-dropped`', 'A call has removed or replaced a job that had begun its steps.'],
+  ['`limit-near`', 'A job has used half of a limit on its steps.'],
+  ['`lost-update`', 'Parallel branches of a transaction function overwrite each other’s change of a key.'],
   ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],
   ['an error code', 'An error in the background, for example in a worker without `onError`.'],
 ]

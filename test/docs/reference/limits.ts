@@ -69,7 +69,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
       '`everyMs` of a schedule (at least a second)',
       days(constant('client/queue/schedules/schedule.ts', 'MAX_INTERVAL_MS')),
     ],
-    ['Steps of a job', count(constant('client/queue/steps/run-driver.ts', 'MAX_STEPS'))],
+    ['Steps of a job', count(constant('client/queue/steps/call-checks.ts', 'MAX_STEPS'))],
     ['Unfinished steps of a job at once', count(constant('client/queue/steps/', 'MAX_PARALLEL_STEPS'))],
     ['Result of a step or a `map`, as JSON', bytes(constant('client/queue/results.ts', 'MAX_RESULT_BYTES'))],
     ['All steps of a job, as JSON', bytes(constant('client/queue/steps/', 'MAX_RUN_BYTES'))],

@@ -74,8 +74,8 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/queue/steps/cancel-run.ts',
-        text: 'pending.push(grandchildren)',
-        replacement: 'void grandchildren',
+        text: 'await removeDescendants(host, parent, how)',
+        replacement: 'void parent',
       },
     ],
     test: { file: CLEANUP, name: 'the option active cancels all descendants, and no other job' },

@@ -38,13 +38,13 @@ export const STEP_INVARIANT_MUTANTS: readonly Mutant[] = [
   {
     name: 'step-wake-lost',
     bug: 'a run is suspended although its event has come',
-    edits: edit('commit/requeue.ts', 'guards.length === 0', 'guards.length >= 0'),
+    edits: edit('commit/requeue.ts', '{ guards, asleep, recheck }', '{ guards: [], asleep, recheck }'),
     test: killedBy('an event between the check and the suspension is not lost'),
   },
   {
     name: 'step-replayed-in-call-order',
     bug: 'a replay changes the winner of a race',
-    edits: edit('steps/run.ts', "('order' in phase ? phase.order : undefined)", "('order' in phase ? 0 : undefined)"),
+    edits: edit('steps/run.ts', 'isNext(phase.order) ? phase.order', 'phase.order !== undefined ? 0'),
     test: killedBy('a race keeps its winner in a replay'),
   },
   {
@@ -72,7 +72,7 @@ export const STEP_INVARIANT_MUTANTS: readonly Mutant[] = [
   {
     name: 'step-compensated-runs-again',
     bug: 'dead.retry repeats a step that was compensated',
-    edits: edit('steps/execution.ts', 'isTentative: true', 'isTentative: false'),
+    edits: edit('steps/execution.ts', "isTentative: record.state === 'failed'", 'isTentative: false'),
     test: killedBy('a compensated step never runs again, and replays the same error'),
   },
   {

@@ -90,10 +90,13 @@ export class ReadSet {
     ]
   }
 
+  isSnapshot(): boolean {
+    return !this.#hasAssumed && (this.#store.hasRevisions || this.#requests <= 1)
+  }
+
   /** Whether all reads are known to have held at one instant during the call. Asks the store if it must. */
   async validate(): Promise<boolean> {
-    const isSnapshot = !this.#hasAssumed && (this.#store.hasRevisions || this.#requests <= 1)
-    if (isSnapshot) return true
+    if (this.isSnapshot()) return true
     if (this.ranges.length > 0 || this.keys.size > MAX_TXN_ITEMS) return false
     const states = [...this.keys.values()]
     const { found } = await this.#store.read(

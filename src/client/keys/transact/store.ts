@@ -17,6 +17,8 @@ export type Proposal<R> = {
   readonly compares: readonly Comparison[]
   readonly operations: readonly Operation<unknown>[]
   readonly result: R
+  /** Whether the reads have held at one instant, even if the compares fail. */
+  readonly isSnapshot?: boolean
   /** Undefined if the client's defaults will do. */
   readonly limits: CallOptions | undefined
 }

@@ -122,7 +122,8 @@ class RetryLoop<R> {
     if (hint !== undefined) return { type: 'stale', hint }
     this.#checkTime()
     const compares = reads.compares().map((compare) => ({ compare, space }))
-    return this.#commit(run, { compares, operations, result: outcome.result, limits: this.#deadline.limits() })
+    const limits = this.#deadline.limits()
+    return this.#commit(run, { compares, operations, result: outcome.result, isSnapshot: reads.isSnapshot(), limits })
   }
 
   /** If the run is stale by then, resolves with a hint for the next. */

@@ -53,6 +53,11 @@ export function finishedJobOf(
   if (doneSeconds !== undefined)
     kept.push({ section: 'done', value: doneRecordOf(claim, session.world.clock.wallMs()), ttlSeconds: doneSeconds })
   const rewritten = withSuccessor(session, claim, operations)
+  if (rewritten !== undefined && claim.about?.value.parent !== undefined)
+    session.warnSparingly(
+      'operation-dropped',
+      `a child in the queue ${session.records.name} pushes its successor, whose result its parent will not get: return job.continue(value)`,
+    )
   const expectsFollowUp = claim.about?.value.afterActive === true
   const sent = operations.map((given, i) => warningOfLostUpdate(session, given, rewritten?.[i] ?? given))
   return { claim, operations: sent, condition, hasSuccessor: rewritten !== undefined, expectsFollowUp, kept }

@@ -1,20 +1,39 @@
 /** Returns a claimed job to its queue without counting an attempt. */
 import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
-import { delayedUntil, requeued } from '../job-metadata.ts'
+import { continued, delayedUntil, requeued, suspended } from '../job-metadata.ts'
 import { isKeyTooLong } from '../key-layout.ts'
-import { commitFenced, hasCode, type Session } from '../session.ts'
-import { releaseClaim, retryAt } from '../state/claimed.ts'
-import { branch } from '../state/transition.ts'
+import { backoffMs, commitFenced, hasCode, type Session } from '../session.ts'
+import { continueAs, releaseClaim, retryAt, suspend } from '../state/claimed.ts'
+import type { Writes } from '../state/transition.ts'
 import type { Requeue } from '../worker/attempt.ts'
 
+const RECHECK_BACKOFF = { firstMs: 100, longestMs: 10_000 } as const
+
 /** Does nothing if the claim is lost. */
-export async function writeRequeue(
+export async function writeRequeue(session: Session, claim: Claim, requeue: Requeue): Promise<void> {
+  const { records, world } = session
+  const { atMs, nextValue } = requeue
+  try {
+    await commitFenced(session, claim, writesOf(session, claim, requeue))
+  } catch (error) {
+    if (!hasCode(error, 'quota-exceeded') && !isKeyTooLong(error)) throw error
+    if (nextValue !== undefined && hasCode(error, 'quota-exceeded')) throw error
+    // The claim stands in for a delay that cannot be stored. A full store accepts only its deletion afterwards, which
+    // leaves the attempt counted.
+    if (atMs !== undefined && atMs > world.clock.wallMs()) throw error
+    await commitFenced(session, claim, releaseClaim(records, claim.job.key))
+  }
+  session.onJobFreed()
+}
+
+function writesOf(
   session: Session,
   claim: Claim,
-  { atMs, interruptions, run, guards = [] }: Requeue,
-): Promise<void> {
+  { atMs, interruptions, run, guards = [], nextValue }: Requeue,
+): Writes {
   const { records, world } = session
-  const { key: id } = claim.job
+  const nowMs = world.clock.wallMs()
+  const version = claim.about?.version ?? 0
   const known = metadataOf(claim)
   const changed = {
     ...(atMs === undefined ? known : delayedUntil(known, atMs)),
@@ -26,23 +45,18 @@ export async function writeRequeue(
   }
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined
   const metadata = requeued(changed, claim.about)
-  const operations =
-    atMs === undefined
-      ? releaseClaim(records, id, staysPlain ? undefined : metadata)
-      : retryAt(records, claim, metadata, atMs, world.clock.wallMs())
-  // No `op.wake` reaches an active job, so it stays ready if its event has come since it looked.
-  const guarded =
-    guards.length === 0
-      ? operations
-      : [branch(records, guards, operations, releaseClaim(records, id, requeued(known, claim.about)))]
-  try {
-    await commitFenced(session, claim, guarded)
-  } catch (error) {
-    if (!hasCode(error, 'quota-exceeded') && !isKeyTooLong(error)) throw error
-    // The claim stands in for a delay that cannot be stored. A full store accepts only its deletion afterwards, which
-    // leaves the attempt counted.
-    if (atMs !== undefined && atMs > world.clock.wallMs()) throw error
-    await commitFenced(session, claim, releaseClaim(records, id))
+  if (atMs === undefined) return releaseClaim(records, claim.job.key, staysPlain ? undefined : metadata)
+  if (nextValue !== undefined) return continueAs(records, claim, nextValue, continued(changed, version, atMs), nowMs)
+  if (run?.suspension?.isWakeable !== true) return retryAt(records, claim, metadata, atMs, nowMs)
+
+  // No `op.wake` reaches an active job, so it checks again if what it has read has changed. On a busy key, it backs off.
+  const { conflicts = 0 } = known.suspension ?? {}
+  const recheckMs = Math.floor(nowMs + (conflicts === 0 ? 0 : backoffMs(world, conflicts - 1, RECHECK_BACKOFF)))
+  const asleep = { ...suspended(changed, version), atMs }
+  const recheck = {
+    ...asleep,
+    atMs: Math.min(atMs, recheckMs),
+    suspension: { ...run.suspension, conflicts: conflicts + 1 },
   }
-  session.onJobFreed()
+  return suspend(records, claim, { guards, asleep, recheck }, nowMs)
 }

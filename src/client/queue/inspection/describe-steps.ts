@@ -19,6 +19,7 @@ export function describeStep(step: StepStatus, formatTime: (ms: number) => strin
     parts.push(state === 'waiting' ? `waits for ${jobs}` : failed > 0 ? `${failed} of ${jobs} failed` : jobs)
   } else if (state === 'waiting' && deadlineMs !== undefined)
     parts.push(`${kind === 'sleep' ? 'sleeps' : 'waits for its event'} until ${formatTime(deadlineMs)}`)
+  if (step.winner !== undefined) parts.push(`decided by ${step.winner}`)
   if (state === 'retrying' && retryMs !== undefined) parts.push(`retries at ${formatTime(retryMs)}`)
   const last = failures.at(-1)
   if (last !== undefined) parts.push(`${state === 'failed' ? '' : 'last error: '}${describeFailure(last)}`)

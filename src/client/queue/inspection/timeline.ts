@@ -8,8 +8,8 @@ export type StepStatus = {
   /** The step's name. */
   readonly name: string
   /** The method that the handler has called. */
-  readonly kind: 'step' | 'sleep' | 'waitFor' | 'map'
-  /** A step is listed as `running` after a second. It is `interrupted` if its worker is lost, or its job ends first. */
+  readonly kind: 'step' | 'sleep' | 'waitFor' | 'map' | 'race' | 'all'
+  /** A step is listed as `running` after a second. It is `interrupted` if its worker is lost, or its job or branch ends first. */
   readonly state: 'running' | 'waiting' | 'retrying' | 'completed' | 'timed-out' | 'failed' | 'interrupted'
   /** When its first attempt started. */
   readonly startedMs: number
@@ -34,12 +34,22 @@ export type StepStatus = {
     /** How many of them ended with an error. Absent until all have ended. */
     readonly failed?: number
   }
+  /** The branch that has won a `race`, or failed an `all`. */
+  readonly winner?: string
   /** The step's result, until its job completes. */
   readonly result?: unknown
 }
 
-/** What `get` reports about durable steps. Listings have only `parent`. Experimental. */
+/** An unfinished job that has begun its steps. Experimental. */
+export type RunStatus = {
+  /** The first three calls for which it is suspended. Empty unless its state is `delayed`. A `step` awaits its retry. */
+  readonly waitsFor: readonly Pick<StepStatus, 'name' | 'kind'>[]
+}
+
+/** What `get` reports about durable steps. Listings have only `run` and `parent`. Experimental. */
 export type JobTimeline = {
+  /** Present if the job has begun its steps, and has not completed. */
+  readonly run?: RunStatus
   /** The job's steps, in the order in which they started. Absent if it has called none. */
   readonly steps?: readonly StepStatus[]
   /** How many steps of a completed job did not fit the 512 KiB that are retained. */
@@ -66,13 +76,17 @@ type JobPhase = 'active' | 'waiting' | 'delayed' | 'dead' | 'done'
 
 export function timelineOf(records: Iterable<readonly [string, StepRecord]>, job: JobPhase): readonly StepStatus[] {
   const orderOf = ({ order }: StepRecord): number => order ?? Number.MAX_SAFE_INTEGER
-  return [...records]
+  const started = [...records].filter(([, { isReset }]) => isReset !== true)
+  const lost = new Set(started.flatMap(([, { order, interrupted = [] }]) => (order === undefined ? [] : interrupted)))
+  return started
     .sort(([, a], [, b]) => a.startedMs - b.startedMs || orderOf(a) - orderOf(b))
-    .map(([name, record]) => stepOf(name, record, job))
+    .map(([name, record]) => stepOf(name, record, lost.has(name) ? 'done' : job))
 }
 
 function stepOf(name: string, record: StepRecord, job: JobPhase): StepStatus {
-  const { kind, state, endedMs, deadlineMs, retryMs, failedAttempts = 0, failures = [], children, result } = record
+  const { kind, state, endedMs, deadlineMs, retryMs, failedAttempts = 0, failures = [], children, winner } = record
+  // An unfinished map has its children's outcomes so far.
+  const result = state === 'completed' ? record.result : undefined
   const isInterrupted = state === 'running' ? job !== 'active' : isPending(record) && (job === 'done' || job === 'dead')
   const isLastAttemptFailed = state === 'retrying' || state === 'failed'
   return {
@@ -86,6 +100,7 @@ function stepOf(name: string, record: StepRecord, job: JobPhase): StepStatus {
     attempts: isLastAttemptFailed ? Math.max(1, failedAttempts) : failedAttempts + 1,
     failures,
     ...(children !== undefined && { children: childrenOf(children, result) }),
+    ...(winner !== undefined && { winner }),
     ...(result !== undefined && { result }),
   }
 }

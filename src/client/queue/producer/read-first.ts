@@ -29,7 +29,7 @@ type TaggedRequest = RequestOp & { readonly [CHANGE]?: JobChange }
 export const changeIn = (request: RequestOp): JobChange | undefined => (request as TaggedRequest)[CHANGE]
 
 /** Whether `request` is an `op.push` of this job that deduplicates. */
-export function isPushOf({ records, id }: JobChange, request: RequestOp): boolean {
+export function isPushOf({ records, id }: Pick<JobChange, 'records' | 'id'>, request: RequestOp): boolean {
   if (request.type !== 'txn' || changeIn(request) !== undefined) return false
   const { compare } = request.txn
   return [records.jobs, records.later].every((view, i) => equalBytes(compare[i]?.key ?? EMPTY, keyIn(view, id)))

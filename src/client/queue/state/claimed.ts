@@ -9,7 +9,7 @@ import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { metadataOf, type Claim } from '../claims.ts'
 import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
-import type { Records } from '../key-layout.ts'
+import { dueKey, type Records } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
 import { removeRun } from './runs.ts'
 import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
@@ -107,6 +107,39 @@ export function retryAt(records: Records, claim: Claim, metadata: JobMetadata, a
   const retry = [records.about.op.put(id, metadata), ...delay(records, id, bytes, atMs)]
   const next = unlessFollowedUp(records, claim, nowMs, retry, removeClaimed(records, claim, []))
   return [records.jobs.op.delete(id), records.claims.op.delete(id), ...next]
+}
+
+type DatedMetadata = JobMetadata & { readonly atMs: number }
+
+/** Like `retryAt`, but with the `recheck` metadata unless the guards hold. The request has the job's value only once. */
+export function suspend(
+  records: Records,
+  claim: Claim,
+  { guards, asleep, recheck }: { readonly guards: readonly Comparison[] } & Record<'asleep' | 'recheck', DatedMetadata>,
+  nowMs: number,
+): Writes {
+  const { jobs, claims, about, later, due } = records
+  const { key: id, bytes } = claim.job
+  const until = (metadata: DatedMetadata): Writes => [
+    about.op.put(id, metadata),
+    due.op.put(dueKey(metadata.atMs, id), ''),
+  ]
+  const delayed = [branch(records, guards, until(asleep), until(recheck)), later.op.put(id, bytes)]
+  const next = unlessFollowedUp(records, claim, nowMs, delayed, removeClaimed(records, claim, []))
+  return [jobs.op.delete(id), claims.op.delete(id), ...next]
+}
+
+/** Gives the job a new value, and deletes its steps. */
+export function continueAs(
+  records: Records,
+  claim: Claim,
+  value: Uint8Array,
+  metadata: JobMetadata,
+  nowMs: number,
+): Writes {
+  const { key: id } = claim.job
+  const next = [records.about.op.put(id, metadata), ...delay(records, id, value, metadata.atMs ?? nowMs)]
+  return [...removeClaimed(records, claim, ['jobs', 'claims']), ...unlessFollowedUp(records, claim, nowMs, next)]
 }
 
 /** Moves the job to the dead-letter queue. The guard fails if an earlier dead job has its id. */

@@ -11,6 +11,11 @@ export function removeRun({ steps, workflows }: Records, run: string | undefined
   return isRunName(run) ? [steps.op.deleteRange({ prefix: stepKey(run) }), workflows.op.delete(run)] : []
 }
 
+/** Deletes a run's steps, and leaves its header as the intent to cancel its descendants. */
+export function markCancelled({ steps, workflows }: Records, run: string, header: RunHeader): Writes {
+  return [steps.op.deleteRange({ prefix: stepKey(run) }), workflows.op.put(run, { ...header, isCancelled: true })]
+}
+
 /** Gives a claimed job its run. The metadata's version counts attempts, so a resend must not write it again. */
 export function beginRun(
   { about, workflows }: Records,

@@ -1,12 +1,17 @@
 /** Where a worker enters the steps: before the handler of a job that has some, and at each of the handler's calls. */
-import type { Claim } from '../claims.ts'
+import { lost, type Claim } from '../claims.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
+import { isReleased } from '../worker/attempt.ts'
+import type { Combination } from './combinators.ts'
 import { faultOf, withoutHeader } from './endings.ts'
 import { mistake } from './errors.ts'
 import type { StepPlan } from './execution.ts'
 import { isMarkedPushTime } from './format.ts'
 import { Journal } from './journal.ts'
 import { RunDriver } from './run-driver.ts'
+
+/** A requeue that the servers refuse for its size would be retried for ever. */
+const MAX_CONTINUED_BYTES = 1024 * 1024
 
 export const hasSteps = ({ about }: Claim): boolean =>
   about !== undefined && (about.value.run !== undefined || isMarkedPushTime(about.value.pushedMs))
@@ -23,9 +28,28 @@ export async function resumeRun(attempt: AttemptDriver): Promise<void> {
   }
 }
 
-export function callStep<V>(attempt: AttemptDriver, name: string, planOf: () => StepPlan): Promise<V> {
-  if (attempt.owner === undefined)
-    return Promise.reject(mistake('a job from take has no steps, because nothing would resume it', 'Use queue.work.'))
+const withoutWorker = (): Error =>
+  mistake('a job from take has no steps, because nothing would resume it', 'Use queue.work.')
+
+export function runOf(attempt: AttemptDriver): RunDriver {
+  if (attempt.owner === undefined) throw withoutWorker()
+  const run = attempt.run instanceof RunDriver ? attempt.run : new RunDriver(attempt, new Journal(attempt))
+  attempt.run = run
+  return run
+}
+
+/** Ends the attempt like a handler that returns, and requeues the job with this value and no steps. */
+export async function continueRun(attempt: AttemptDriver, nextValue: Uint8Array): Promise<void> {
+  const { session, claim } = attempt
+  if (nextValue.length > MAX_CONTINUED_BYTES)
+    throw mistake('the value of job.continue exceeds 1 MiB', 'Store large data elsewhere, and pass its key.')
+  if (attempt.state.type !== 'held') throw lost(claim.job.key)
+  runOf(attempt).onSettled({ type: 'requeue', atMs: Math.floor(session.world.clock.wallMs()), nextValue })
+  await attempt.until(isReleased)
+}
+
+export function callStep<V>(attempt: AttemptDriver, name: string, planOf: () => StepPlan | Combination): Promise<V> {
+  if (attempt.owner === undefined) return Promise.reject(withoutWorker())
   const { state, session } = attempt
   const isOver = state.type === 'ended' && state.by === 'application'
   if (isOver || (state.handler === 'settled' && attempt.run === undefined))
@@ -33,7 +57,5 @@ export function callStep<V>(attempt: AttemptDriver, name: string, planOf: () => 
       'operation-dropped',
       `a step of the queue ${session.records.name} does not run, because its handler had already ended the job`,
     )
-  const run = attempt.run instanceof RunDriver ? attempt.run : new RunDriver(attempt, new Journal(attempt))
-  attempt.run = run
-  return run.call(name, planOf) as Promise<V>
+  return runOf(attempt).call(name, planOf) as Promise<V>
 }

@@ -1,9 +1,11 @@
 /**
  * `cancel` with `active`: removes a job in any state, and then its descendants. The claim goes with the job, which fences
  * its worker. A parent goes before its children, or it could push more, or handle their removal as their failure.
+ * Its header stays until they are gone, so a repeated call or the sweep finishes what was interrupted.
  */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
+import type { Entry } from '../../keys/entry.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
@@ -15,40 +17,54 @@ import { recordsOf } from '../key-layout.ts'
 import { commitPlanned, type Plan } from '../producer/read-first.ts'
 import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
+import { hasCode } from '../session.ts'
 import { leaveBatch } from '../state/claimed.ts'
-import { dropChildResults } from '../state/finished.ts'
-import { removeRun } from '../state/runs.ts'
+import { dropCollectedResults, markCancelled, removeRun } from '../state/runs.ts'
 import { cancelPacked } from '../state/segments.ts'
-import { branch } from '../state/transition.ts'
+import { branch, txnOf, type Writes } from '../state/transition.ts'
 import { terminate, type ObservedJob } from '../state/unclaimed.ts'
-import { checkChildAccess, headerIn, runNamedBy, type RunHost } from './cleanup.ts'
-import { childPrefix } from './format.ts'
+import { checkChildAccess, headerIn, ignoreDenial, runNamedBy, type RunHost } from './cleanup.ts'
+import { childPrefix, runPrefix, type RunHeader } from './format.ts'
 import { wakeParent } from './wake.ts'
 
-/** The children of one run in one queue. */
-type Children = RunHost & { readonly run: string }
-type Relatives = { readonly job: ObservedJob; readonly children: readonly Children[] }
+type Children = { readonly queue: string; readonly prefix: string }
+type Parent = RunHeader & { readonly run: string; readonly modRevision: number }
+type Relatives = { readonly job: ObservedJob; readonly parent: Omit<Parent, 'modRevision'> | undefined }
+/** After an interruption, a child may be gone although its own children are not. */
+type Cancelling = { readonly options: CallOptions; readonly isResumed: boolean }
 type Removed = { readonly result: Relatives; readonly revision: number }
 
 /** The children that are removed at once. */
 const PAGE = 32
 
-/** Resolves with false if no job with this id is waiting, delayed or active. */
+/** Resolves with false if no job with this id is waiting, delayed, active or half cancelled. */
 export async function cancelWithDescendants(host: RunHost, id: string, options: CallOptions): Promise<boolean> {
   await refuseIfBullmq(host.records, 'job.remove()', options)
   if (await cancelOrUnpack(host, id, options)) return true
   const removed = await remove(host, id, options)
-  if (removed === undefined) return false
+  if (removed === undefined) {
+    const marked = (await cancelledRuns(host, runPrefix(id), options).catch(ignoreDenial)) ?? []
+    const own = marked.filter((parent) => parent.id === id)
+    for (const parent of own) await resumeCancellation(host, parent, options)
+    return own.length > 0
+  }
   await dropEarlierRecords(host, [id], removed.revision, options).catch(() => undefined)
   await wakeParentOf(host, removed.result.job)
-  const pending = [...removed.result.children]
-  for (let children = pending.pop(); children !== undefined; children = pending.pop())
-    try {
-      for (const grandchildren of await removeChildren(children, options)) pending.push(grandchildren)
-    } catch (error) {
-      throw withProgress(error, id, children)
-    }
+  try {
+    for (const parent of parentsAmong([removed])) await removeDescendants(host, parent, { options, isResumed: false })
+  } catch (error) {
+    throw withProgress(error, id)
+  }
   return true
+}
+
+export async function resumeCancellation(host: RunHost, parent: Parent, options: CallOptions): Promise<void> {
+  await removeDescendants(host, parent, { options, isResumed: true })
+}
+
+/** Cancels the children of one map, with their descendants. */
+export async function cancelChildrenOf(client: RunHost['client'], children: Children): Promise<void> {
+  await removeChildren(client, children, { options: {}, isResumed: false })
 }
 
 /** If this fails, the parent of a cancelled child finds out at its next poll. */
@@ -74,52 +90,86 @@ async function cancelOrUnpack(host: RunHost, id: string, options: CallOptions): 
 
 async function remove(host: RunHost, id: string, options: CallOptions): Promise<Removed | undefined> {
   const { client, records } = host
-  const plan = async (): Promise<Plan<Relatives> | undefined> => {
+  const plan = async (mayMark: boolean): Promise<Plan<Relatives> | undefined> => {
     const [job] = (await commitUnconditionally(client, [observe(host, id)], options)).results
     if (job.state.type === 'absent') return undefined
     const run = runNamedBy(job.about?.bytes)
     const dated = await withDueTime(host, job, options)
-    const { guards, writes } = terminate(records, { ...dated, owned: removeRun(records, run) })
-    const removal = branch(records, [], writes)
-    if (run === undefined) return { guards, operation: { ...removal, read: () => ({ job, children: [] }) } }
-
-    const header = await records.workflows.get(run, options)
-    const children = childrenIn(host, run, header?.bytes)
-    for (const some of children) await checkChildAccess(some, run, options)
-    return {
-      guards: [...guards, records.workflows.when(run).unchangedSince(header)],
-      operation: { ...removal, read: () => ({ job, children }) },
+    const planWith = (owned: Writes, parent?: Relatives['parent']): Plan<Relatives> => {
+      const { guards, writes } = terminate(records, { ...dated, owned })
+      return { guards, operation: { ...branch(records, [], writes), read: () => ({ job, parent }) } }
     }
+    if (run === undefined) return planWith([])
+
+    const stored = await records.workflows.get(run, options)
+    const header = headerIn(run, stored?.bytes)
+    for (const queue of header?.childQueues ?? [])
+      await checkChildAccess({ client, records: recordsOf(client, queue) }, run, options)
+    const isCancelled = mayMark && header !== undefined && header.childQueues.length > 0
+    const owned = isCancelled ? markCancelled(records, run, header) : removeRun(records, run)
+    const { guards, operation } = planWith(owned, header && { ...header, run, isCancelled })
+    return { guards: [...guards, records.workflows.when(run).unchangedSince(stored)], operation }
   }
-  return commitPlanned(client, id, plan, options)
+  try {
+    return await commitPlanned(client, id, async () => plan(true), options)
+  } catch (error) {
+    // A full store accepts only deletions.
+    if (!hasCode(error, 'quota-exceeded')) throw error
+    return commitPlanned(client, id, async () => plan(false), options)
+  }
 }
 
-function childrenIn({ client }: RunHost, run: string, header: Uint8Array | undefined): readonly Children[] {
-  const queues = headerIn(run, header)?.childQueues ?? []
-  return queues.map((name) => ({ client, records: recordsOf(client, name), run }))
+const parentsAmong = (removed: readonly (Removed | undefined)[]): readonly Parent[] =>
+  removed.flatMap((one) =>
+    one?.result.parent === undefined ? [] : { ...one.result.parent, modRevision: one.revision },
+  )
+
+function parentsIn(entries: readonly (Entry<unknown> | undefined)[]): readonly Parent[] {
+  return entries.flatMap((entry) => {
+    const header = entry && headerIn(entry.key, entry.bytes)
+    return entry === undefined || header === undefined
+      ? []
+      : { ...header, run: entry.key, modRevision: entry.modRevision }
+  })
 }
 
-/** Resolves with their own children. */
-async function removeChildren(children: Children, options: CallOptions): Promise<readonly Children[]> {
-  const { client, records, run } = children
-  const next: Children[] = []
-  const scan = { ...options, prefix: childPrefix(run), pageSize: PAGE }
+async function cancelledRuns({ records }: RunHost, prefix: string, options: CallOptions): Promise<readonly Parent[]> {
+  const found: Parent[] = []
+  const scan = { ...options, prefix }
+  for await (const page of resumingPages(records.workflows, scan))
+    found.push(...parentsIn(page).filter(({ isCancelled }) => isCancelled))
+  return found
+}
+
+async function removeDescendants({ client, records }: RunHost, parent: Parent, how: Cancelling): Promise<void> {
+  const { run, childQueues = [], modRevision } = parent
+  for (const queue of childQueues) await removeChildren(client, { queue, prefix: childPrefix(run) }, how)
+  if (parent.isCancelled !== true) return
+  // An undo may have brought the run back.
+  const guards = [records.workflows.when(run).modRevision.equals(modRevision)]
+  await txnOf(client, { guards, writes: removeRun(records, run) }).commit(how.options)
+}
+
+async function removeChildren(client: RunHost['client'], { queue, prefix }: Children, how: Cancelling): Promise<void> {
+  const { options, isResumed } = how
+  const records = recordsOf(client, queue)
+  const host = { client, records }
+  const parents = isResumed ? (await cancelledRuns(host, '', options)).filter(({ id }) => id.startsWith(prefix)) : []
+  const scan = { ...options, prefix, pageSize: PAGE }
   for await (const page of resumingPages(records.about, { ...scan, keysOnly: true }))
-    for (const removed of await Promise.all(page.map(async ({ key }) => remove(children, key, options))))
-      next.push(...(removed?.result.children ?? []))
+    parents.push(...parentsAmong(await Promise.all(page.map(async ({ key }) => remove(host, key, options)))))
   // A dead child stays in the dead-letter queue, but it may have died beside an unfinished map.
   for await (const page of resumingPages(records.why, scan)) {
     const runs = page.flatMap(({ bytes }) => runNamedBy(bytes) ?? [])
-    const headers = runs.length === 0 ? [] : await records.workflows.getMany(runs, options)
-    for (const header of headers) if (header !== undefined) next.push(...childrenIn(children, header.key, header.bytes))
+    parents.push(...parentsIn(runs.length === 0 ? [] : await records.workflows.getMany(runs, options)))
   }
-  await commitUnconditionally(client, [dropChildResults(records, run)], options)
-  return next
+  await commitUnconditionally(client, [dropCollectedResults(records, prefix)], options)
+  for (const parent of parents) await removeDescendants(host, parent, how)
 }
 
-function withProgress(error: unknown, id: string, { records, run }: Children): unknown {
+function withProgress(error: unknown, id: string): unknown {
   if (!(error instanceof SkeinError)) return error
   const message = `the job ${id} was cancelled, but not all of its descendants: ${error.message}`
-  const hint = `They run to their end, unless you cancel them too. Begin with the ids ${childPrefix(run)}… in the queue ${records.name}.`
-  return new SkeinError({ ...failure(error.code, message), retryable: false, hint }, { cause: error })
+  const hint = 'Repeat the call. Otherwise a worker of its queue cancels them within minutes.'
+  return new SkeinError({ ...failure(error.code, message), retryable: error.retryable, hint }, { cause: error })
 }

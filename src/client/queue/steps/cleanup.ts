@@ -23,11 +23,16 @@ const MAX_CHILD_QUEUES = 16
 /** Undefined if the key is an application's, which has neither the checksum of its id nor a marked push time. */
 export function headerIn(run: string, bytes: Uint8Array | undefined): Required<RunHeader> | undefined {
   if (!isRunName(run) || bytes === undefined) return undefined
-  const { id, pushedMs, childQueues } = jsonObjectIn(bytes) ?? {}
+  const { id, pushedMs, childQueues, isCancelled } = jsonObjectIn(bytes) ?? {}
   if (typeof id !== 'string' || !run.startsWith(runPrefix(id))) return undefined
   if (typeof pushedMs !== 'number' || !isMarkedPushTime(pushedMs)) return undefined
   const listed: readonly unknown[] = Array.isArray(childQueues) ? childQueues : []
-  return { id, pushedMs, childQueues: listed.filter((name) => typeof name === 'string') }
+  return {
+    id,
+    pushedMs,
+    childQueues: listed.filter((name) => typeof name === 'string'),
+    isCancelled: isCancelled === true,
+  }
 }
 
 /** The run that a value of `about/` or `why/` names. */

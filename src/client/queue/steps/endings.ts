@@ -4,11 +4,12 @@ import type { Claim } from '../claims.ts'
 import { hasCode } from '../session.ts'
 import type { Ending, FailedEnding, Requeue } from '../worker/attempt.ts'
 import { mistake } from './errors.ts'
-import { Interruption } from './journal.ts'
+import { Interruption, type Journal } from './journal.ts'
 import type { RunEnding, Wait } from './run.ts'
 
 /** The suspension's own writes need the rest of a transaction's 128. */
 const MAX_GUARDS = 100
+const MAX_LISTED_WAITS = 3
 const HEADER_WAIT_MS = { first: 1_000, longest: 60_000, total: 3_600_000 } as const
 
 export function faultOf(error: unknown): FailedEnding | Requeue {
@@ -16,20 +17,23 @@ export function faultOf(error: unknown): FailedEnding | Requeue {
   return { type: 'fail', error, isFinal: hasCode(error, 'invalid-request', 'request-too-large') }
 }
 
-export function attemptEndingOf(ending: RunEnding): Ending {
-  if (ending.type === 'suspend') return suspensionOf(ending.waits)
+export function attemptEndingOf(ending: RunEnding, journal: Journal): Ending {
+  if (ending.type === 'suspend') return suspensionOf(ending.waits, journal)
   if (ending.type !== 'unawaited') return ending
   return faultOf(mistake(`the handler returned before the step ${ending.name} could start`, 'Await every step.'))
 }
 
-function suspensionOf(waits: readonly Wait[]): Ending {
+function suspensionOf(waits: readonly Wait[], journal: Journal): Ending {
   const guards = waits.flatMap((wait) => wait.guards ?? [])
   if (guards.length > MAX_GUARDS) {
     const problem = `the job waits for ${guards.length} keys and ranges at once, above the limit of ${MAX_GUARDS}`
     return faultOf(mistake(problem, 'Wait for them one after the other, or count the events in one key.'))
   }
   const [timer] = waits.filter((wait) => wait.guards === undefined).toSorted((a, b) => a.untilMs - b.untilMs)
-  const suspension = { isWakeable: waits.some((wait) => wait.guards !== undefined), ...(timer && { timer }) }
+  const waitsFor = waits
+    .slice(0, MAX_LISTED_WAITS)
+    .map(({ name }) => ({ name, kind: journal.get(name)?.kind ?? 'step' }))
+  const suspension = { isWakeable: waits.some((wait) => wait.guards !== undefined), ...(timer && { timer }), waitsFor }
   const atMs = Math.ceil(Math.min(...waits.map(({ untilMs }) => untilMs)))
   return { type: 'requeue', atMs, guards, run: { suspension } }
 }

@@ -34,3 +34,6 @@ Object.defineProperty(StepError, Symbol.hasInstance, {
 export function mistake(problem: string, remedy: string): SkeinError {
   return new SkeinError({ ...failure('invalid-request', `${problem}. ${remedy}`), hint: remedy })
 }
+
+export const droppedSuccessor = (queue: string): string =>
+  `a step of the queue ${queue} pushes its own job’s id, which is dropped as a duplicate: return job.continue(value)`

@@ -6,8 +6,8 @@ import type { AttemptOptions } from '../job-metadata.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 import { MAX_KEPT_FAILURES, type StepKind, type StepRecord } from './format.ts'
-import type { Journal, StepCommit } from './journal.ts'
-import type { RunEvent } from './run.ts'
+import { Interruption, NO_EFFECTS, type Effects, type Journal, type StepCommit } from './journal.ts'
+import type { Occurrence, RunEvent } from './run.ts'
 
 /** One start of a call. */
 export type Execution = {
@@ -20,13 +20,25 @@ export type Execution = {
   readonly runBody: <R>(body: () => R) => Promise<Awaited<R>>
   /** Ends the attempt with an error that the application must not catch. Never settles. */
   readonly fault: (error: unknown) => Promise<never>
-  readonly onCommitted: (written: StepCommit) => void
+  /** Aborted once the call has lost a race, or the attempt has ended. */
+  readonly signal: AbortSignal
+  /** The names of the run's other unfinished calls. */
+  readonly others: () => readonly string[]
+  /** Commits the call's outcome when its turn has come. Resolves with undefined if a compare fails. */
+  readonly commit: (record: StepRecord, effects: Effects, occurrence?: Occurrence) => Promise<StepCommit | undefined>
 }
 
 export type Progress = Extract<RunEvent, { readonly type: 'finished' | 'blocked' }>
 
 /** A checked call. If `execute` rejects, that is a fault, and no outcome of the step. */
-export type StepPlan = { readonly kind: StepKind; readonly execute: (execution: Execution) => Promise<Progress> }
+export type StepPlan = {
+  readonly kind: StepKind
+  readonly execute: (execution: Execution) => Promise<Progress>
+  /** Whether it completes without running if the run is already beyond it. */
+  readonly skipIfPassed?: boolean
+  /** Throws a mistake, or returns a warning, if the call differs from the stored one. */
+  readonly compare?: (name: string, stored: StepRecord) => string | undefined
+}
 
 export const nowMsOf = ({ attempt }: Pick<Execution, 'attempt'>): number =>
   Math.floor(attempt.session.world.clock.wallMs())
@@ -42,17 +54,37 @@ export function completedRecord(execution: Execution, result: unknown): StepReco
   return { ...execution.record, state: 'completed', endedMs: nowMsOf(execution), result }
 }
 
-export async function execute(context: Omit<Execution, 'record'>, { kind, execute: run }: StepPlan): Promise<Progress> {
+/** Commits an outcome that has no effects. */
+export async function conclude(execution: Execution, record: StepRecord, occurrence?: Occurrence): Promise<Progress> {
+  const written = await execution.commit(record, NO_EFFECTS, occurrence)
+  if (written === undefined) throw new Interruption()
+  return { type: 'finished', name: execution.name, order: written.order, isTentative: record.state === 'failed' }
+}
+
+/** The stored record, or a new one. */
+function recordOf(context: Omit<Execution, 'record'>, kind: StepKind): StepRecord {
   const { journal, name } = context
+  const stored = journal.get(name)
+  if (stored !== undefined && stored.isReset !== true) return stored
+  return {
+    kind,
+    state: 'running',
+    startedMs: nowMsOf(context),
+    ...(stored?.generation !== undefined && { generation: stored.generation }),
+    ...(journal.replay.expected() !== undefined && { isInserted: true }),
+  }
+}
+
+export async function execute(context: Omit<Execution, 'record'>, plan: StepPlan): Promise<Progress> {
+  const { journal, name, signal } = context
   await journal.open()
   journal.checkHeld()
-  const {
-    retryMs,
-    endedMs: _endedMs,
-    ...record
-  }: StepRecord = journal.get(name) ?? { kind, state: 'running', startedMs: nowMsOf(context) }
+  if (signal.aborted) throw new Interruption()
+  const { retryMs, endedMs: _endedMs, ...record } = recordOf(context, plan.kind)
+  if (record.isInserted === true && plan.skipIfPassed === true)
+    return conclude({ ...context, record }, { ...record, state: 'completed', endedMs: record.startedMs })
   if (retryMs !== undefined && !isDue(context, retryMs)) return { type: 'blocked', wait: { name, untilMs: retryMs } }
-  return run({ ...context, record: record.state === 'failed' ? { ...record, failedAttempts: 0 } : record })
+  return plan.execute({ ...context, record: record.state === 'failed' ? { ...record, failedAttempts: 0 } : record })
 }
 
 /** Whether a timer has expired, or `promote` has ended it. */
@@ -70,6 +102,7 @@ export async function recordFailure(
   options: AttemptOptions,
 ): Promise<Progress> {
   const { attempt, journal, name, record } = execution
+  if (execution.signal.aborted) throw new Interruption()
   const { session } = attempt
   const { normalizeStack, name: worker } = session.world
   const policy = { ...metadataOf(attempt.claim), ...options }
@@ -89,12 +122,10 @@ export async function recordFailure(
 
   const willRetry = isFinal !== true && failedAttempts < policy.attempts
   const retryMs = Math.ceil(failedMs + (delayMs ?? retryDelayMs(session, policy, failedAttempts)))
-  const { order } = await journal.write(
-    name,
-    willRetry ? { ...failed, state: 'retrying', retryMs } : { ...failed, state: 'failed', endedMs: failedMs },
-  )
+  if (willRetry) await journal.write(name, { ...failed, state: 'retrying', retryMs })
+  const outcome = willRetry ? undefined : await conclude(execution, { ...failed, state: 'failed', endedMs: failedMs })
   attempt.owner?.onOutcome?.(attempt, { type: 'step-failed', step: name, attempt: failedAttempts, willRetry, error })
-  if (!willRetry) return { type: 'finished', name, order, isTentative: true }
+  if (outcome !== undefined) return outcome
   attempt.notify({ type: 'step-retried', step: name, error })
   return { type: 'blocked', wait: { name, untilMs: retryMs } }
 }

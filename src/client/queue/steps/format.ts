@@ -16,17 +16,22 @@ export type RunHeader = {
   readonly pushedMs: number
   /** The queues in which the run has pushed children. Their ids start with `childPrefix(run)`. */
   readonly childQueues?: readonly string[]
+  /** The job is gone. Its header stays until its descendants are too. */
+  readonly isCancelled?: boolean
 }
 
-export type StepKind = 'step' | 'sleep' | 'waitFor' | 'map'
+export type StepKind = 'step' | 'sleep' | 'waitFor' | 'map' | 'race' | 'all'
+
+/** The record of `job.race` or `job.all` is their decision. */
+export const isDecision = ({ kind }: { readonly kind: StepKind }): boolean => kind === 'race' || kind === 'all'
 
 export type StepRecord = {
   readonly kind: StepKind
   /** A step is stored as `running` only once it has taken a second, and stays so if its worker is lost. */
   readonly state: 'running' | 'waiting' | 'retrying' | 'completed' | 'timed-out' | 'failed'
   /**
-   * The position among the run's outcomes. A record that has one never changes. A `failed` step gets it only once the
-   * handler has continued, and otherwise starts afresh after `dead.retry`.
+   * The position among the run's outcomes. No worker changes a record that has one. A `failed` step gets it only once the
+   * handler has continued, and otherwise starts afresh after `dead.retry`. That of an inserted step is a fraction.
    */
   readonly order?: number
   readonly startedMs: number
@@ -44,8 +49,24 @@ export type StepRecord = {
     readonly prefix: string
     readonly count: number
     readonly pushed: number
+    /** The checksum of their values. */
+    readonly digest?: number
+    /** When their outcomes so far were last copied to `result`. */
+    readonly savedMs?: number
   }
   readonly result?: unknown
+  /** The branch that has ended a `race` or an `all`, and the unfinished calls of the others. */
+  readonly winner?: string
+  readonly interrupted?: readonly string[]
+  /** The other calls that were unfinished at this outcome, unless an earlier one lists them. */
+  readonly concurrent?: readonly string[]
+  /** The stored steps that a replay has given up waiting for. */
+  readonly passed?: readonly string[]
+  /** Whether it first started before the end of a replay, as a step does that a deploy has added. */
+  readonly isInserted?: boolean
+  /** How often `dead.retry` has reset the step. With `isReset`, it has not started since. */
+  readonly generation?: number
+  readonly isReset?: boolean
 }
 
 export const MAX_KEPT_FAILURES = 3
@@ -62,9 +83,13 @@ export const isRunName = (name: unknown): name is string => typeof name === 'str
 /** A key of `steps/`, or without `name` the prefix of the run's keys there. */
 export const stepKey = (run: string, name = ''): string => `${run}/${name}`
 
+/** Names a step in its idempotency key and its children's ids, which a reset must not reuse. */
+export const stepLabel = (name: string, generation?: number): string =>
+  encodeURIComponent(name) + (generation === undefined ? '' : `@${generation}`)
+
 /** What the ids of one map's children start with, or without `name` those of all the run's children. */
-export const childPrefix = (run: string, name?: string): string =>
-  name === undefined ? `${run}:` : `${run}:${encodeURIComponent(name)}:`
+export const childPrefix = (run: string, name?: string, generation?: number): string =>
+  name === undefined ? `${run}:` : `${run}:${stepLabel(name, generation)}:`
 
 /**
  * `dead.retry` of a client before 0.9.0 drops `run` but keeps `pushedMs`, by which the header is found again. Two jobs can

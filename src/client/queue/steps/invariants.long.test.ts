@@ -90,7 +90,7 @@ stepsTest('a race keeps its winner in a replay', async ({ simulation, ran, run }
     )
     ran.push(await Promise.race(racers))
     await Promise.all(racers)
-    await job.sleep('nap', '1s')
+    await job.sleep('nap', '2s')
   })
   assert.deepEqual(ran, [100, 100])
 })

@@ -22,6 +22,7 @@ import {
   type RunHeader,
   type StepRecord,
 } from './format.ts'
+import { Replay } from './replay.ts'
 
 const MAX_RUN_BYTES = 16 * 1024 * 1024
 const FIRST_PAGE = 32
@@ -30,10 +31,13 @@ const FIRST_PAGE = 32
 export type Effects = Pick<Proposal<unknown>, 'compares' | 'operations'>
 export type StepCommit = { readonly order: number; readonly revision: number }
 
-const NO_EFFECTS: Effects = { compares: [], operations: [] }
+export const NO_EFFECTS: Effects = { compares: [], operations: [] }
 
 /** This attempt cannot continue, through no fault of the job, which is requeued. */
 export class Interruption extends Error {}
+
+/** An outcome was not sent, because its call had been aborted. */
+export class Withheld extends Interruption {}
 
 export class Journal {
   readonly #attempt: AttemptDriver
@@ -42,7 +46,7 @@ export class Journal {
   #run = ''
   #header: RunHeader | undefined
   #opened: Promise<void> | undefined
-  #nextOrder = 0
+  #replay = new Replay(this.#records)
   #sizeBytes = 0
 
   constructor(attempt: AttemptDriver) {
@@ -52,6 +56,14 @@ export class Journal {
   /** Known once `open` has resolved. */
   get run(): string {
     return this.#run
+  }
+
+  get replay(): Replay {
+    return this.#replay
+  }
+
+  revisionOf(name: string): number | undefined {
+    return this.#stored.get(name)?.modRevision
   }
 
   get(name: string): StepRecord | undefined {
@@ -64,7 +76,9 @@ export class Journal {
 
   /** The steps for which the run was suspended, or will be. */
   waiting(): readonly string[] {
-    return [...this.#records].flatMap(([name, { state }]) => (state === 'waiting' || state === 'retrying' ? name : []))
+    const interrupted = new Set([...this.#records.values()].flatMap((record) => record.interrupted ?? []))
+    const unfinished = [...this.#records].filter(([, { state }]) => state === 'waiting' || state === 'retrying')
+    return unfinished.map(([name]) => name).filter((name) => !interrupted.has(name))
   }
 
   /** Loads the steps of earlier attempts. Resolves with false if the run's header is missing. */
@@ -79,10 +93,9 @@ export class Journal {
     if (header === undefined) return false
     const entries =
       page.entries.length < FIRST_PAGE ? page.entries : await this.retrying(async () => steps.scan({ prefix }).all())
-    for (const { key, value, modRevision, bytes } of entries) {
+    for (const { key, value, modRevision, bytes } of entries)
       this.#remember(key.slice(prefix.length), value, modRevision, bytes.length)
-      this.#nextOrder = Math.max(this.#nextOrder, (value.order ?? -1) + 1)
-    }
+    this.#replay = new Replay(this.#records)
     this.#run = run
     this.#header = header.value
     writer.advance({ steps: this.#records })
@@ -148,15 +161,13 @@ export class Journal {
     const { client, records } = session
     const { claim } = writer
     if (this.get(name)?.order !== undefined) throw new Interruption()
-    const order = this.#nextOrder++
-    const record = given.state === 'completed' || given.state === 'timed-out' ? { ...given, order } : given
+    const order = given.order ?? this.#replay.nextOrder()
+    const isFinal = given.order !== undefined || given.state === 'completed' || given.state === 'timed-out'
+    const notes = isFinal ? this.#replay.notesFor(name) : {}
+    const record = isFinal ? { ...given, order, ...notes } : given
     const bytes = utf8(JSON.stringify(record))
     const { modRevision = 0, sizeBytes = 0 } = this.#stored.get(name) ?? {}
-    if (this.#sizeBytes - sizeBytes + bytes.length > MAX_RUN_BYTES)
-      throw mistake(
-        `with the step ${name}, the job’s steps exceed 16 MiB`,
-        'Store large data elsewhere, and return its key.',
-      )
+    this.#checkSize(name, this.#sizeBytes - sizeBytes + bytes.length)
 
     const metadata = record.order === undefined ? undefined : progressed(claim.about)
     const header = this.#headerWith(record.children?.queue)
@@ -181,9 +192,18 @@ export class Journal {
       revision = stored.modRevision
     }
     this.#remember(name, record, revision, bytes.length)
+    this.#replay.onStored(notes)
     this.#header = header ?? this.#header
     if (metadata !== undefined) writer.advance({ about: rewritten(claim, metadata) })
     return { order, revision }
+  }
+
+  #checkSize(name: string, sizeBytes: number): void {
+    const { warnSparingly, records } = this.#attempt.session
+    const remedy = 'Return job.continue(value) to start a fresh journal, or store large data elsewhere.'
+    if (sizeBytes > MAX_RUN_BYTES) throw mistake(`with the step ${name}, the job’s steps exceed 16 MiB`, remedy)
+    if (sizeBytes > MAX_RUN_BYTES / 2 && this.#sizeBytes <= MAX_RUN_BYTES / 2)
+      warnSparingly('limit-near', `the steps of a job of the queue ${records.name} use half of their 16 MiB. ${remedy}`)
   }
 
   /** The header to write if it does not list this queue of children yet. */

@@ -2,7 +2,7 @@
  * `job.map`. The children share an id prefix, and every way in which a job ends deletes its `about/ID`. So the parent
  * waits until none is left under that prefix. The last child wakes it, and a poll covers children that could not.
  */
-import { messageOf, refuse } from '../../../platform/base/index.ts'
+import { crc32, messageOf, refuse, utf8 } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { prefixEnd } from '../../bytes.ts'
@@ -20,6 +20,7 @@ import { optionsOf } from './arguments.ts'
 import { mistake } from './errors.ts'
 import { completedRecord, finished, nowMsOf, type Execution, type StepPlan, type Progress } from './execution.ts'
 import { childPrefix, type StepRecord } from './format.ts'
+import { Withheld } from './journal.ts'
 import { resultTooLarge } from './result.ts'
 import type { ChildOutcome, ChildQueue, MapOptions } from './types.ts'
 
@@ -30,6 +31,9 @@ const MAX_CHILDREN = 10_000
 const PUSHES_PER_CHECKPOINT = 50
 const BYTES_PER_CHECKPOINT = 262_144
 const POLL_MS = 60_000
+/** Results expire in case their parent is gone. One that still waits copies them long before. */
+const KEEP_RESULT = '30d'
+const SAVE_MS = 86_400_000
 /** The more children fail, the shorter their messages, so that all fit one checkpoint. A dead child has the whole. */
 const ERROR_LENGTH = { least: 24, most: 1_000, total: 131_072 } as const
 const MISSING = { error: 'the child was cancelled or deleted, or its result has expired' } as const
@@ -48,11 +52,14 @@ const PUSH_OPTIONS: readonly (keyof MapOptions<unknown>)[] = [
 ]
 
 type MapChildren = NonNullable<StepRecord['children']>
+type Outcomes = readonly ChildOutcome<unknown>[]
+type SavedOutcomes = readonly (ChildOutcome<unknown> | null)[]
 type Mapping<T> = {
   readonly queue: ChildQueue<T, never>
   readonly records: Records
   readonly values: readonly T[]
   readonly options: MapOptions<T>
+  readonly digest: number
 }
 
 export function planMap<T>(
@@ -66,22 +73,49 @@ export function planMap<T>(
   if (values.length > MAX_CHILDREN)
     throw mistake(`job.map takes up to ${MAX_CHILDREN} values, not ${values.length}`, 'Give each child several values.')
   const options = optionsOf('job.map', given, [...PUSH_OPTIONS, 'each'])
-  const mapping: Mapping<T> = { queue, records, values: Array.from<T>(values), options }
-  return { kind: 'map', execute: async (execution) => collect(execution, await pushChildren(execution, mapping)) }
+  const mapping: Mapping<T> = { queue, records, values: Array.from<T>(values), options, digest: digestOf(values) }
+  return {
+    kind: 'map',
+    compare: (name, { children }) => children && differenceOf(name, children, mapping),
+    execute: async (execution) => collect(execution, await pushChildren(execution, mapping)),
+  }
 }
 
-async function pushChildren<T>(execution: Execution, mapping: Mapping<T>): Promise<MapChildren> {
-  const { journal, name, record } = execution
-  const wanted = { queue: mapping.records.name, prefix: childPrefix(journal.run, name), count: mapping.values.length }
-  const children = record.children ?? { ...wanted, pushed: 0 }
-  if (children.pushed === children.count) return children
-  if (children.count !== wanted.count || children.queue !== wanted.queue)
+function digestOf(values: readonly unknown[]): number {
+  try {
+    return crc32(utf8(JSON.stringify(values)))
+  } catch {
+    // The queue's codec need not be JSON.
+    return 0
+  }
+}
+
+/** Outcomes are matched to values by their index. A map of 0.9.0 has no digest, and has been allowed to differ. */
+function differenceOf<T>(
+  name: string,
+  stored: MapChildren,
+  { records, values, digest }: Mapping<T>,
+): string | undefined {
+  const isPushing = stored.pushed < stored.count
+  const hasOtherCount = stored.count !== values.length
+  if ((hasOtherCount && (isPushing || stored.digest !== undefined)) || (isPushing && stored.queue !== records.name))
     throw mistake(
       `the map ${name} has other values or another queue than when it began`,
       'Compute its values in a step.',
     )
+  if (!hasOtherCount && (stored.digest ?? digest) === digest) return undefined
+  return `gives the map ${name} other values than its children have got: compute them in a step`
+}
+
+async function pushChildren<T>(execution: Execution, mapping: Mapping<T>): Promise<MapChildren> {
+  const { journal, name, record } = execution
+  const { records, values, digest } = mapping
+  const prefix = childPrefix(journal.run, name, record.generation)
+  const children = record.children ?? { queue: records.name, prefix, count: values.length, pushed: 0, digest }
+  if (children.pushed === children.count) return children
   let { pushed } = children
   for (const pushes of inChunks(pushesOf(execution, mapping, children.prefix).slice(pushed))) {
+    if (execution.signal.aborted) throw new Withheld()
     pushed += pushes.length
     await journal.write(name, { ...record, state: 'waiting', children: { ...children, pushed } }, pushes)
   }
@@ -102,7 +136,7 @@ function pushesOf<T>(
     if (records.space !== session.records.space) throw new Error('their queue is in another space')
     return values.map((value, i) => {
       const own = optionsOf('job.map’s each', each?.(value, i), PUSH_OPTIONS)
-      const push = { keepResult: '30d', ...shared, ...own, id: `${prefix}${i}`, [PARENT]: parent } as const
+      const push = { ...shared, ...own, keepResult: KEEP_RESULT, id: `${prefix}${i}`, [PARENT]: parent } as const
       if (isOrdered && push.group !== undefined && push.group === claim.about?.value.group)
         throw new Error(`they would wait for ever behind their parent in the ordered group ${push.group}`)
       return queue.op.push(value, push)
@@ -142,12 +176,26 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
       const last = records.about.scan({ prefix, limit: 1, reverse: true, keysOnly: true })
       return { unfinished: (await last.all())[0], revision: last.revision ?? 0 }
     })
-    if (unfinished !== undefined)
+    const saved = (execution.record.result ?? []) as SavedOutcomes
+    const read = async (): Promise<Outcomes> =>
+      journal.retrying(async () => readOutcomes(name, records, children, saved))
+    if (unfinished !== undefined) {
+      const nowMs = nowMsOf(execution)
+      if (nowMs - (children.savedMs ?? execution.record.startedMs) >= SAVE_MS) {
+        const result = withoutMissing(await read())
+        await journal.write(name, {
+          ...execution.record,
+          state: 'waiting',
+          children: { ...children, savedMs: nowMs },
+          result,
+        })
+      }
       return {
         type: 'blocked',
-        wait: { name, untilMs: nowMsOf(execution) + POLL_MS, guards: [exists(records.about, unfinished.key)] },
+        wait: { name, untilMs: nowMs + POLL_MS, guards: [exists(records.about, unfinished.key)] },
       }
-    const outcomes = await journal.retrying(async () => readOutcomes(name, records, children))
+    }
+    const outcomes = await read()
     // A dead child may be retried while the pages are read.
     const compares = [keyIn(records.about, prefix), keyIn(records.results, prefix), keyIn(records.why, prefix)].map(
       (key): Comparison => ({
@@ -156,7 +204,7 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
       }),
     )
     const record = { ...completedRecord(execution, outcomes), children }
-    const written = await journal.commit(name, record, {
+    const written = await execution.commit(record, {
       compares,
       operations: [dropCollectedResults(records, prefix)],
     })
@@ -164,11 +212,16 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
   }
 }
 
+/** A message may have been shortened. */
+const withoutMissing = (outcomes: Outcomes): SavedOutcomes =>
+  outcomes.map((outcome) => (outcome.error?.startsWith(MISSING.error.slice(0, ERROR_LENGTH.least)) ? null : outcome))
+
 async function readOutcomes(
   name: string,
   { why, results }: Records,
   { prefix, count }: MapChildren,
-): Promise<readonly ChildOutcome<unknown>[]> {
+  saved: SavedOutcomes,
+): Promise<Outcomes> {
   const outcomes = new Map<string, ChildOutcome<unknown>>()
   for await (const { key, bytes } of why.scan({ prefix })) {
     const { error = '', code, status } = failureIn(jsonObjectIn(bytes) as JobMetadata | undefined).failure ?? {}
@@ -186,7 +239,7 @@ async function readOutcomes(
       problem === undefined ? { result } : { error: `the child completed without its result: ${problem}` },
     )
   }
-  const all = Array.from({ length: count }, (_, i) => outcomes.get(`${prefix}${i}`) ?? MISSING)
+  const all = Array.from({ length: count }, (_, i) => outcomes.get(`${prefix}${i}`) ?? saved[i] ?? MISSING)
   const { least, most, total } = ERROR_LENGTH
   const length = Math.max(least, Math.min(most, total / all.filter(({ error }) => error !== undefined).length))
   const shortened = (_key: string, value: unknown): unknown =>

@@ -1,4 +1,5 @@
 /** The fields that steps add to a job's metadata, `about/ID`. */
+import type { RunStatus } from '../inspection/timeline.ts'
 
 export type RunMetadata = {
   readonly run?: string
@@ -18,4 +19,8 @@ type Suspension = {
   /** The earliest sleep or backoff, which `promote` ends. */
   readonly timer?: { readonly name: string; readonly untilMs: number }
   readonly isPromoted?: boolean
+  /** For listings. Missing before 0.10.0. */
+  readonly waitsFor?: RunStatus['waitsFor']
+  /** How many suspensions in a row have found that what their checks had read has changed. */
+  readonly conflicts?: number
 }

@@ -1,37 +1,44 @@
 /** Drives the run of one attempt: turns the handler's calls, timers and answers into events, and carries out the effects. */
-import { handleRejection } from '../../../platform/base/index.ts'
+import { failure, handleRejection, SkeinError } from '../../../platform/base/index.ts'
 import { bindContext, type Timer } from '../../../platform/world/index.ts'
-import { lost } from '../claims.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
-import type { Completion, FailedEnding } from '../worker/attempt.ts'
+import type { Ending } from '../worker/attempt.ts'
 import { checkName } from './arguments.ts'
+import { CallChecks } from './call-checks.ts'
+import { cancelLostChildren, combine, type Combination, type Interrupted } from './combinators.ts'
+import { Deferred } from './deferred.ts'
 import { attemptEndingOf, faultOf } from './endings.ts'
 import { mistake, StepError } from './errors.ts'
 import { execute, type StepPlan } from './execution.ts'
-import type { StepRecord } from './format.ts'
-import type { Journal } from './journal.ts'
+import { isDecision, type StepKind, type StepRecord } from './format.ts'
+import { Withheld, type Effects, type Journal, type StepCommit } from './journal.ts'
 import { resumeLateHandler } from './late-handler.ts'
-import { OPEN, transition, type RunEffect, type RunEnding, type RunEvent, type RunState } from './run.ts'
+import { OPEN, transition } from './run.ts'
+import type { Occurrence, RunEffect, RunEnding, RunEvent, RunState, Wait } from './run.ts'
+import { BODY, BRANCH, isWithin, type Body, type Branch } from './scopes.ts'
+import { ShortWaits } from './short-waits.ts'
 import { StepPromise } from './step-promise.ts'
-import { watchWait } from './watch.ts'
+import { outdatedWaits, watchDelayMs, watchWait } from './watch.ts'
 
-const MAX_STEPS = 10_000
-const MAX_PARALLEL_STEPS = 1_000
-/** How long steps may still run after the handler has settled. The loser of a race may hang. */
+/** How long steps may still run after the handler has settled. The loser of a native race may hang. */
 const DRAIN_MS = 10_000
-/** A shorter run learns of its cancellation at a checkpoint. */
-const WATCH_CLAIM_AFTER_MS = 1_000
 const STALLED_REPLAY_MS = 10_000
-/** A deploy may well rename or remove this many steps. */
-const TOLERATED_UNMATCHED_STEPS = 2
 
-type PendingStep = {
-  readonly plan: StepPlan
+type StepRequest = {
+  readonly name: string
+  readonly kind: StepKind
+  readonly branch: Branch | undefined
+  readonly onStart: () => StepPlan
+}
+type PendingStep = StepRequest & {
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
+  readonly controller: AbortController
+  checks: number
+  running?: Promise<void>
+  onPermit?: () => void
+  unwatch?: () => void
 }
-/** The asynchronous context of a body. Sockets keep theirs, so it must not refer to the run. */
-type BodyContext = { readonly name: string }
 
 /** A shared promise would keep every suspended handler in memory. */
 const never = async (): Promise<never> => new Promise(() => undefined)
@@ -39,83 +46,126 @@ const never = async (): Promise<never> => new Promise(() => undefined)
 export class RunDriver {
   readonly #attempt: AttemptDriver
   readonly #journal: Journal
-  /** The names of the steps that earlier attempts have stored. */
-  readonly #loaded: readonly string[]
+  readonly #checks: CallChecks
+  readonly #deferred: Deferred
+  readonly #shortWaits = new ShortWaits()
   #state: RunState = OPEN
-  readonly #promises = new Map<string, StepPromise<unknown>>()
   readonly #pending = new Map<string, PendingStep>()
   readonly #tentativeOrders = new Map<string, number>()
-  readonly #bodies = new Set<BodyContext>()
-  /** Stands in for the asynchronous context where the World has none, until a body's first `await`. */
-  #startingBody: BodyContext | undefined
-  /** Cancel the timers, watches and listeners that end with the run. */
+  readonly #bodies = new Set<Body>()
+  /** A handler that a branch has started with `work` inherits a branch that is not among these. */
+  readonly #branches = new WeakSet<Branch>()
+  /** Cancel the timers and listeners that end with the run. */
   readonly #cleanups = new Set<() => void>()
   #turn: Timer | undefined
+  #gap: Timer | undefined
   #suspendedMs: number | undefined
 
   constructor(attempt: AttemptDriver, journal: Journal) {
     this.#attempt = attempt
     this.#journal = journal
-    this.#loaded = journal.names()
-    const { session, claim, owner } = attempt
-    const onClaimDeleted = (): void => void (attempt.state.type === 'held' && attempt.lose(lost(claim.job.key)))
-    this.#cleanups.add(
-      watchWait(session, { untilMs: Infinity, guards: [claim.held] }, onClaimDeleted, WATCH_CLAIM_AFTER_MS),
-    )
-    if (journal.waiting().length > 0) this.#after(STALLED_REPLAY_MS, () => this.#warnIfStalled())
+    this.#checks = new CallChecks(attempt, journal)
+    this.#deferred = new Deferred(attempt.session)
+    if (journal.waiting().length > 0)
+      this.#after(STALLED_REPLAY_MS, () => void (this.#pending.size === 0 && this.#checks.onStalled()))
     this.#linger()
-    this.#listen(owner?.stopping, () => this.#dispatch({ type: 'stopping' }))
+    this.#listen(attempt.owner?.stopping, () => this.#dispatch({ type: 'stopping' }))
     this.#listen(attempt.signal(), () => this.#onAborted())
   }
 
   /** Settles only with the step's outcome. */
-  call(name: string, planOf: () => StepPlan): Promise<unknown> {
-    const promise = StepPromise.following(this.#call(name, planOf))
-    this.#promises.set(name, promise)
+  call(name: string, planOf: () => StepPlan | Combination): Promise<unknown> {
+    const branch = this.#enclosingBranch()
+    const promise = StepPromise.following(this.#call(name, branch, planOf))
+    this.#checks.track(name, promise)
+    if (branch !== undefined) promise.onAwaited = () => this.#refuseIfInterrupted(name, branch)
     return promise
   }
 
-  async #call(name: string, planOf: () => StepPlan): Promise<unknown> {
+  async #call(name: string, branch: Branch | undefined, planOf: () => StepPlan | Combination): Promise<unknown> {
+    if (isWithin(branch, 'ended')) return never()
     if (this.#state.status.type === 'ended') {
       this.#onLate(undefined)
       return never()
     }
     const outer = this.#enclosingBody()
+    const remedy = 'Call steps from the handler, or from plain functions that it calls.'
     if (outer !== undefined)
-      return this.#fault(
-        mistake(
-          `the step ${name} is inside the step ${outer.name}`,
-          'Call steps from the handler, or from plain functions that it calls.',
-        ),
-        outer.name,
-      )
-    let plan: StepPlan
+      return this.#fault(mistake(`the step ${name} is inside the step ${outer.name}`, remedy), outer.name)
+    let plan: StepPlan | Combination
     try {
       checkName(name)
       plan = planOf()
-      this.#admit(name, plan)
-      plan = { ...plan, execute: bindContext(this.#attempt.session.world.asyncContext, plan.execute) }
+      this.#checks.admit(name, plan, this.#state.calls)
     } catch (error) {
       return this.#fault(error)
     }
+    if (!isWithin(branch, 'replaying')) this.#journal.replay.onCalled(name)
+    if ('bodies' in plan) return this.#combine(name, branch, plan)
+    const bound = { ...plan, execute: bindContext(this.#attempt.session.world.asyncContext, plan.execute) }
+    return this.#enqueue({ name, kind: plan.kind, branch, onStart: () => bound }, false)
+  }
+
+  async #combine(name: string, parent: Branch | undefined, combination: Combination): Promise<unknown> {
+    const enter = (branch: Branch, body: () => unknown): unknown => {
+      this.#branches.add(branch)
+      return BRANCH.run(this.#attempt.session.world, branch, body)
+    }
+    return combine(
+      {
+        journal: this.#journal,
+        name,
+        parent,
+        enter,
+        deliveries: () => this.#checks.deliveries,
+        interrupt: () => this.#interrupt(),
+        decide: async (onStart, isRethrow) =>
+          this.#enqueue({ name, kind: combination.kind, branch: parent, onStart }, isRethrow),
+      },
+      combination,
+    )
+  }
+
+  async #enqueue(request: StepRequest, isRethrow: boolean): Promise<unknown> {
+    const { name, kind, branch } = request
     const { order, deadlineMs: dueMs = 0 } = this.#journal.get(name) ?? {}
+    if (isWithin(branch, 'ended') || (order === undefined && isWithin(branch, 'replaying'))) return never()
+    this.#onLate(undefined)
+    const isResumed = this.#journal.replay.isResumed(name)
     return new Promise((resolve, reject) => {
-      this.#pending.set(name, { plan, resolve, reject })
-      this.#dispatch({ type: 'called', name, kind: plan.kind, order, dueMs })
+      this.#pending.set(name, { ...request, resolve, reject, controller: new AbortController(), checks: 0 })
+      this.#dispatch({ type: 'called', name, kind, order, dueMs, isResumed, isRethrow })
     })
   }
 
-  /** Inside a body, a call that completes the job would silently skip all later steps. Undefined elsewhere. */
-  refuseInStep(method: string): Promise<never> | undefined {
-    const body = this.#enclosingBody()
-    if (body === undefined) return undefined
-    const problem = `the step ${body.name} called ${method}, which completes the whole job`
-    return this.#fault(mistake(problem, 'Return step.transact(…) instead.'), body.name)
+  defer(cleanup: () => unknown): () => Promise<void> {
+    return this.#deferred.add(cleanup, this.#enclosingBranch())
   }
 
-  #enclosingBody(): BodyContext | undefined {
-    const body = this.#startingBody ?? (this.#attempt.session.world.asyncContext?.getStore() as BodyContext)
-    return this.#bodies.has(body) ? body : undefined
+  /** In a body or a lost branch, a call that completes the job would silently skip all later steps. Undefined elsewhere. */
+  refuseInStep(method: string): Promise<never> | undefined {
+    const [branch, body] = [this.#enclosingBranch(), this.#enclosingBody()]
+    if (isWithin(branch, 'ended') || isWithin(branch, 'replaying')) return never()
+    if (body === undefined) return undefined
+    const problem = `the step ${body.name} called ${method}, which completes the whole job`
+    return this.#fault(mistake(problem, 'Call it from the handler, or return step.transact(…).'), body.name)
+  }
+
+  /** The handler would wait for ever. */
+  #refuseIfInterrupted(name: string, branch: Branch): void {
+    const isInterrupted = isWithin(branch, 'ended') && this.#journal.get(name)?.order === undefined
+    if (!isInterrupted || isWithin(this.#enclosingBranch(), 'ended')) return
+    void this.#fault(mistake(`the step ${name} is awaited after its branch has ended`, 'Call it before the race.'))
+  }
+
+  #enclosingBody(): Body | undefined {
+    const body = BODY.get(this.#attempt.session.world)
+    return body !== undefined && this.#bodies.has(body) ? body : undefined
+  }
+
+  #enclosingBranch(): Branch | undefined {
+    const branch = BRANCH.get(this.#attempt.session.world)
+    return branch !== undefined && this.#branches.has(branch) ? branch : undefined
   }
 
   /** Keeps the run from being suspended while the handler awaits one of the job's other calls. */
@@ -125,67 +175,17 @@ export class RunDriver {
     call.then(release, release)
   }
 
-  /** The handler has returned or thrown. */
-  onSettled(ending: Completion | FailedEnding): void {
+  /** The handler has returned, thrown or called `job.continue`. */
+  onSettled(ending: Ending): void {
     const error = ending.type === 'fail' ? ending.error : undefined
     this.#onLate(error)
-    if (ending.type === 'complete') this.#warnIfUnawaited()
+    if (ending.type !== 'fail' && this.#state.status.type === 'open')
+      this.#dispatch({ type: 'interrupted', names: this.#checks.onReturned(this.#state.calls) })
     // Another attempt would replay the same failure.
     this.#dispatch({
       type: 'settled',
       ending: error instanceof StepError ? { type: 'fail', error, isFinal: true } : ending,
     })
-  }
-
-  #warnIfStalled(): void {
-    const { warnSparingly, records } = this.#attempt.session
-    if (this.#pending.size > 0 || this.#journal.waiting().every((name) => this.#promises.has(name))) return
-    const advice = 'any lock from before its suspension is still held, so take locks inside a step'
-    warnSparingly('step-delayed', `a replay in the queue ${records.name} is blocked outside its steps: ${advice}`)
-  }
-
-  #warnIfUnawaited(): void {
-    const { warnSparingly, records } = this.#attempt.session
-    const [name] = [...this.#promises].find(([, { isAwaited }]) => !isAwaited) ?? []
-    // As after `forEach(async …)`. A sleep or a wait that is left behind has merely lost a race.
-    const [unfinished] = [...this.#pending].find(([, { plan }]) => plan.kind === 'step') ?? []
-    const handler = `a handler of the queue ${records.name}`
-    if (name !== undefined) warnSparingly('operation-dropped', `${handler} never awaited its step ${name}`)
-    else if (unfinished !== undefined)
-      warnSparingly('operation-dropped', `${handler} returned during its step ${unfinished}, so no later step runs`)
-  }
-
-  /** A follow-up and a suspended job share `later/ID`, so `afterActive` cannot wait for the end of the run. */
-  #warnIfReplaceable(): void {
-    const { session, claim } = this.#attempt
-    if (claim.about?.value.afterActive !== true) return
-    const problem = `a push with afterActive replaces a suspended job of the queue ${session.records.name}`
-    session.warnSparingly('operation-dropped', `${problem}, and drops its later steps: use an ordered group instead`)
-  }
-
-  /** A name with a time or a random number in it repeats its step at every replay, and its wait never ends. */
-  #warnIfRenamed(): void {
-    const { warnSparingly, records } = this.#attempt.session
-    const unmatched = this.#loaded.filter((name) => !this.#promises.has(name))
-    const hasNewSteps = this.#journal.names().length > this.#loaded.length
-    if (!hasNewSteps || unmatched.length <= TOLERATED_UNMATCHED_STEPS) return
-    const problem = `a replay in the queue ${records.name} ran new steps instead of stored ones, such as ${unmatched[0]}`
-    warnSparingly('step-delayed', `${problem}: a step’s name must be the same in every replay`)
-  }
-
-  #admit(name: string, { kind }: StepPlan): void {
-    const storedKind = this.#journal.get(name)?.kind ?? kind
-    if (this.#promises.has(name))
-      throw mistake(`two steps have the name ${name}`, 'In a loop, add the index to the name.')
-    if (storedKind !== kind)
-      throw mistake(
-        `the job has stored ${name} as a ${storedKind}, and now calls it as a ${kind}`,
-        'Give the new step a new name.',
-      )
-    if (this.#promises.size === MAX_STEPS)
-      throw mistake(`a job has at most ${MAX_STEPS} steps`, 'Return queue.op.push(…) to continue in another job.')
-    if (this.#pending.size === MAX_PARALLEL_STEPS)
-      throw mistake(`a job has at most ${MAX_PARALLEL_STEPS} unfinished steps at once`, 'Use job.map.')
   }
 
   #dispatch(event: RunEvent): void {
@@ -195,25 +195,34 @@ export class RunDriver {
     if (state.status.type === 'draining' && before === 'open')
       this.#after(DRAIN_MS, () => this.#dispatch({ type: 'drain-expired' }))
     for (const effect of effects) this.#perform(effect)
-    const mayDecide = event.type !== 'turn' || effects[0]?.type === 'deliver'
-    if (mayDecide && this.#state.status.type === 'open') this.#scheduleTurn()
+    const mayDecide = event.type !== 'turn' || effects[0]?.type === 'deliver' || effects[0]?.type === 'start'
+    if (mayDecide) this.#scheduleTurn()
   }
 
   #scheduleTurn(): void {
+    if (this.#state.status.type !== 'open') return
     this.#turn ??= this.#attempt.session.world.clock.setTimer(0, () => {
       this.#turn = undefined
-      this.#dispatch({ type: 'turn' })
+      this.#dispatch({ type: 'turn', expected: this.#journal.replay.expected() })
     })
   }
 
   #perform(effect: RunEffect): void {
     switch (effect.type) {
       case 'start':
-        return void this.#start(effect.name).catch(async (error: unknown) => this.#fault(error, effect.name))
+        this.#onBusy()
+        return this.#start(this.#pending.get(effect.name) as PendingStep)
+      case 'permit':
+        return this.#pending.get(effect.name)?.onPermit?.()
       case 'confirm':
         return void this.#confirm(effect.name).catch(async (error: unknown) => this.#fault(error))
       case 'deliver':
+        this.#onBusy()
         return this.#deliver(effect.name)
+      case 'rest':
+        return this.#attempt.pauseTimeLimit()
+      case 'gap':
+        return this.#onGap()
       case 'end':
         return this.#end(effect.ending)
       default:
@@ -221,60 +230,143 @@ export class RunDriver {
     }
   }
 
-  async #start(name: string): Promise<void> {
-    const attempt = this.#attempt
-    const progress = await execute(
-      {
-        attempt,
-        journal: this.#journal,
-        name,
-        runBody: (body) => this.#runBody({ name }, body),
-        fault: async (error) => this.#fault(error, name),
-        onCommitted: ({ order }) => this.#dispatch({ type: 'committed', name, order }),
-      },
-      (this.#pending.get(name) as PendingStep).plan,
-    )
-    if (progress.type === 'finished' && progress.isTentative) this.#tentativeOrders.set(name, progress.order)
-    this.#dispatch(progress)
-    if (progress.type !== 'blocked' || this.#state.status.type !== 'open') return
-    const cancel = watchWait(attempt.session, progress.wait, () => {
-      this.#cleanups.delete(cancel)
-      this.#dispatch({ type: 'woken', name })
+  #onGap(): void {
+    const { replay } = this.#journal
+    this.#attempt.pauseTimeLimit()
+    this.#gap ??= this.#attempt.session.world.clock.setTimer(replay.gapMs([...this.#pending.keys()]), () => {
+      const missing = replay.passGap([...this.#pending.keys()])
+      if (missing.length > 0) this.#checks.onGapPassed(missing)
+      this.#onBusy()
+      this.#scheduleTurn()
     })
-    this.#cleanups.add(cancel)
   }
 
-  async #runBody<R>(body: BodyContext, run: () => R): Promise<Awaited<R>> {
+  #onBusy(): void {
+    this.#gap?.cancel()
+    this.#gap = undefined
+    this.#attempt.resumeTimeLimit()
+  }
+
+  #start(step: PendingStep): void {
+    const { name } = step
+    const plan = step.onStart()
+    const isPending = (): boolean => this.#pending.has(name)
+    const fault = async (error: unknown): Promise<never> => (isPending() ? this.#fault(error, name) : never())
+    step.unwatch?.()
+    this.#checks.onStart(name, plan)
+    const progress = execute(
+      {
+        attempt: this.#attempt,
+        journal: this.#journal,
+        name,
+        signal: step.controller.signal,
+        others: () => [...this.#pending.keys()].filter((other) => other !== name),
+        runBody: (body) => this.#runBody(name, body),
+        commit: async (...outcome) => this.#commit(step, ...outcome),
+        fault,
+      },
+      plan,
+    )
+    step.running = progress.then(
+      (event) => {
+        if (!isPending()) return undefined
+        if (event.type === 'blocked') return this.#onBlocked(step, event.wait)
+        if (event.isTentative) this.#tentativeOrders.set(name, event.order)
+        return this.#dispatch(event)
+      },
+      (error: unknown) => void fault(error),
+    )
+  }
+
+  #onBlocked(step: PendingStep, wait: Wait): void {
+    const { session } = this.#attempt
+    const { name } = step
+    const isShort = this.#shortWaits.admit(wait, this.#journal.get(name), session.world.clock.wallMs())
+    this.#checks.onRead(name, wait.guards ?? [])
+    this.#dispatch({ type: 'blocked', wait, isShort })
+    if (this.#state.status.type !== 'open') return
+    step.unwatch = watchWait(session, wait, () => this.#dispatch({ type: 'woken', name }), watchDelayMs(step.checks++))
+  }
+
+  async #runBody<R>(name: string, run: () => R): Promise<Awaited<R>> {
     const { session, claim } = this.#attempt
-    const { asyncContext } = session.world
-    const begin = async (): Promise<Awaited<R>> =>
-      await (asyncContext === undefined ? run() : asyncContext.run(body, run))
+    const body = { name, queue: session.records.name, id: claim.job.key }
     // Bodies that compute would keep the keep-alives from going out.
     claim.lease.renewIfBlocked?.()
     this.#bodies.add(body)
-    this.#startingBody = body
-    const running = begin()
-    this.#startingBody = undefined
     try {
-      return await running
+      return await BODY.run(session.world, body, run)
     } finally {
       this.#bodies.delete(body)
     }
   }
 
+  async #commit(
+    step: PendingStep,
+    record: StepRecord,
+    effects: Effects,
+    occurrence?: Occurrence,
+  ): Promise<StepCommit | undefined> {
+    const { name } = step
+    if (step.kind === 'waitFor') this.#checks.onRead(name, effects.compares)
+    await this.#awaitPermit(step, occurrence)
+    // Another wait may have been checked just before its event, which then precedes this outcome.
+    const rivals =
+      occurrence === undefined ? [] : this.#state.calls.flatMap(({ phase }) => ('wait' in phase ? phase.wait : []))
+    const outdated = await this.#journal.retrying(async () => outdatedWaits(this.#attempt.session, rivals))
+    if (outdated.length > 0) {
+      for (const rival of outdated) this.#dispatch({ type: 'woken', name: rival.name })
+      await this.#awaitPermit(step, occurrence)
+    }
+    const written = await this.#journal.commit(name, record, effects)
+    if (written !== undefined) this.#checks.onCommitted(name, effects, this.#state.calls)
+    this.#dispatch(
+      written === undefined ? { type: 'withdrawn', name } : { type: 'committed', name, order: written.order },
+    )
+    return written
+  }
+
+  async #awaitPermit(step: PendingStep, occurrence: Occurrence | undefined): Promise<void> {
+    const { signal } = step.controller
+    if (!signal.aborted)
+      await new Promise<void>((resolve) => {
+        step.onPermit = resolve
+        this.#dispatch({ type: 'proposed', name: step.name, occurrence })
+      })
+    if (signal.aborted) throw new Withheld()
+  }
+
+  #interrupt(): Interrupted {
+    const lost = [...this.#pending.values()].filter(({ branch }) => isWithin(branch, 'ended'))
+    const names = lost.map(({ name }) => name)
+    for (const step of lost) {
+      this.#pending.delete(step.name)
+      this.#journal.replay.onInterrupted(step.name)
+      abort(step, new SkeinError(failure('cancelled', `the branch of the step ${step.name} has ended`)))
+    }
+    this.#dispatch({ type: 'interrupted', names: new Set(names) })
+    // A body may still use what its branch has borrowed.
+    const returned = Promise.all(lost.flatMap(({ running }) => running ?? [])).then(async () => this.#deferred.runDue())
+    return { names, returned }
+  }
+
   async #confirm(name: string): Promise<void> {
     const order = this.#tentativeOrders.get(name) as number
-    await this.#journal.write(name, { ...(this.#journal.get(name) as StepRecord), order })
+    const record = this.#journal.get(name) as StepRecord
+    await cancelLostChildren({ attempt: this.#attempt, journal: this.#journal }, record.interrupted ?? [])
+    await this.#journal.write(name, { ...record, order })
     this.#dispatch({ type: 'confirmed' })
   }
 
   #deliver(name: string): void {
-    const { resolve, reject } = this.#pending.get(name) as PendingStep
-    const { state, result, failures } = this.#journal.get(name) as StepRecord
+    const step = this.#pending.get(name) as PendingStep
+    const { state, result, failures, order = this.#tentativeOrders.get(name) } = this.#journal.get(name) as StepRecord
     this.#pending.delete(name)
+    this.#journal.replay.onDelivered(name, order as number)
+    this.#checks.onDelivered(step.kind, this.#state.calls)
     this.#linger()
-    if (state === 'failed') reject(new StepError(name, failures?.at(-1) ?? {}))
-    else resolve(result)
+    if (state === 'failed' && !isDecision(step)) step.reject(new StepError(name, failures?.at(-1) ?? {}))
+    else step.resolve(result)
   }
 
   /** The handler must not catch this: it would compensate for a step that may have committed. */
@@ -295,13 +387,13 @@ export class RunDriver {
   #end(given: RunEnding): void {
     const attempt = this.#attempt
     const { world, pacer } = attempt.session
-    const ending = attemptEndingOf(given)
+    const ending = attemptEndingOf(given, this.#journal)
     this.#cleanUp()
-    if (given.type === 'suspend' || given.type === 'fail') this.#warnIfRenamed()
-    if (given.type === 'suspend') this.#warnIfReplaceable()
+    this.#checks.onEnded(given)
     if (given.type === 'suspend' && ending.type === 'requeue') this.#suspendedMs = world.clock.monotonicMs()
     // The attempt may be in the middle of the transition that has aborted this run.
     void Promise.resolve().then(() => {
+      void this.#deferred.runAll()
       attempt.dispatch({ type: 'settled', ending })
       if (ending.type !== 'requeue') return
       if (attempt.state.type === 'ended' && attempt.state.by === 'loss') attempt.notify({ type: 'lost' })
@@ -335,7 +427,15 @@ export class RunDriver {
 
   #cleanUp(): void {
     this.#turn?.cancel()
+    this.#gap?.cancel()
+    for (const step of this.#pending.values()) abort(step, this.#attempt.signal().reason)
     for (const cleanup of this.#cleanups) cleanup()
     this.#cleanups.clear()
   }
+}
+
+function abort({ controller, unwatch, onPermit }: PendingStep, reason: unknown): void {
+  unwatch?.()
+  controller.abort(reason)
+  onPermit?.()
 }

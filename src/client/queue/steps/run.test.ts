@@ -14,11 +14,13 @@ const KINDS: readonly StepKind[] = ['step', 'sleep', 'sleep', 'waitFor', 'map']
 type Observed = {
   readonly name: string
   readonly kind: StepKind
-  phase: 'queued' | 'running' | 'waiting' | 'decided' | 'dropped' | 'delivered'
+  phase: 'queued' | 'running' | 'proposed' | 'waiting' | 'decided' | 'dropped' | 'delivered'
   dueMs: number
   order: number | undefined
   failure?: 'tentative' | 'confirming' | 'confirmed'
   wait?: Wait
+  /** Between its permit and the answer. */
+  isCommitting?: boolean
   /** Neither started nor followed by a delivery. */
   isNew: boolean
 }
@@ -54,8 +56,12 @@ class Harness {
     return this.in('running', 'decided').some(({ order }) => order !== undefined)
   }
 
+  isCommitting(): boolean {
+    return this.in('running').some(({ isCommitting }) => isCommitting)
+  }
+
   isChecking(): boolean {
-    return this.in('queued', 'running').some(({ kind }) => kind === 'waitFor' || kind === 'map')
+    return this.in('queued', 'running').some(({ kind }) => kind !== 'step')
   }
 
   isIdle(): boolean {
@@ -75,7 +81,9 @@ class Harness {
 
   check(effect: RunEffect, event: RunEvent, wasIdle: boolean): void {
     if (effect.type === 'end') return this.checkEnd(effect.ending, event)
+    assert.ok('name' in effect)
     const call = this.calls[Number(effect.name)] as Observed
+    if (effect.type === 'permit') return this.checkPermit(call)
     assert.ok(this.isOpen(), 'only an open run acts')
     if (effect.type === 'confirm') {
       assert.ok(this.unconfirmed().includes(call))
@@ -85,6 +93,22 @@ class Harness {
     }
     assert.equal(event.type, 'turn')
     return effect.type === 'deliver' ? this.checkDelivery(call) : this.checkStart(call, effect)
+  }
+
+  checkPermit(call: Observed): void {
+    assert.equal(call.phase, 'proposed')
+    if (this.isOpen()) {
+      assert.ok(!this.hasOutcome() && !this.isCommitting(), 'the handler has reacted to every earlier commit')
+      assert.ok(!this.isConfirming())
+    } else assert.equal(call.kind, 'step', 'no wait consumes an event for a handler that has settled')
+    if (call.kind !== 'step') {
+      assert.ok(!this.isChecking(), 'a wait ends only after all others have been checked')
+      assert.ok(
+        this.in('proposed').every(({ dueMs }) => dueMs >= call.dueMs),
+        'waits end in order',
+      )
+    }
+    Object.assign(call, { phase: 'running', isCommitting: true })
   }
 
   checkDelivery(call: Observed): void {
@@ -102,13 +126,6 @@ class Harness {
     assert.ok(!this.isStopping, 'a stopping worker starts no step')
     assert.ok(!this.hasOutcome(), 'outcomes precede new work')
     assert.ok(!this.isConfirming(), 'a compensation follows the confirmed failure')
-    if (call.kind === 'sleep') {
-      assert.ok(!this.isChecking(), 'checks precede sleeps')
-      assert.ok(
-        this.in('queued').every(({ dueMs }) => dueMs >= call.dueMs),
-        'sleeps end in order',
-      )
-    }
     Object.assign(call, { phase: 'running', isNew: false })
   }
 
@@ -131,12 +148,13 @@ class Harness {
     if (this.isAborted) assert.ok(isRunning || this.in('delivered').length === this.calls.length)
     if (!this.isOpen()) return
     if (event.type === 'called') assert.deepEqual(this.unconfirmed(), [])
-    if (event.type !== 'turn' || effects[0]?.type === 'deliver') return
+    if (event.type !== 'turn' || effects.length > 0 || this.isCommitting()) return
     const heldUpAt = Math.min(...this.in('running').map(({ order = Infinity }) => order))
     assert.ok(this.in('decided').every(({ order }) => Number(order) > heldUpAt))
     assert.ok(!this.isIdle())
     if (this.hasOutcome() || this.isConfirming() || this.isStopping) return
-    assert.ok(this.in('queued').every(({ kind }) => kind === 'sleep' && this.isChecking()))
+    assert.deepEqual(this.in('queued'), [])
+    assert.ok(this.in('proposed').every(({ kind }) => kind !== 'step' && this.isChecking()))
   }
 }
 
@@ -156,7 +174,19 @@ const answer: Move = (run, n) => {
   const one = pick(run.in('running'), n)
   if (one === undefined) return undefined
   const { name } = one
-  const how = one.order === undefined ? pick(['block', 'block', 'commit', 'fail', 'fail', 'finish'], n >> 2) : 'finish'
+  const answers =
+    one.isCommitting === true ? ['withdraw', 'commit', 'fail', 'fail', 'finish'] : ['block', 'propose', 'propose']
+  const how = one.order === undefined ? pick(answers, n >> 2) : 'finish'
+  one.isCommitting = false
+  if (how === 'withdraw') return run.send({ type: 'withdrawn', name })
+  if (how === 'propose') {
+    one.phase = 'proposed'
+    return run.send({
+      type: 'proposed',
+      name,
+      occurrence: one.kind === 'step' ? undefined : { atMs: one.dueMs, revision: 0 },
+    })
+  }
   if (how === 'block') {
     const wait = { name, untilMs: n }
     Object.assign(one, { phase: 'waiting', wait, dueMs: n })

@@ -4,16 +4,17 @@
  *
  * Each call of the handler passes through these phases. One with a stored outcome starts as `decided`.
  *
- *   queued ──turn──> running ──finished──> decided ──turn──> delivered to the handler
- *      ^               │  └──dropped──> dropped
- *      └──woken── waiting
+ *   queued ──turn──> running ──proposed──> proposed ──turn──> committing ──finished──> decided ──turn──> delivered
+ *      ^              │   ^                                       │
+ *      └── waiting <──┘   └───────────────withdrawn───────────────┘
  *
  * A `turn` comes once the handler's microtasks have run, so it has reacted to the last outcome. Each makes one decision:
- * it delivers the oldest outcome, or else starts the queued calls, or else suspends a run whose calls all wait.
+ * it delivers the oldest outcome, or else starts the queued calls, or else permits one commit, or else suspends a run
+ * whose calls all wait. So a race has ended its losers before any of them can commit.
  */
 import type { Comparison } from '../../keys/transaction.ts'
-import type { Completion, Ending, FailedEnding } from '../worker/attempt.ts'
-import type { StepKind } from './format.ts'
+import type { Completion, Ending } from '../worker/attempt.ts'
+import { isDecision, type StepKind } from './format.ts'
 
 /** A call waits until `untilMs`, or until a guard fails. Without guards it is a timer, which `op.wake` does not end. */
 export type Wait = { readonly name: string; readonly untilMs: number; readonly guards?: readonly Comparison[] }
@@ -21,16 +22,22 @@ export type Wait = { readonly name: string; readonly untilMs: number; readonly g
 /** A tentative outcome is a failure that replays only once it is confirmed. */
 export type StepDecision = { readonly order: number; readonly isTentative: boolean }
 
+/** When a wait's outcome has happened. A timer has no revision, and an event that came before all deadlines no time. */
+export type Occurrence = { readonly atMs: number; readonly revision: number }
+
 type Phase =
   /** `isNew` until the next delivery, before which the handler cannot have stopped awaiting it. */
   | { readonly type: 'queued'; readonly dueMs: number; readonly isNew: boolean }
-  /** It has an `order` between the commit of `step.transact` and the return of its body. */
+  /** It has an `order` between its commit and the return of its body. */
   | { readonly type: 'running'; readonly order?: number }
-  | { readonly type: 'waiting'; readonly wait: Wait }
+  | { readonly type: 'proposed'; readonly occurrence: Occurrence | undefined }
+  | { readonly type: 'committing' }
+  | { readonly type: 'waiting'; readonly wait: Wait; readonly isShort: boolean }
   | ({ readonly type: 'decided' } & StepDecision)
   | { readonly type: 'dropped' }
 
-type StepCall = { readonly name: string; readonly kind: StepKind; readonly phase: Phase }
+/** A call that `isResumed` was unfinished at the last stored outcome, so it continues only after that. */
+type StepCall = { readonly name: string; readonly kind: StepKind; readonly isResumed: boolean; readonly phase: Phase }
 
 export type RunEnding =
   | Ending
@@ -46,7 +53,7 @@ export type RunState = {
   /** Those whose outcome the handler has not got. */
   readonly calls: readonly StepCall[]
   /** The tentative failures that the handler has got. */
-  readonly unconfirmed: readonly string[]
+  readonly unconfirmed: readonly StepCall[]
   /** The number of confirmations under way. */
   readonly confirming: number
   /** The number of other things that the handler is known to await. */
@@ -62,19 +69,33 @@ export type RunEvent =
       readonly kind: StepKind
       readonly order: number | undefined
       readonly dueMs: number
+      readonly isResumed?: boolean
+      /** A decision that only passes a branch's failure on. */
+      readonly isRethrow?: boolean
     }
+  | { readonly type: 'proposed'; readonly name: string; readonly occurrence: Occurrence | undefined }
   | { readonly type: 'committed'; readonly name: string; readonly order: number }
   | ({ readonly type: 'finished'; readonly name: string } & StepDecision)
-  | { readonly type: 'blocked'; readonly wait: Wait }
-  | { readonly type: 'woken' | 'dropped'; readonly name: string }
-  | { readonly type: 'settled'; readonly ending: Completion | FailedEnding }
+  /** The run stays in memory through a short wait. */
+  | { readonly type: 'blocked'; readonly wait: Wait; readonly isShort?: boolean }
+  | { readonly type: 'woken' | 'dropped' | 'withdrawn'; readonly name: string }
+  /** These calls have lost a race. */
+  | { readonly type: 'interrupted'; readonly names: ReadonlySet<string> }
+  /** During a replay, `expected` is the order of the next stored outcome. */
+  | { readonly type: 'turn'; readonly expected?: number | undefined }
+  | { readonly type: 'settled'; readonly ending: Ending }
   /** A mistake or an error of the store, which the handler must not catch. */
   | { readonly type: 'faulted'; readonly ending: Exclude<Ending, Completion> }
-  | { readonly type: 'turn' | 'confirmed' | 'held' | 'released' | 'stopping' | 'aborted' | 'drain-expired' }
+  | { readonly type: 'confirmed' | 'held' | 'released' | 'stopping' | 'aborted' | 'drain-expired' }
 
 export type RunEffect =
   /** `start` is answered by `finished`, `blocked` or `dropped`, and `confirm` by `confirmed` or `faulted`. */
   | { readonly type: 'start' | 'deliver' | 'confirm'; readonly name: string }
+  /** Answered by `committed`, `withdrawn` or `dropped`. */
+  | { readonly type: 'permit'; readonly name: string }
+  /** The run is idle, but stays in memory: for a short wait, or for the call of the expected outcome. */
+  | { readonly type: 'rest' }
+  | { readonly type: 'gap' }
   | { readonly type: 'end'; readonly ending: RunEnding }
 
 type RunTransition = readonly [state: RunState, ...effects: RunEffect[]]
@@ -104,12 +125,22 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
   switch (event.type) {
     case 'called':
       return onCalled(state, event)
+    case 'proposed':
+      return onProposed(state, event)
+    case 'withdrawn':
+      return leaveRunning(state, event.name, { type: 'running' })
+    case 'interrupted':
+      return [{ ...state, calls: state.calls.filter(({ name }) => !event.names.has(name)) }]
     case 'committed':
       return leaveRunning(state, event.name, { type: 'running', order: event.order })
     case 'finished':
       return leaveRunning(state, event.name, { type: 'decided', order: event.order, isTentative: event.isTentative })
     case 'blocked':
-      return leaveRunning(state, event.wait.name, { type: 'waiting', wait: event.wait })
+      return leaveRunning(state, event.wait.name, {
+        type: 'waiting',
+        wait: event.wait,
+        isShort: event.isShort === true,
+      })
     case 'dropped':
       return leaveRunning(state, event.name, { type: 'dropped' })
     case 'woken':
@@ -121,7 +152,7 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
         ),
       ]
     case 'turn':
-      return status.type === 'open' ? onTurn(state) : [state]
+      return status.type === 'open' ? onTurn(state, event.expected) : [state]
     case 'confirmed':
       return [{ ...state, confirming: state.confirming - 1 }]
     case 'held':
@@ -143,54 +174,103 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
   }
 }
 
-const isRunning = ({ phase }: StepCall): boolean => phase.type === 'running'
-const drain = (state: RunState, ending: RunEnding): RunTransition => [
-  { ...state, status: { type: 'draining', ending } },
-]
+const isRunning = ({ phase }: StepCall): boolean => phase.type === 'running' || phase.type === 'committing'
+const isProposed = ({ phase }: StepCall): boolean => phase.type === 'proposed'
+
+/** A body's work is done, and worth its checkpoint. A wait would consume an event that no handler gets. */
+function drain(state: RunState, ending: RunEnding): RunTransition {
+  const steps = state.calls.filter((call) => isProposed(call) && call.kind === 'step')
+  return advance({ ...state, status: { type: 'draining', ending } }, 'permit', steps)
+}
+
 const end = (state: RunState, ending: RunEnding): RunTransition => [
   { ...state, status: { type: 'ended' } },
   { type: 'end', ending },
 ]
 
 function withPhases(state: RunState, phaseOf: (call: StepCall) => Phase): RunState {
-  return { ...state, calls: state.calls.map((call) => ({ name: call.name, kind: call.kind, phase: phaseOf(call) })) }
+  const calls = state.calls.map((call) => {
+    const phase = phaseOf(call)
+    return phase === call.phase ? call : { ...call, phase }
+  })
+  return { ...state, calls }
 }
 
 function leaveRunning(state: RunState, name: string, phase: Phase): RunTransition {
   return [withPhases(state, (call) => (call.name === name && isRunning(call) ? phase : call.phase))]
 }
 
-function onCalled(state: RunState, { name, kind, order, dueMs }: Extract<RunEvent, { type: 'called' }>): RunTransition {
+function onCalled(state: RunState, event: Extract<RunEvent, { type: 'called' }>): RunTransition {
+  const { name, kind, order, dueMs, isResumed = false, isRethrow = false } = event
   const phase: Phase =
     order === undefined ? { type: 'queued', dueMs, isNew: true } : { type: 'decided', order, isTentative: false }
-  const called = { ...state, calls: [...state.calls, { name, kind, phase }] }
-  return state.status.type === 'open' ? confirm(called) : [called]
+  const called = { ...state, calls: [...state.calls, { name, kind, isResumed, phase }] }
+  return state.status.type === 'open' && !isRethrow ? confirm(called) : [called]
+}
+
+function onProposed(before: RunState, { name, occurrence }: Extract<RunEvent, { type: 'proposed' }>): RunTransition {
+  const [state] = leaveRunning(before, name, { type: 'proposed', occurrence })
+  return state.status.type === 'draining' ? drain(state, state.status.ending) : [state]
 }
 
 /** The handler has continued after these failures, and may compensate for them, so they must never run again. */
 function confirm(state: RunState): RunTransition {
-  const effects = state.unconfirmed.map((name): RunEffect => ({ type: 'confirm', name }))
+  const effects = state.unconfirmed.map(({ name }): RunEffect => ({ type: 'confirm', name }))
   return [{ ...state, unconfirmed: [], confirming: state.confirming + effects.length }, ...effects]
 }
 
-function endingOf({ calls, unconfirmed }: RunState, ending: Completion | FailedEnding): RunEnding {
+function endingOf({ calls, unconfirmed }: RunState, ending: Ending): RunEnding {
   // A retry of the job would give the failed step all of its attempts again.
-  if (ending.type === 'fail') return unconfirmed.length > 0 ? { ...ending, isFinal: true } : ending
+  if (ending.type === 'fail') return unconfirmed.every(isDecision) ? ending : { ...ending, isFinal: true }
   const unawaited = calls.find(({ phase }) => phase.type === 'queued' && phase.isNew)
   return unawaited === undefined ? ending : { type: 'unawaited', name: unawaited.name }
 }
 
-function onTurn(state: RunState): RunTransition {
+function onTurn(state: RunState, expected: number | undefined): RunTransition {
   const { calls } = state
-  const [oldest] = sortedBy(calls, (phase) => ('order' in phase ? phase.order : undefined))
+  if (calls.some(({ phase }) => phase.type === 'committing')) return [state]
+  const isNext = (order: number | undefined): boolean => Number(order) <= (expected ?? Infinity)
+  const [oldest] = sortedBy(calls, (phase) => ('order' in phase && isNext(phase.order) ? phase.order : undefined))
   if (oldest !== undefined) return oldest.phase.type === 'decided' ? deliver(state, oldest, oldest.phase) : [state]
   if (state.confirming > 0) return [state]
 
-  const queued = sortedBy(calls, (phase) => ('dueMs' in phase ? phase.dueMs : undefined))
-  if (queued.length > 0 && !state.isStopping) return start(state, queued)
-  if (calls.length === 0 || calls.some(isRunning) || state.holds > 0) return [state]
-  if (state.unconfirmed.length > 0) return confirm(state)
+  const isReplaying = expected !== undefined
+  const active = calls.filter(({ phase, isResumed }) => phase.type !== 'decided' && !(isReplaying && isResumed))
+  const queued = sortedBy(active, (phase) => ('dueMs' in phase ? phase.dueMs : undefined))
+  // One at a time, because a decision may end the branch of another.
+  const decision = queued.find(isDecision)
+  if (decision !== undefined) return advance(state, 'start', [decision])
+  if (queued.length > 0 && !state.isStopping) return advance(state, 'start', queued)
+  const next = nextToCommit(active)
+  if (next !== undefined) return advance(state, 'permit', [next])
 
+  if (calls.length === 0 || calls.some(isRunning) || state.holds > 0) return [state]
+  return onIdle(state, active.length < calls.length)
+}
+
+function nextToCommit(calls: readonly StepCall[]): StepCall | undefined {
+  // A decision belongs to the outcome that has caused it, so nothing commits in between.
+  if (calls.some(isDecision)) return calls.find((call) => isDecision(call) && isProposed(call))
+  const waits: (Occurrence & { readonly call: StepCall })[] = []
+  for (const call of calls) {
+    if (call.phase.type !== 'proposed') continue
+    if (call.phase.occurrence === undefined) return call
+    waits.push({ ...call.phase.occurrence, call })
+  }
+  // A wait that is still being checked may have ended earlier.
+  const isChecking = calls.some(
+    ({ kind, phase }) => kind !== 'step' && (phase.type === 'queued' || phase.type === 'running'),
+  )
+  if (isChecking) return undefined
+  return waits.toSorted((a, b) => a.atMs - b.atMs || a.revision - b.revision)[0]?.call
+}
+
+function onIdle(state: RunState, isAtGap: boolean): RunTransition {
+  const { calls, isStopping } = state
+  if (state.unconfirmed.length > 0) return confirm(state)
+  if (!isStopping && calls.some(({ phase }) => phase.type === 'waiting' && phase.isShort))
+    return [state, { type: 'rest' }]
+  if (!isStopping && isAtGap) return [state, { type: 'gap' }]
   const waits = calls.flatMap(({ phase }) => (phase.type === 'waiting' ? phase.wait : []))
   return end(state, waits.length === calls.length ? { type: 'suspend', waits } : { type: 'requeue' })
 }
@@ -201,19 +281,17 @@ function sortedBy(calls: readonly StepCall[], rankOf: (phase: Phase) => number |
   return ranked.toSorted((a, b) => Number(rankOf(a.phase)) - Number(rankOf(b.phase)))
 }
 
-function deliver(state: RunState, { name }: StepCall, { isTentative }: StepDecision): RunTransition {
+function deliver(state: RunState, delivered: StepCall, { isTentative }: StepDecision): RunTransition {
+  const { name } = delivered
   const calls = state.calls.filter((call) => call.name !== name)
-  const unconfirmed = isTentative ? [...state.unconfirmed, name] : state.unconfirmed
+  const unconfirmed = isTentative ? [...state.unconfirmed, delivered] : state.unconfirmed
   const aged = ({ phase }: StepCall): Phase => (phase.type === 'queued' ? { ...phase, isNew: false } : phase)
   return [withPhases({ ...state, calls, unconfirmed }, aged), { type: 'deliver', name }]
 }
 
-/** A sleep needs no read, so after a late wake-up it would win every race against an event that came in time. */
-function start(state: RunState, queued: readonly StepCall[]): RunTransition {
-  const isChecking = [...queued, ...state.calls.filter(isRunning)].some(
-    ({ kind }) => kind === 'waitFor' || kind === 'map',
-  )
-  const starting = new Set(queued.filter(({ kind }) => kind !== 'sleep' || !isChecking))
-  const started = withPhases(state, (call) => (starting.has(call) ? { type: 'running' } : call.phase))
-  return [started, ...Array.from(starting, ({ name }): RunEffect => ({ type: 'start', name }))]
+function advance(state: RunState, type: 'start' | 'permit', calls: readonly StepCall[]): RunTransition {
+  const chosen = new Set(calls)
+  const phase: Phase = { type: type === 'start' ? 'running' : 'committing' }
+  const advanced = withPhases(state, (call) => (chosen.has(call) ? phase : call.phase))
+  return [advanced, ...calls.map(({ name }): RunEffect => ({ type, name }))]
 }

@@ -1,7 +1,26 @@
-/** The promise of a step, which notices a missing `await`. */
+/** The promise of a step, which notices a missing `await`, and that it has lost in a native combinator. */
+
+/**
+ * `Promise.race` passes the same two functions to all of its members, `Promise.all` the same second one, and
+ * `Promise.any` the same first one. Once such a function has been called, the other members have lost.
+ */
+const called = new WeakSet<object>()
 
 export class StepPromise<V> extends Promise<V> {
   isAwaited = false
+  onAwaited: (() => void) | undefined
+  /** Those of the latest `then`. */
+  #reactions: readonly object[] = []
+
+  static {
+    // `await` and the combinators read this. For any other value, they would hide behind a promise of their own.
+    Object.defineProperty(this.prototype, 'constructor', {
+      get(this: StepPromise<unknown>) {
+        if (#reactions in this) this.#noteAwait()
+        return Promise
+      },
+    })
+  }
 
   /** A step may fail while the handler still awaits another, which must not end the process. */
   static following<V>(outcome: Promise<V>): StepPromise<V> {
@@ -11,12 +30,29 @@ export class StepPromise<V> extends Promise<V> {
     return promise
   }
 
-  // oxlint-disable-next-line no-thenable -- `await` calls this for a subclass.
+  hasLost(): boolean {
+    return this.#reactions.some((reaction) => called.has(reaction))
+  }
+
+  // oxlint-disable-next-line no-thenable -- the combinators call this.
   override then<A = V, B = never>(
     onResult?: ((value: V) => A | PromiseLike<A>) | null,
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
+    const next = super.then(onResult, onError)
+    // A function that an application passes to several steps has a name.
+    if (onResult?.name !== '' || onError?.name !== '') return next
+    void super.then(
+      () => called.add(onResult),
+      () => called.add(onError),
+    )
+    this.#reactions = [onResult, onError]
+    return next
+  }
+
+  #noteAwait(): void {
     this.isAwaited = true
-    return super.then(onResult, onError)
+    this.#reactions = []
+    this.onAwaited?.()
   }
 }

@@ -5,14 +5,14 @@ import { transact } from '../../keys/transact/transact.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import { hasCode } from '../session.ts'
 import type { Execution } from './execution.ts'
-import type { StepCommit } from './journal.ts'
+import { Withheld, type StepCommit } from './journal.ts'
 
 /** After this many timeouts, between which the store has answered, the function itself is taken to hang. */
 const MAX_TIMEOUTS = 3
 
 export type Transacted<V> =
   | { readonly type: 'committed'; readonly written: StepCommit; readonly result: V }
-  | { readonly type: 'declined'; readonly compares: Proposal<V>['compares'] }
+  | { readonly type: 'declined'; readonly proposal: Proposal<unknown> }
   | { readonly type: 'threw'; readonly error: unknown }
 
 /** Carries an outcome without a commit out of the retry loop. */
@@ -27,7 +27,7 @@ class Exit extends Error {
 
 /** `commit` resolves with undefined after a conflict. No contention fails the step, which would repeat its body. */
 export async function transactStep<V>(
-  { attempt, journal }: Execution,
+  { attempt, journal, signal }: Execution,
   body: TransactionFunction<V>,
   commit: (proposal: Proposal<V>) => Promise<StepCommit | 'declined' | undefined>,
 ): Promise<Transacted<V>> {
@@ -41,15 +41,17 @@ export async function transactStep<V>(
     }
   }
   const commitOrExit = async (proposal: Proposal<V>): Promise<number | undefined> => {
+    if (signal.aborted) throw new Withheld()
     isCommitting = true
     const outcome = await commit(proposal)
     isCommitting = false
-    if (outcome === 'declined') throw new Exit({ type: 'declined', compares: proposal.compares })
+    if (outcome === 'declined') throw new Exit({ type: 'declined', proposal })
     written = outcome
     return outcome?.revision
   }
   for (let timeouts = 0; ;) {
     journal.checkHeld()
+    if (signal.aborted) throw new Withheld()
     try {
       const result = await transact(attempt.session.transactions, guarded, undefined, commitOrExit)
       return { type: 'committed', written: written as StepCommit, result }

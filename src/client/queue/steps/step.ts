@@ -1,18 +1,30 @@
 /** `job.step`: runs a body, and stores its result, by itself or with the writes of `step.transact`. */
-import { handleRejection } from '../../../platform/base/index.ts'
+import { failure, handleRejection, SkeinError } from '../../../platform/base/index.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import type { AttemptOptions } from '../job-metadata.ts'
 import { checkBoolean, checkDelay, checkOptions } from '../producer/push-options.ts'
+import { pause } from '../session.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 import { checkFunction, optionsOf } from './arguments.ts'
 import { mistake } from './errors.ts'
-import { completedRecord, finished, recordFailure, type Execution, type StepPlan, type Progress } from './execution.ts'
-import { stepKey } from './format.ts'
+import {
+  completedRecord,
+  conclude,
+  finished,
+  recordFailure,
+  type Execution,
+  type StepPlan,
+  type Progress,
+} from './execution.ts'
+import { stepKey, stepLabel } from './format.ts'
+import { Withheld } from './journal.ts'
 import { asJson } from './result.ts'
 import { transactStep, type Transacted } from './step-transact.ts'
 import type { StepContext, StepOptions } from './types.ts'
 
-const OPTIONS: readonly (keyof StepOptions)[] = [
+type AllOptions = StepOptions & { readonly skipIfPassed?: boolean }
+
+const OPTIONS: readonly (keyof AllOptions)[] = [
   'attempts',
   'backoff',
   'backoffMs',
@@ -20,16 +32,22 @@ const OPTIONS: readonly (keyof StepOptions)[] = [
   'maxBackoff',
   'maxBackoffMs',
   'jitter',
+  'timeLimit',
+  'timeLimitMs',
+  'skipIfPassed',
 ]
 /** A quicker step is not worth a write that shows it as running. */
 const SHOWN_AFTER_MS = 1_000
+/** How long a body has to react to its time limit, before a retry or a compensation may overlap it. */
+const GRACE_MS = 1_000
 const RETURN_IT = 'End the step with return step.transact(…), and do the rest in another step.'
 
-export function planStep(body: (step: StepContext) => unknown, given: StepOptions | undefined): StepPlan {
+export function planStep(body: (step: StepContext) => unknown, given?: AllOptions): StepPlan {
   checkFunction('job.step', body)
-  const options = optionsOf('job.step', given, OPTIONS)
+  const { skipIfPassed = false, ...options } = optionsOf('job.step', given, OPTIONS)
+  checkBoolean('skipIfPassed', skipIfPassed)
   checkOptions(options)
-  return { kind: 'step', execute: async (execution) => new StepAttempt(execution).run(body, options) }
+  return { kind: 'step', skipIfPassed, execute: async (execution) => new StepAttempt(execution).run(body, options) }
 }
 
 class StepAttempt {
@@ -41,6 +59,8 @@ class StepAttempt {
   /** What `step.fail` has asked for. */
   #failure: Omit<FailedEnding, 'type'> | undefined
   #hasReturned = false
+  readonly #controller = new AbortController()
+  #mayHaveCommitted = false
 
   constructor(execution: Execution) {
     this.#execution = execution
@@ -49,9 +69,11 @@ class StepAttempt {
   async run(body: (step: StepContext) => unknown, options: AttemptOptions): Promise<Progress> {
     const execution = this.#execution
     const { journal, name } = execution
-    const outcome = await this.#call(body)
+    const outcome = await this.#call(body, options.timeLimitMs)
     const transaction = this.#transaction
     if (transaction.type === 'committed') {
+      // The time limit has passed during the commit.
+      if (this.#controller.signal.aborted) return finished(execution, transaction.written)
       if ('error' in outcome) throw mistake(`the step ${name} threw after step.transact had completed it`, RETURN_IT)
       const isOther = JSON.stringify(asJson(name, outcome.result)) !== JSON.stringify(journal.get(name)?.result)
       if (outcome.result !== undefined && isOther)
@@ -64,28 +86,54 @@ class StepAttempt {
         { ...(this.#failure?.error === outcome.error && this.#failure), ...outcome },
         options,
       )
-    return finished(execution, await journal.write(name, completedRecord(execution, asJson(name, outcome.result))))
+    return conclude(execution, completedRecord(execution, asJson(name, outcome.result)))
   }
 
   async #call(
     body: (step: StepContext) => unknown,
+    timeLimitMs: number | undefined,
   ): Promise<{ readonly result: unknown } | { readonly error: unknown }> {
-    const { attempt, journal, name, record, runBody } = this.#execution
+    const { attempt, journal, name, record, runBody, signal } = this.#execution
+    const { clock, signals } = attempt.session.world
     const step: StepContext = {
-      idempotencyKey: stepKey(journal.run, encodeURIComponent(name)),
+      idempotencyKey: stepKey(journal.run, stepLabel(name, record.generation)),
+      signal: this.#controller.signal,
       attempt: (record.failedAttempts ?? 0) + 1,
       transact: (transaction) => this.#transact(transaction),
       fail: (error, options) => this.#fail(error, options),
     }
     const show = (): void => handleRejection(journal.write(name, { ...record, state: 'running' }))
-    const timer = attempt.session.world.clock.setTimer(SHOWN_AFTER_MS, show)
+    const timer = clock.setTimer(SHOWN_AFTER_MS, show)
+    const unsubscribe = signals.on(signal, () => this.#controller.abort(signal.reason))
     try {
-      return { result: await this.#withTransaction(runBody(() => body(step))) }
+      const running = this.#withTransaction(runBody(() => body(step)))
+      return { result: await (timeLimitMs === undefined ? running : this.#within(timeLimitMs, running)) }
     } catch (error) {
       return { error }
     } finally {
       timer.cancel()
+      unsubscribe()
     }
+  }
+
+  async #within(timeLimitMs: number, running: Promise<unknown>): Promise<unknown> {
+    const { attempt, name, signal } = this.#execution
+    const { world } = attempt.session
+    const over = new AbortController()
+    const unsubscribe = world.signals.on(signal, () => over.abort())
+    void Promise.allSettled([running]).then(() => over.abort())
+    await pause(world, timeLimitMs, over.signal)
+    unsubscribe()
+    if (over.signal.aborted) return running
+
+    const message = `the step ${name} took longer than its limit of ${timeLimitMs} ms`
+    const hint = 'Pass step.signal to what the body waits for, or raise timeLimit.'
+    const error = new SkeinError({ ...failure('timed-out', message), hint })
+    this.#controller.abort(error)
+    await pause(world, GRACE_MS, over.signal)
+    // A step whose writes may have committed must not be reported as failed.
+    if (this.#mayHaveCommitted && this.#transaction.type === 'pending') await this.#transaction.done
+    throw error
   }
 
   /** A transaction that the body has not awaited may still commit, so its outcome comes first. */
@@ -106,7 +154,6 @@ class StepAttempt {
     const done = this.#commit(body).then((outcome) => {
       this.#transaction = outcome
       if (outcome.type !== 'committed') throw 'error' in outcome ? outcome.error : undefined
-      this.#execution.onCommitted(outcome.written)
       return outcome.result
     }, fault)
     this.#transaction = { type: 'pending', done }
@@ -115,11 +162,21 @@ class StepAttempt {
 
   async #commit<V>(body: TransactionFunction<V>): Promise<Transacted<V>> {
     const execution = this.#execution
-    const { journal, name } = execution
+    const { signal } = this.#controller
     checkFunction('step.transact', body)
-    return transactStep(execution, body, async (proposal) =>
-      journal.commit(name, completedRecord(execution, asJson(name, proposal.result)), proposal),
-    )
+    try {
+      return await transactStep({ ...execution, signal }, body, async (proposal) => {
+        const record = completedRecord(execution, asJson(execution.name, proposal.result))
+        this.#mayHaveCommitted = true
+        const written = await execution.commit(record, proposal)
+        this.#mayHaveCommitted = written !== undefined
+        return written
+      })
+    } catch (error) {
+      // Nothing was sent, so the body may unwind.
+      if (error instanceof Withheld) return { type: 'threw', error: signal.reason }
+      throw error
+    }
   }
 
   #fail(error: unknown, given: Parameters<StepContext['fail']>[1]): never {

@@ -15,7 +15,7 @@ inEveryDispatchMode('every kind of step runs once among plain jobs, and leaves n
     async (job) => {
       if (typeof job.value !== 'string' || !job.value.endsWith('7')) return job.value
       await job.step('count', async (step) => step.transact(increment))
-      await job.sleep('nap', '1s')
+      await job.sleep('nap', '2s')
       const event = await job.waitFor('event', async (tx) => tx.get(data, 'event'), { timeout: '1d' })
       return ran.push([event, await job.map('all', queue, [1, 2]), await job.map('none', queue, [])])
     },
@@ -33,7 +33,7 @@ stepsTest('the first run gets a result as a replay does', async ({ ran, run }) =
   await run(async (job) => {
     const result = await job.step('one', () => ({ at: new Date(0), list: [undefined, 1], method: () => 1 }))
     ran.push(result satisfies { at: string; list: (number | null)[]; method?: never })
-    await job.sleep('nap', 1_000)
+    await job.sleep('nap', 2_000)
   })
   const expected = { at: '1970-01-01T00:00:00.000Z', list: [null, 1] }
   assert.deepEqual(ran, [expected, expected])
@@ -159,9 +159,9 @@ for (const cause of ['sleep', 'retry'])
   stepsTest(`a name that changes at each ${cause} warns`, async ({ warnings, note, run }) => {
     const warned: number[] = []
     await run(async (job) => {
-      const replay = warned.push(warnings.length)
+      const replay = warned.push(warnings.filter((warning) => warning.startsWith('step-delayed')).length)
       if (replay === 5) return
-      if (cause === 'sleep') await job.sleep(`at ${replay}`, '1s')
+      if (cause === 'sleep') await job.sleep(`at ${replay}`, '2s')
       await note(job, `at ${replay}`)
       throw new Error('outside a step')
     })
@@ -192,7 +192,7 @@ stepsTest(
 )
 
 stepsTest('a replay that waits for its own lock warns', async ({ client, warnings, work, push, until }) => {
-  work(async (job) => [await client.lock('held'), await job.sleep('nap', '1s')])
+  work(async (job) => [await client.lock('held'), await job.sleep('nap', '2s')])
   await push()
   await until(() => warnings.some((warning) => warning.includes('take locks inside a step')))
 })

@@ -1,6 +1,7 @@
 /** Test helpers: a simulated queue `q`, whose job `a` runs steps. */
 import assert from 'node:assert/strict'
 import { messageOf, text } from '../../../platform/base/index.ts'
+import { asyncContext } from '../../../platform/world/node/index.ts'
 import type { Client, Job, JobQueue, SinglePushOptions, Tx, View, Worker, WorkOptions } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
 
@@ -34,7 +35,7 @@ export function stepsTest(
   tell: (scene: StepsScene) => Promise<void>,
   servers?: Parameters<typeof clusterTest>[2],
 ): void {
-  clusterTest(name, async (scene) => tell(stepsSceneOf(scene)), servers)
+  clusterTest(name, async (scene) => tell(stepsSceneOf(scene)), servers, { asyncContext })
 }
 
 export function stepsSceneOf(given: Scene): StepsScene {

@@ -17,7 +17,8 @@ import { keyIn } from '../key-layout.ts'
 import { renamedPrefix } from '../reused-ids.ts'
 import { pause, type Session } from '../session.ts'
 import { txnOf } from '../state/transition.ts'
-import { headerIn, planRunRemoval, type RunHost } from './cleanup.ts'
+import { resumeCancellation } from './cancel-run.ts'
+import { headerIn, ignoreDenial, planRunRemoval, type RunHost } from './cleanup.ts'
 import type { RunHeader } from './format.ts'
 
 type SweepHost = RunHost & Pick<Session, 'world'>
@@ -156,6 +157,11 @@ async function removeIfOrphan(host: RunHost, suspect: StoredRun, options: CallOp
   const { id, run, modRevision } = suspect
   const { results, revision } = await commitUnconditionally(client, [about.op.get(id), why.op.get(id)], options)
   if (results.some((metadata) => names(metadata, suspect))) return
+  if (suspect.isCancelled === true) {
+    const isUnchanged = (await workflows.get(run, options))?.modRevision === modRevision
+    if (isUnchanged) await resumeCancellation(host, suspect, options).catch(ignoreDenial)
+    return
+  }
 
   const notWritten = (key: Uint8Array, rangeEnd: Uint8Array): Comparison => ({
     space: records.space,

@@ -25,6 +25,8 @@ export type AsJson<V> = unknown extends V
 
 /** What the body of a step gets. */
 export interface StepContext {
+  /** Aborted at the step's `timeLimit`, when its branch ends, and with `job.signal`. */
+  readonly signal: AbortSignal
   /** The same in every attempt of this step, and in no other step or run. Pass it to external services. */
   readonly idempotencyKey: string
   /** The attempt number, from 1. Thrown errors count; lost workers count for the job. */
@@ -41,10 +43,18 @@ export interface StepContext {
   ): never
 }
 
-/** How a step is retried. Each option defaults to the job's. */
+/** How a step is retried, by default like its job. Its `timeLimit` fails one attempt of the body, and has no default. */
 export type StepOptions = Pick<
   PushOptions,
-  'attempts' | 'backoff' | 'backoffMs' | 'backoffFactor' | 'maxBackoff' | 'maxBackoffMs' | 'jitter'
+  | 'attempts'
+  | 'backoff'
+  | 'backoffMs'
+  | 'backoffFactor'
+  | 'maxBackoff'
+  | 'maxBackoffMs'
+  | 'jitter'
+  | 'timeLimit'
+  | 'timeLimitMs'
 >
 
 /** The options of `job.waitFor`, which needs `timeout` or `timeoutMs`. */
@@ -70,7 +80,7 @@ export type ChildQueue<T, R> = {
   take(): Promise<{ readonly value: T; completeWith(result: R): Promise<void> }>
 }
 
-/** The push options of the children of `job.map`. `keepResult` must outlast the slowest child. Default: `'30d'`. */
+/** The push options of the children of `job.map`. Their results last until the parent has them, whatever `keepResult` says. */
 export type MapOptions<T> = Omit<PushOptions, 'id'> & {
   /** Returns the options of one child, which override the shared ones. */
   readonly each?: (value: T, index: number) => Omit<PushOptions, 'id'>
@@ -95,6 +105,14 @@ export type ChildOutcome<R> =
       readonly result?: undefined
     }
 
+/** Which branch has won `job.race`, and what it has returned. */
+export type RaceOutcome<Branches extends Readonly<Record<string, () => unknown>>> = {
+  [Key in keyof Branches]: {
+    readonly winner: `${Key & (string | number)}`
+    readonly value: Awaited<ReturnType<Branches[Key]>>
+  }
+}[keyof Branches]
+
 /**
  * Durable steps, for the handlers of `work`. After a crash or a wait the handler runs again from the top, and finished
  * steps return their stored outcomes. Names are unique within a job. Experimental.
@@ -112,8 +130,16 @@ export interface JobSteps {
    * ```
    */
   step<V>(name: string, body: (step: StepContext) => V | PromiseLike<V>, options?: StepOptions): Promise<AsJson<V>>
+  /** With `skipIfPassed`, a newly added step resolves with undefined, without running, where its job has later outcomes. */
+  step<V>(
+    name: string,
+    body: (step: StepContext) => V | PromiseLike<V>,
+    options: StepOptions & { readonly skipIfPassed: boolean },
+  ): Promise<AsJson<V> | undefined>
   /** Waits without a worker: for a time such as `'3d'`, for milliseconds, or until a date. `promote` ends it early. */
   sleep(name: string, time: Duration | number | Date): Promise<void>
+  /** Like `sleep`, until a time in any form that a step returns: ISO 8601 text or Unix milliseconds. */
+  sleepUntil(name: string, time: Date | string | number): Promise<void>
   /**
    * Waits without a worker as long as `check` returns undefined or null, and commits the writes of its last run. It checks
    * at once, after each `op.wake`, and at the timeout, when it resolves with undefined. `false` and `[]` are refused as
@@ -137,4 +163,33 @@ export interface JobSteps {
     values: readonly T[],
     options?: MapOptions<T>,
   ): Promise<ChildOutcome<AsJson<R>>[]>
+  /**
+   * Runs the branches until the first returns or throws, and stores which that was. The others start and commit nothing
+   * more. Their running bodies are aborted, and awaited for five seconds.
+   *
+   * ```ts
+   * const approvals = client.with({ prefix: 'approvals/' })
+   * client.queue('refunds').work(async (job) => {
+   *   const { winner } = await job.race('review', {
+   *     approved: () => job.waitFor('approval', (tx) => tx.get(approvals, job.id), { timeout: '30d' }),
+   *     late: () => job.sleep('deadline', '2d'),
+   *   })
+   *   return winner
+   * })
+   * ```
+   */
+  race<Branches extends Readonly<Record<string, () => unknown>>>(
+    name: string,
+    branches: Branches,
+  ): Promise<RaceOutcome<Branches>>
+  /** Runs an object or a list of branches, and resolves with their values. The first error ends the others, as in `race`. */
+  all<const Branches extends Readonly<Record<string, () => unknown>> | readonly (() => unknown)[]>(
+    name: string,
+    branches: Branches,
+  ): Promise<{ -readonly [Key in keyof Branches]: Branches[Key] extends () => infer V ? Awaited<V> : never }>
+  /**
+   * Registers a clean-up, which runs once: when the handler settles, when the job is suspended or lost, or when its branch
+   * loses. A `finally` runs only in the first case. Returns a function that runs it earlier.
+   */
+  defer(cleanup: () => unknown): () => Promise<void>
 }

@@ -1,11 +1,14 @@
-/** `job.sleep` and `job.waitFor`. Each stores its deadline when it first waits, so a replay does not extend it. */
+/** `job.sleep`, `job.sleepUntil` and `job.waitFor`. Each stores its deadline when it first waits, so a replay does not extend it. */
 import { durationMs, refuse } from '../../../platform/base/index.ts'
+import type { Proposal } from '../../keys/transact/store.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import { MAX_DELAY_MS } from '../producer/push-options.ts'
+import { backoffMs } from '../session.ts'
 import { checkFunction, optionsOf } from './arguments.ts'
 import { mistake } from './errors.ts'
 import {
   completedRecord,
+  conclude,
   finished,
   isDue,
   nowMsOf,
@@ -14,6 +17,8 @@ import {
   type StepPlan,
   type Progress,
 } from './execution.ts'
+import { NO_EFFECTS, type StepCommit } from './journal.ts'
+import { occurrenceOf } from './occurrence.ts'
 import { asJson } from './result.ts'
 import type { Wait } from './run.ts'
 import { transactStep } from './step-transact.ts'
@@ -22,6 +27,10 @@ import type { JobSteps, WaitForOptions } from './types.ts'
 const MIN_EVERY_MS = 100
 /** The end of the year 9999. */
 const LATEST_DATE_MS = 253_402_300_800_000
+/** As a duration this is 31 years, and as a Unix time the year 2001. */
+const TIMESTAMP_MS = 1e12
+/** After so many conflicts, a check that writes backs off without a worker. */
+const MAX_CONFLICTS = 8
 
 const isDelay = (ms: unknown): ms is number => typeof ms === 'number' && Math.abs(ms) <= MAX_DELAY_MS
 
@@ -32,20 +41,49 @@ export function planSleep(time: Parameters<JobSteps['sleep']>[1]): StepPlan {
   if (ms === undefined || !(isDate ? ms <= LATEST_DATE_MS : isDelay(ms)))
     refuse(
       'invalid-request',
-      `job.sleep takes a name and a time such as '3d', milliseconds or a Date object, not ${String(time)}`,
+      `job.sleep takes a name and a time such as '3d', milliseconds or a Date object, not ${String(time)}. For a stored date, use job.sleepUntil`,
     )
+  if (isDate) return planSleepUntil(time)
+  return sleeping((execution) => {
+    if (typeof time === 'number' && time >= TIMESTAMP_MS)
+      warn(execution, 'job.sleep', 'has a timestamp for its duration, and lasts decades: use job.sleepUntil')
+    return execution.record.startedMs + ms
+  })
+}
+
+export function planSleepUntil(time: Parameters<JobSteps['sleepUntil']>[1]): StepPlan {
+  // Without an offset, a time of day would depend on the worker's zone.
+  const isText = typeof time === 'string' && /^\d{4}-\d\d-\d\d(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.test(time)
+  const ms = isText || time instanceof Date || typeof time === 'number' ? new Date(time).getTime() : Number.NaN
+  if (!(ms <= LATEST_DATE_MS))
+    refuse(
+      'invalid-request',
+      `job.sleepUntil takes a name and a Date, Unix milliseconds or an ISO 8601 time with its offset, not ${String(time)}`,
+    )
+  return sleeping((execution) => {
+    if (typeof time === 'number' && time > 0 && time < TIMESTAMP_MS)
+      warn(
+        execution,
+        'job.sleepUntil',
+        'has a time that is decades past: pass Unix milliseconds, not seconds or a duration',
+      )
+    return execution.attempt.session.time.clusterMs(ms)
+  })
+}
+
+function sleeping(deadlineOf: (execution: Execution) => number): StepPlan {
   return {
     kind: 'sleep',
     async execute(given) {
-      const { attempt, journal, name, record } = given
-      const { execution, deadlineMs } = withDeadline(
-        given,
-        isDate ? attempt.session.time.clusterMs(ms) : record.startedMs + ms,
-      )
-      if (!isDue(execution, deadlineMs)) return block(execution, { name, untilMs: deadlineMs })
-      return finished(execution, await journal.write(name, completedRecord(execution, undefined)))
+      const { execution, deadlineMs } = withDeadline(given, deadlineOf(given))
+      if (!isDue(execution, deadlineMs)) return block(execution, { name: given.name, untilMs: deadlineMs })
+      return conclude(execution, completedRecord(execution, undefined), { atMs: deadlineMs, revision: 0 })
     },
   }
+}
+
+function warn({ attempt: { session } }: Execution, method: string, problem: string): void {
+  session.warnSparingly('step-delayed', `${method} in the queue ${session.records.name} ${problem}`)
 }
 
 export function planWait(check: TransactionFunction<unknown>, given: WaitForOptions): StepPlan {
@@ -69,48 +107,60 @@ async function runCheck(
   timeoutMs: number,
   everyMs: number,
 ): Promise<Progress> {
-  const { attempt, journal, name, record, runBody } = given
+  const { attempt, name, record, runBody, others } = given
   const { execution, deadlineMs } = withDeadline(given, record.startedMs + timeoutMs)
   const isLast = deadlineMs <= nowMsOf(execution)
-  const outcome = await transactStep(
-    execution,
-    async (tx) => (await runBody(() => check(tx))) ?? undefined,
-    async ({ compares, operations, result }) => {
-      checkUnambiguous(name, result)
-      const completed = completedRecord(execution, asJson(name, result))
-      if (result !== undefined) return journal.commit(name, completed, { compares, operations })
-      return isLast
-        ? journal.commit(name, { ...completed, state: 'timed-out' }, { compares, operations: [] })
-        : 'declined'
-    },
-  )
-  const warn = (problem: string): void => {
-    const { warnSparingly, records } = attempt.session
-    if (everyMs === Infinity)
-      warnSparingly(
-        'step-delayed',
-        `job.waitFor in the queue ${records.name} ${problem}, or poll with the option every`,
-      )
+  const warnUnlessPolling = (problem: string): void => {
+    if (everyMs === Infinity) warn(execution, 'job.waitFor', `${problem}, or poll with the option every`)
   }
-  switch (outcome.type) {
-    case 'threw':
-      return recordFailure(execution, outcome, {})
-    case 'committed': {
-      const wasNotWoken = record.state === 'waiting' && attempt.claim.about?.value.suspension?.isWakeable === true
-      if (isLast && wasNotWoken && outcome.result !== undefined)
-        warn('found its event only at the timeout: commit queue.op.wake(id) with the event')
-      return finished(execution, outcome.written)
+  const isOver = ({ result }: Proposal<unknown>): boolean => isLast || result !== undefined
+  let commits = 0
+  const commit = async (proposal: Proposal<unknown>): Promise<StepCommit | undefined> => {
+    commits++
+    const wasNotWoken = record.state === 'waiting' && attempt.claim.about?.value.suspension?.isWakeable === true
+    const written = await commitCheck(execution, proposal, deadlineMs)
+    if (isLast && wasNotWoken && given.journal.get(name)?.state === 'completed')
+      warnUnlessPolling('found its event only at the timeout: commit queue.op.wake(id) with the event')
+    return written
+  }
+  while (commits < MAX_CONFLICTS) {
+    const outcome = await transactStep(
+      execution,
+      async (tx) => (await runBody(() => check(tx))) ?? undefined,
+      async (proposal) => {
+        checkUnambiguous(name, proposal.result)
+        // A commit waits for the run's other checks, which may need the key locks that this function holds.
+        return isOver(proposal) && others().length === 0 && commits < MAX_CONFLICTS ? commit(proposal) : 'declined'
+      },
+    )
+    if (outcome.type === 'threw') return recordFailure(execution, outcome, {})
+    if (outcome.type === 'committed') return finished(execution, outcome.written)
+    const { compares: guards } = outcome.proposal
+    if (!isOver(outcome.proposal)) {
+      if (guards.length === 0) warnUnlessPolling('reads nothing through tx, so it can miss a wake-up: use tx.get')
+      return block(execution, { name, untilMs: Math.min(deadlineMs, nowMsOf(execution) + everyMs), guards })
     }
-    case 'declined':
-      if (outcome.compares.length === 0) warn('reads nothing through tx, so it can miss a wake-up: use tx.get')
-      return block(execution, {
-        name,
-        untilMs: Math.min(deadlineMs, nowMsOf(execution) + everyMs),
-        guards: outcome.compares,
-      })
-    default:
-      return outcome satisfies never
+    const written = await commit(outcome.proposal)
+    if (written !== undefined) return finished(execution, written)
   }
+  return block(execution, { name, untilMs: nowMsOf(execution) + backoffMs(attempt.session.world, commits), guards: [] })
+}
+
+/** Without writes, a snapshot is as good as the latest state. Comparing a busy key would never succeed. */
+async function commitCheck(
+  execution: Execution,
+  proposal: Proposal<unknown>,
+  deadlineMs: number,
+): Promise<StepCommit | undefined> {
+  const { compares, operations, result, isSnapshot } = proposal
+  const readOnly = isSnapshot === true ? NO_EFFECTS : { compares, operations: [] }
+  const occurrence = result === undefined ? undefined : await occurrenceOf(execution, compares)
+  if (occurrence === undefined || occurrence.atMs >= deadlineMs) {
+    const timedOut = { ...completedRecord(execution, undefined), state: 'timed-out' } as const
+    return execution.commit(timedOut, readOnly, { atMs: deadlineMs, revision: 0 })
+  }
+  const completed = completedRecord(execution, asJson(execution.name, result))
+  return execution.commit(completed, operations.length > 0 ? { compares, operations } : readOnly, occurrence)
 }
 
 /** These may mean that the event has not come, or be the event, such as a rejection. Either guess would harm some. */

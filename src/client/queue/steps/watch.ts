@@ -1,18 +1,24 @@
 /** Notices changes while a run is active, when no `op.wake` reaches it. */
+import { merged } from '../../keys/coalescing.ts'
 import type { Comparison } from '../../keys/transaction.ts'
 import { nextChange } from '../../wait-scope.ts'
 import { backoffMs, pause, type Session } from '../session.ts'
+import { branch } from '../state/transition.ts'
 import type { Wait } from './run.ts'
 
 /** Most runs are suspended sooner, and so need no watch. */
 const WATCH_AFTER_MS = 50
+const MAX_WATCH_AFTER_MS = 2_000
+
+/** A check of a busy key backs off. */
+export const watchDelayMs = (checks: number): number => Math.min(MAX_WATCH_AFTER_MS, WATCH_AFTER_MS * 2 ** checks)
 
 /** Calls `onOver` once the wait's time has come or a guard has failed, unless the returned function is called first. */
 export function watchWait(
   session: Session,
   { untilMs, guards = [] }: Omit<Wait, 'name'>,
   onOver: () => void,
-  afterMs: number = WATCH_AFTER_MS,
+  afterMs: number,
 ): () => void {
   const { clock } = session.world
   let watching: AbortController | undefined
@@ -34,6 +40,15 @@ export function watchWait(
     ...(guards.length === 0 ? [] : [clock.setTimer(afterMs, watch)]),
   ]
   return cancel
+}
+
+/** Those whose checks have read something that has changed since. */
+export async function outdatedWaits({ client, records }: Session, waits: readonly Wait[]): Promise<readonly Wait[]> {
+  const guarded = waits.filter(({ guards = [] }) => guards.length > 0)
+  const reads = await Promise.all(
+    guarded.map(async ({ guards = [] }) => merged(client).read(branch(records, guards, []))),
+  )
+  return guarded.filter((_, i) => reads[i]?.result === false)
 }
 
 /** Also resolves when the signal aborts. Never rejects. */

@@ -6,6 +6,7 @@ import { ClaimWriter, type PendingCompletion } from '../commit/committer.ts'
 import { explainMalformed } from '../commit/completion.ts'
 import { backoffMs, hasCode, pause, release, retain, type Session } from '../session.ts'
 import { wakeParent } from '../steps/wake.ts'
+import { watchWait } from '../steps/watch.ts'
 import { CLAIMED, isReleased, transition } from './attempt.ts'
 import type {
   AttemptEffect,
@@ -42,6 +43,8 @@ type AttemptRun = {
 
 /** How long a handler has to react to its signal before it counts as hung. */
 const GRACE_MS = 1_000
+/** A shorter attempt learns of its cancellation when it writes. */
+const WATCH_CLAIM_AFTER_MS = 1_000
 const DISOWNED = { complete: 'the job is done', fail: 'the job has failed', requeue: 'the job was requeued' } as const
 
 export class AttemptDriver {
@@ -64,6 +67,8 @@ export class AttemptDriver {
   #lastWrite: Promise<unknown> | undefined
   #waiters: { readonly isMet: (state: AttemptState) => boolean; readonly resolve: () => void }[] = []
   #cancelTimer: (() => void) | undefined
+  #isTimeLimitPaused = false
+  #unwatchClaim: (() => void) | undefined
   readonly #unsubscribe: () => void
   readonly #outcomeListeners: ReadonlySet<OutcomeListener>
 
@@ -89,10 +94,24 @@ export class AttemptDriver {
   }
 
   signal(): AbortSignal {
+    if (this.#controller === undefined) this.#watchClaim()
     this.#controller ??= new AbortController()
     const { signal } = this.#controller
     if (this.#abortReason !== undefined && !signal.aborted) this.#controller.abort(this.#abortReason())
     return signal
+  }
+
+  /** A cancellation deletes the claim, but leaves its lease. Only a handler that has the signal can react. */
+  #watchClaim(): void {
+    const { session, claim } = this
+    if (this.#state.type === 'ended') return
+    const onDeleted = (): void => void (this.#state.type === 'held' && this.lose(lost(claim.job.key)))
+    this.#unwatchClaim = watchWait(
+      session,
+      { untilMs: Infinity, guards: [claim.held] },
+      onDeleted,
+      WATCH_CLAIM_AFTER_MS,
+    )
   }
 
   dispatch(event: AttemptEvent): void {
@@ -167,6 +186,18 @@ export class AttemptDriver {
     })
   }
 
+  /** A wait in memory counts no more than a suspension does, after which the limit starts again. */
+  pauseTimeLimit(): void {
+    if (this.#state.handler !== 'running') return
+    this.#cancelTimer?.()
+    this.#isTimeLimitPaused = true
+  }
+
+  resumeTimeLimit(): void {
+    if (this.#isTimeLimitPaused && this.#state.handler === 'running') this.startTimeLimit()
+    this.#isTimeLimitPaused = false
+  }
+
   notify(notice: AttemptNotice): void {
     if (this.owner === undefined) warnOf(this.session, this.claim, notice)
     else this.owner.onNotice(this, notice)
@@ -215,6 +246,7 @@ export class AttemptDriver {
     const { session, claim } = this
     if (this.#state.handler === 'none') this.#cancelTimer?.()
     this.#unsubscribe()
+    this.#unwatchClaim?.()
     session.parked.delete(claim)
     if (session.attempts.get(claim.job.key) === this) session.attempts.delete(claim.job.key)
     release(session, this)
@@ -236,6 +268,7 @@ export class AttemptDriver {
 
   #abort(reason: () => unknown): void {
     this.#abortReason ??= reason
+    this.#unwatchClaim?.()
     if (this.#controller !== undefined) this.signal()
   }
 

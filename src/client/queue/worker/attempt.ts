@@ -48,6 +48,8 @@ export type Requeue = {
   /** What a run stores with its delay, which applies only if the `guards` hold. */
   readonly run?: RunMetadata
   readonly guards?: readonly Comparison[]
+  /** The value with which `job.continue` starts the job afresh. */
+  readonly nextValue?: Uint8Array
 }
 
 /** The write that ends an attempt. */

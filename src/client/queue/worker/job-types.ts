@@ -71,6 +71,18 @@ export interface Job<T, R = unknown> extends JobSteps {
    * are kept. Rejects like `complete`.
    */
   setValue(value: T): Promise<void>
+  /**
+   * Starts the job again with this value and no steps, like Temporal's continue-as-new. It keeps its id, options, parent
+   * and place in its group, and `result` waits for its end. Return it from a handler of `work`. Experimental.
+   *
+   * ```ts
+   * client.queue<number>('months').work(async (job) => {
+   *   await job.sleep('month', '30d')
+   *   return job.continue(job.value + 1)
+   * })
+   * ```
+   */
+  continue(value: T): Promise<never>
   /** Reports progress, any JSON value, which `JobQueue.active` shows. */
   progress(progress: unknown): Promise<void>
 }

@@ -8,10 +8,11 @@ import { warnUnknownOptions } from '../../unknown-options.ts'
 import { attemptOf, maxAttemptsOf, pushTimeField } from '../claims.ts'
 import { pushedMs } from '../key-layout.ts'
 import { checkBoolean, checkDelay } from '../producer/push-options.ts'
-import { callStep } from '../steps/calls.ts'
+import { callStep, continueRun, runOf } from '../steps/calls.ts'
+import { planCombination } from '../steps/combinators.ts'
 import { planMap } from '../steps/map.ts'
 import { planStep } from '../steps/step.ts'
-import { planSleep, planWait } from '../steps/waits.ts'
+import { planSleep, planSleepUntil, planWait } from '../steps/waits.ts'
 import type { Job } from './job-types.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
 import type { WorkerEvent } from './events.ts'
@@ -67,9 +68,7 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     giveBack: async (options = {}) => requeue(attempt, 'job.giveBack', options),
     fail: async (error, options) => fail(attempt, error, options ?? {}),
     async setValue(value) {
-      await attempt.setValue(
-        keepUnknownFields(codec, job.bytes, encodeValue(codec, job.keyBytes, value), session.warnSparingly),
-      )
+      await attempt.setValue(encodeNext(attempt, codec, value))
       decoded = undefined
     },
     async progress(progress) {
@@ -78,10 +77,18 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
         progress === undefined ? undefined : text(encodeValue(json, held.compare.key, progress)),
       )
     },
-    step: (name, body, options) => callStep(attempt, name, () => planStep(body, options)),
+    step: (name: string, ...[body, options]: Parameters<typeof planStep>) =>
+      callStep<never>(attempt, name, () => planStep(body, options)),
     sleep: (name, time) => callStep(attempt, name, () => planSleep(time)),
+    sleepUntil: (name, time) => callStep(attempt, name, () => planSleepUntil(time)),
     waitFor: (name, check, options) => callStep(attempt, name, () => planWait(check, options)),
     map: (name, queue, values, options) => callStep(attempt, name, () => planMap(queue, values, options)),
+    race: (name, branches) => callStep(attempt, name, () => planCombination('race', branches)),
+    all: (name, branches) => callStep(attempt, name, () => planCombination('all', branches)),
+    defer: (cleanup) => runOf(attempt).defer(cleanup),
+    continue: async (value) =>
+      attempt.run?.refuseInStep('job.continue') ??
+      (continueRun(attempt, encodeNext(attempt, codec, value)) as Promise<never>),
     // Getters come last: V8 adds each property after one through a slow path.
     get value() {
       decoded ??= { value: decodeValue(codec, job.keyBytes, job.modRevision, job.bytes) }
@@ -91,6 +98,10 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
       return attempt.signal()
     },
   }
+}
+
+function encodeNext<T>({ claim: { job }, session }: AttemptDriver, codec: Codec<T>, value: T): Uint8Array {
+  return keepUnknownFields(codec, job.bytes, encodeValue(codec, job.keyBytes, value), session.warnSparingly)
 }
 
 async function complete(

@@ -105,7 +105,7 @@ async function followPlan(app: OrderService, outside: Outside, job: Job<Plan>): 
   }
   switch (plan) {
     case 'sleeps':
-      return job.sleep('cool off', 600)
+      return job.sleep('cool off', 1_200)
     // No wrong clock reaches this timeout, so a lost wake-up stalls the order.
     case 'waits':
       return job.waitFor('paid', async (tx) => writeIf(tx, 'paid', 'paid'), { timeout: '3650d' })
@@ -148,6 +148,6 @@ async function handlePart(app: OrderService, job: Job<Part>): Promise<unknown> {
     })
   await effectStep(app, job, key)
   if (kind === 'fails') return job.fail(new Error('out of stock'), { final: true })
-  await job.sleep('dry', 300)
+  await job.sleep('dry', 1_100)
   return kind
 }

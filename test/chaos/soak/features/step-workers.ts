@@ -13,7 +13,7 @@ export const PARCELS = ['first-parcel', 'second-parcel'] as const
 export const PAYMENTS = 'payments/'
 /** Long enough for kills and redeploys to interrupt a step. */
 const CHARGE_MS = 1_500
-const SLEEP_MS = 1_000
+const SLEEP_MS = 1_200
 
 export const ordersOf = (client: Client): JobQueue<Order> => client.queue<Order>(ORDER_QUEUE)
 export const parcelsOf = (client: Client): JobQueue<Parcel, string> => client.queue<Parcel, string>(PARCEL_QUEUE)
