@@ -1,6 +1,6 @@
 /** `Skein.connect`: wires the client to the Node.js World. */
 import { checkClientOptions, connectClient, type Client, type ClientOptions } from './client/index.ts'
-import { bindContext } from './platform/world/index.ts'
+import { bindContext, type Network, type World } from './platform/world/index.ts'
 import { asyncContext, guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
 
 /**
@@ -12,17 +12,24 @@ import { asyncContext, guardExitHandler, loadTracing, openNodeWorld, warn } from
  * ```
  */
 export function connect(options: ClientOptions, onFailed: (violation: Error) => void = () => {}): Client {
+  return connectThrough(({ network }) => network, options, onFailed)
+}
+
+/** Creates a client whose connections go through another network. */
+export function connectThrough(
+  networkOf: (world: World) => Network,
+  options: ClientOptions,
+  onFailed: (violation: Error) => void,
+): Client {
   checkClientOptions(options, warn)
   const notify = guardExitHandler(bindContext(asyncContext, onFailed))
-  const client = connectClient(
-    openNodeWorld({
-      tracing: loadTracing(),
-      onFail(violation) {
-        client.close()
-        notify(violation)
-      },
-    }),
-    options,
-  )
+  const world = openNodeWorld({
+    tracing: loadTracing(),
+    onFail(violation) {
+      client.close()
+      notify(violation)
+    },
+  })
+  const client = connectClient({ ...world, network: networkOf(world) }, options)
   return client
 }

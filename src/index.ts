@@ -1,15 +1,21 @@
 /**
- * The package's main entry point. `Skein.start` embeds a server in this process; `Skein.connect` returns a client for
- * any etcd v3 cluster.
+ * The package's main entry point. `Skein.open` embeds a store in an application, `Skein.start` runs a bare server, and
+ * `Skein.connect` returns a client for any etcd v3 cluster.
  *
- * Guarantees: (1) a promise-based API with typed errors (`SkeinError`) that name one fix; (2) never exits the host
- * process, handles its signals or writes to its console.
+ * Guarantees: (1) a promise-based API with typed errors (`SkeinError`) that name one fix; (2) never writes to the host
+ * process's console, and handles its signals only after `skein.start()`.
  * Never: has logic of its own. It only wires client and server to the Node.js World.
  */
-import { connect } from './connect.ts'
+import { connect, connectThrough } from './connect.ts'
 import type { ServerEvent } from './cluster/member/index.ts'
-import type { EmbeddedServer, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
-import { startOnNode } from './server/embedded/node/index.ts'
+import type {
+  EmbeddedServer,
+  OpenedSkein,
+  OpenOptions,
+  SingleServerOptions,
+  StartOptions,
+} from './server/embedded/index.ts'
+import { openOnNode, startOnNode } from './server/embedded/node/index.ts'
 
 export type {
   AccessKeyInfo,
@@ -312,6 +318,8 @@ export type {
 
 export type {
   EmbeddedServer,
+  OpenedSkein,
+  OpenOptions,
   Readiness,
   ReadyOptions,
   ServerHandle,
@@ -341,5 +349,25 @@ function start(
   return startOnNode(options, onEvent, connect)
 }
 
-/** Starts servers and connects to clusters. */
-export const Skein: { readonly start: typeof start; readonly connect: typeof connect } = { start, connect }
+/**
+ * Declares an application's store, and starts nothing: the first request or `start` opens it. Several processes may open
+ * one directory. One runs the server, and another takes over when it exits. Experimental.
+ *
+ * ```ts
+ * const skein = Skein.open({ dataDirectory: './data' })
+ * skein.onStart(() => skein.client.queue('mails').work((job) => console.log(job.value)))
+ * await skein.start()
+ * ```
+ *
+ * Throws `invalid-request` for invalid options. `onEvent` receives the server's events while this process runs it.
+ */
+function open(options: OpenOptions, onEvent?: (event: ServerEvent) => void): OpenedSkein {
+  return openOnNode(options, onEvent, { connect, connectThrough })
+}
+
+/** Opens stores, starts servers and connects to clusters. */
+export const Skein: { readonly open: typeof open; readonly start: typeof start; readonly connect: typeof connect } = {
+  open,
+  start,
+  connect,
+}

@@ -89,7 +89,7 @@ export { describeStep, notableChildren, stepAxis, type StepSpan } from './queue/
 export { isPending, notableSteps } from './queue/inspection/timeline.ts'
 export { findJob } from './queue/inspection/find-job.ts'
 export { mayRetry, retry } from './retry.ts'
-export { boundToServer, createSignals } from './rpc/index.ts'
+export { boundToOpenedStore, boundToServer, createSignals, refusedDial, type OpenedStore } from './rpc/index.ts'
 export { createWaitScope, isTransient } from './wait-scope.ts'
 export { bullmqSummaryOf } from './queue/bullmq-queues.ts'
 // For the BullMQ back end.

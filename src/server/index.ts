@@ -8,3 +8,4 @@
 export type { PageFiles } from './console.ts'
 export { pageFile } from './console.ts'
 export { startServer } from './start-server.ts'
+export type { StatusReport, SharedCondition } from './status-socket.ts'

@@ -53,7 +53,8 @@ function groupByTls(urls: readonly ListenUrl[], tls: TlsOptions | undefined): re
 
 function clientPorts({ options, server, port, services, page }: PortsContext): readonly PortPlan[] {
   const { clients = [], peers } = options.listeners ?? {}
-  const urls = [{ address: options.listen, hasTls: port.tls !== undefined }, ...clients]
+  const own = options.sharing === undefined ? [options.listen] : [options.listen, options.sharing.clients]
+  const urls = [...own.map((address) => ({ address, hasTls: port.tls !== undefined })), ...clients]
   return groupByTls(urls, port.tls).map((group, index) => {
     // The most exposed address decides whether the console is served.
     const listen = group.alsoListen.find((address) => !isLoopback(address)) ?? group.listen

@@ -37,6 +37,7 @@ import { createPool } from './connection-pool.ts'
 import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
 import { createShardCalls } from './shard-calls.ts'
 import { routeSpaces } from './space-routes.ts'
+import { withStatusSocket } from './status-socket.ts'
 
 const SCALE_PATH = '/scale'
 
@@ -60,9 +61,11 @@ export function startServer(
     runningServer?.stop(reportRemoval)
   }
   const started: typeof done = (result) => {
-    if (result.ok) runningServer = result.value
-    done(result)
-    if (reportRemoval !== undefined) runningServer?.stop(reportRemoval)
+    withStatusSocket(world, options, result, (serving) => {
+      if (serving.ok) runningServer = serving.value
+      done(serving)
+      if (reportRemoval !== undefined) runningServer?.stop(reportRemoval)
+    })
   }
   const warn = (message: string): void => onEvent({ type: 'warning', message })
   const admission = admissionOf(world, options, warn)

@@ -51,6 +51,9 @@ const WEB = 'src/ops/proof/web.ts'
 /** Observes the process's exit to stop worker threads safely, and calls `process.exit` only inside those. */
 const THREADS = 'src/platform/world/node/threads.ts'
 
+/** Only `skein.start()` calls it. */
+const STOP_SIGNALS = 'src/platform/world/node/stop-signals.ts'
+
 /** Layers that run inside a server, where results arrive by callback. */
 const CALLBACK_LAYERS: readonly string[] = ['raft', 'protocol', 'storage', 'replication', 'cluster', 'api', 'objects']
 const usesCallbacks = (module = ''): boolean => module === 'platform/tasks' || CALLBACK_LAYERS.includes(layerOf(module))
@@ -360,7 +363,11 @@ export const RULES: readonly Rule[] = [
     check: (sources) =>
       scan(
         sources,
-        (path) => isSource(path) && moduleOf(path) !== 'cli' && moduleOf(path) !== 'ops/node' && path !== THREADS,
+        (path) =>
+          isSource(path) &&
+          moduleOf(path) !== 'cli' &&
+          moduleOf(path) !== 'ops/node' &&
+          ![THREADS, STOP_SIGNALS].includes(path),
         /(?<![.\w])process\.(?:exit|abort|exitCode|on|once|addListener|prependListener)\b/g,
       ),
   },

@@ -62,9 +62,10 @@ export class Application {
   readonly exited: Promise<number | string>
   #hasExited = false
 
-  constructor(cwd: string, args: readonly string[], variables: Files = {}) {
+  constructor(cwd: string, args: readonly string[], variables: Files = {}, launcher: readonly string[] = []) {
     const env = { ...process.env, HOST: '127.0.0.1', ...variables }
-    this.child = spawn(process.execPath, args, { cwd, env, detached: true })
+    const [program = '', ...words] = [...launcher, process.execPath, ...args]
+    this.child = spawn(program, words, { cwd, env, detached: true })
     for (const stream of [this.child.stdout, this.child.stderr])
       stream?.setEncoding('utf8').on('data', (text: string) => (this.output += text))
     this.exited = once(this.child, 'close').then(([code, signal]) => {

@@ -9,6 +9,7 @@ import { cancelled, CLOSED } from './cancellation.ts'
 import type { WriteTracker } from './write-tracker.ts'
 import type { CallResult, ServerIdentity, ServerConnection } from './connection.ts'
 import type { DirectServer } from './direct-connections.ts'
+import { HANDOVER_ERRORS } from './opened-store.ts'
 import { classifyFailure, type Verdict } from './classify-error.ts'
 
 /**
@@ -117,6 +118,7 @@ export async function runAttempts(
   }
   let hedgeTimer: Timer | undefined
   const unsubscribe = dependencies.signals.on(signal, () => call.events.push({ type: 'aborted' }))
+  if (dependencies.openedStore !== undefined) dependencies.openedStore.callsInFlight++
   try {
     if (isClosed()) return fail(call, CLOSED)
     // The caller's signal may have been aborted while the auth token was being fetched.
@@ -132,6 +134,7 @@ export async function runAttempts(
       if (response !== undefined) return response
     }
   } finally {
+    if (dependencies.openedStore !== undefined) dependencies.openedStore.callsInFlight--
     call.timer?.cancel()
     call.cancelBudgetWait?.()
     call.lateTimer?.cancel()
@@ -218,8 +221,10 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, retry, fa
   if (error.code !== 'unreachable') call.lastRejection = failsFast || error.code === 'no-leader' ? error : undefined
   const isLost = writeTracker.open !== undefined && !writeTracker.isRepeatable
   // Do not fail fast on `no-leader` at first: servers that have just reconnected need time to elect one.
-  const mayElect = dependencies.connections.length > 1 && error.code === 'no-leader'
-  const isPatient = mayElect && world.clock.monotonicMs() - call.startedMs < ELECTION_MS
+  const mayHandOver = dependencies.openedStore !== undefined
+  const mayElect = (dependencies.connections.length > 1 || mayHandOver) && error.code === 'no-leader'
+  const isHandover = mayHandOver && HANDOVER_ERRORS.has(error.code) && call.lastRejection === undefined
+  const isPatient = isHandover || (mayElect && world.clock.monotonicMs() - call.startedMs < ELECTION_MS)
   const isClusterDown =
     writeTracker.open === undefined &&
     call.consecutiveUnavailable >= dependencies.connections.length &&
@@ -233,7 +238,7 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, retry, fa
     return undefined
   }
   if (retry === 'never' || isPastDeadline(call) || isLost || isClusterDown) return fail(call, reasonOf(call, error))
-  if (!isLive(call)) retryCall(call, retry, !failsFast)
+  if (!isLive(call)) retryCall(call, retry, !failsFast && !isHandover)
   return undefined
 }
 

@@ -23,6 +23,7 @@ import { createHedging } from './hedging.ts'
 import { createKnownCluster, type KnownCluster } from './cluster-identity.ts'
 import { clusterPinOf } from './cluster-pin.ts'
 import { createLeaderRouting } from './leader-routing.ts'
+import { openedStoreOf } from './opened-store.ts'
 import { checkTypes } from './option-type-checks.ts'
 import { createRoles, type RolesDependencies } from './server-roles.ts'
 import { createSignals, type Signals } from './cancellation.ts'
@@ -129,6 +130,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     balancer,
     signals,
     resendWrites,
+    openedStore: openedStoreOf(options),
     retries: createBudget(world, RETRIES),
     hedging: createHedging(options.hedgeReads ?? false, createBudget(world, HEDGES)),
   }

@@ -31,7 +31,11 @@ export type Verdict = {
 
 /** Classifies a failed attempt. `writes` is true if the call may have side effects. */
 export function classifyFailure(address: string, ended: CallResult, writes: boolean): Verdict {
-  const { status, outcome } = ended
+  const { status, outcome, refusal } = ended
+  if (refusal !== undefined) {
+    const isFinal = endsStreams(refusal)
+    return { error: refusal, mayHaveEffect: false, retry: 'never', failsFast: true, isServerHealthy: false, isFinal }
+  }
   const details = { endpoint: address, grpcCode: status.code }
   // Strip Skein's message prefix, which is noise after the address.
   const text = status.message.replace(/^skein: /, '')

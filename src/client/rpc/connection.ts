@@ -17,6 +17,7 @@ import {
   pump,
   flagNewSpace,
 } from './dialling.ts'
+import { isRefusedDial } from './opened-store.ts'
 import type { CallResult, OpenStream, StreamHandlers, Transport } from './transport.ts'
 
 export type { ServerIdentity } from './handshake.ts'
@@ -78,9 +79,10 @@ const SPACE_MS = 8_000
 const SLOW_AFTER_MS = 500
 
 /** The result of a call or stream that was never sent. `instead` is the status that failed the handshake, if any. */
-function unsent({ message }: Failure, instead: GrpcStatus | undefined): CallResult {
+function unsent(cause: Failure, instead: GrpcStatus | undefined): CallResult {
   if (instead !== undefined && isFromSkein(instead)) return { status: instead, outcome: 'answered', message: undefined }
-  const status = instead ?? { code: GRPC_STATUS.unavailable, message }
+  const status = instead ?? { code: GRPC_STATUS.unavailable, message: cause.message }
+  if (isRefusedDial(cause)) return { status, outcome: 'not-processed', message: undefined, refusal: cause }
   return { status, outcome: 'not-processed', message: undefined, isFromProxy: instead !== undefined }
 }
 
@@ -173,6 +175,8 @@ function call(
     endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
     const searching = wasSent ? undefined : stillSearching(endpoint)
     if (searching !== undefined) return settle(searching)
+    const whyHeld = wasSent ? undefined : world.network.whyHeld?.()
+    if (whyHeld !== undefined) return fail(failure('unreachable', whyHeld))
     return settle({
       status: { code: GRPC_STATUS.deadlineExceeded, message: `it ${PHRASE.callTimeout}` },
       outcome: wasSent ? 'unknown' : 'not-processed',

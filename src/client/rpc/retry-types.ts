@@ -6,6 +6,7 @@ import type { Budget } from './retry-budget.ts'
 import type { ServerConnection } from './connection.ts'
 import type { Credentials } from './credentials.ts'
 import type { Hedging } from './hedging.ts'
+import type { OpenedStore } from './opened-store.ts'
 import type { Signals } from './cancellation.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
@@ -39,4 +40,5 @@ export type InvokerDependencies = {
   readonly hedging: Hedging
   readonly resendWrites: boolean
   readonly signals: Signals
+  readonly openedStore?: OpenedStore | undefined
 }

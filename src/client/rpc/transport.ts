@@ -18,6 +18,8 @@ export type CallResult = {
   readonly isFromProxy?: boolean
   /** True if the call failed with `no-leader` because its space is new and has not elected its first leader yet. */
   readonly isNew?: boolean
+  /** Why the client's own store cannot be opened. */
+  readonly refusal?: Failure
 }
 
 export type Request = {

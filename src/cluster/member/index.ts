@@ -10,7 +10,7 @@
  * the process. Source: docs/internals/raft.md.
  */
 export { LIMITS } from './limits.ts'
-export { advertisedBy, clientTlsOf, loadTuningOf, peerTlsOf } from './options.ts'
+export { advertisedBy, clientTlsOf, loadTuningOf, peerTlsOf, resolveOptions } from './options.ts'
 export type { Caller, Credentials, AuthView, Users } from './users/users.ts'
 export type { PerMember } from './members/directory.ts'
 export { lastReplicaFailure, strandedOn } from './members/drain.ts'

@@ -130,6 +130,8 @@ export type ServerOptions = {
   readonly beginsAsOlder?: boolean
   /** Stops on finding its disk lost instead of waiting for an operator, and reserves incarnations. @internal */
   readonly isEmbedded?: boolean
+  /** The Unix sockets for other processes that have opened the directory, and whether those await a restore. @internal */
+  readonly sharing?: { readonly clients: Address; readonly status: Address; readonly awaitsRestore: boolean }
   /** For simulation tests: observes this server's replica of the home group, to check invariants. @internal */
   readonly witness?: ReplicaObserver | undefined
   /** For simulation tests: supplies an observer for each space replica that the server `self` opens. @internal */

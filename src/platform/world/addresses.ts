@@ -33,8 +33,14 @@ export function formatAddress(host: string | undefined, port: number | undefined
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
+/** The path in an address `unix:/PATH`. Only Skein itself uses such addresses. */
+export function socketPathOf(address: Address): string | undefined {
+  return address.startsWith('unix:/') ? address.slice('unix:'.length) : undefined
+}
+
 /** Whether an address can only be reached from this machine. */
 export function isLoopback(address: Address): boolean {
+  if (socketPathOf(address) !== undefined) return true
   const host = parseAddress(address)?.host
   return host !== undefined && (host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host))
 }

@@ -32,6 +32,7 @@ const OWN_NAMES: readonly string[] = [
   'S[0-9][0-9][0-9][0-9]',
   // `Disk.list` hides the rest.
   'LOCK',
+  'LOCK.d',
   'LOCK.[0-9]*',
   'LOCK-[0-9a-f]*',
   '*.unfinished',

@@ -25,7 +25,15 @@ import type { Vitals } from './process-metrics.ts'
 import type { OffsetAt } from './time-zones.ts'
 
 export { bindContext, type AsyncContext } from './async-context.ts'
-export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, parseAddress } from './addresses.ts'
+export {
+  addressOfUrl,
+  addressProblem,
+  formatAddress,
+  isHostName,
+  isLoopback,
+  parseAddress,
+  socketPathOf,
+} from './addresses.ts'
 export type { Clock, SkipParticipant, Timer, TimeSkips } from './clock.ts'
 export type { Cpu, CpuSample, CpuWork } from './cpu.ts'
 export type { Diagnostics, LogFields, LogLevel } from './diagnostics.ts'
@@ -131,3 +139,4 @@ export interface World {
 }
 export { replaceWithin } from './bounded-file.ts'
 export { GITIGNORE, keepOutOfGit } from './gitignore.ts'
+export type { SharedDirectory, StopSignal } from './process-host.ts'

@@ -116,6 +116,8 @@ export type DialOptions = {
   readonly tls?: TlsOptions
   /** Connect timeout, after which the dial fails with `unreachable`. */
   readonly timeoutMs: number
+  /** Connects to this address, which may be `unix:/PATH`. TLS still verifies the dialled host. */
+  readonly via?: Address
 }
 
 export interface Network {
@@ -138,4 +140,6 @@ export interface Network {
     options: DialOptions,
     opened: (result: Result<Connection>) => ConnectionHandlers | undefined,
   ): void
+  /** Why dials are held back, if they are. */
+  readonly whyHeld?: () => string | undefined
 }

@@ -4,11 +4,11 @@ import type { ServerEvent } from '../../cluster/member/index.ts'
 
 const REPLACE = 'start it on an empty directory with `replaceLostDisk: true`.'
 
+const IN_USE = 'Stop that process first, or use `Skein.open` in both, which lets processes share a `dataDirectory`.'
+
 const LIBRARY_HINTS: Partial<Readonly<Record<FailureCode, string>>> = {
   'address-in-use': 'Stop it, or choose another port in the option `listen`.',
   'insecure-address': 'Listen on loopback, give the option `tls`, or `insecure: true` if the network is trusted.',
-  'data-in-use':
-    'Stop that process, or choose another `dataDirectory`. Processes that share data start one server, and use `Skein.connect`.',
   'data-mismatch':
     'Give the `dataDirectory` of this server, and the `name` and `clusterToken` that it was created with.',
   'wrong-cluster': 'Check the options `join`, `cluster` and `clusterToken`.',
@@ -22,7 +22,8 @@ export function withLibraryHint(error: Failure): Failure {
 
 function hintOf({ code, hint, details }: Failure): string {
   if (code === 'data-in-use' && details?.['isThisProcess'] === true)
-    return 'This process already runs the server of that `dataDirectory`. If a framework evaluates the module again, give `Skein.start` the option `hotReload: true`, and restart once.'
+    return 'This process already runs the server of that `dataDirectory`. If a framework evaluates the module again, use `Skein.open`, and restart once.'
+  if (code === 'data-in-use') return IN_USE
   const isBlank = details?.['isBlank'] === true
   if (code === 'invalid-request' && isBlank)
     return 'Choose another `name`, or replace that member with `replaceLostDisk: true`.'

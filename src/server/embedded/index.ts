@@ -1,5 +1,6 @@
 /**
- * A server inside an application's process, for `Skein.start`. Start with `life-cycle.ts`.
+ * A server inside an application's process, for `Skein.start` and `Skein.open`. Start with `life-cycle.ts`, and then
+ * `open/opened-directory.ts`.
  *
  * Guarantees: (1) a server that fails emits `failed` and closes; (2) all I/O goes through `Runtime`, so the simulator
  * runs the same life cycle.
@@ -8,6 +9,10 @@
  */
 export { startShared, type ReloadHost, type SharedServers } from './hot-reload/shared-server.ts'
 export { startEmbedded } from './life-cycle.ts'
+export { openSkein } from './open/open.ts'
+export type { OpenedDirectory } from './open/opened-directory.ts'
+export type { OpenHost } from './open/host.ts'
+export type { OpenedSkein, OpenOptions } from './open/types.ts'
 export { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent, type Runtime } from './runtime.ts'
 export type {
   EmbeddedServer,

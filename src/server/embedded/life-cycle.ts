@@ -14,7 +14,7 @@ import { keepOutOfGit } from '../../platform/world/index.ts'
 import { withLibraryWording } from './hints.ts'
 import { stopKeepingQuorum } from './keep-quorum.ts'
 import { leaveCluster } from './leave.ts'
-import { awaitReady, REPLACING, runSetUp } from './ready.ts'
+import { awaitReady, readinessOf, REPLACING, runSetUp } from './ready.ts'
 import { isReplaceable, prepareReplacement } from './replace-lost-disk.ts'
 import { startInProcess, type Hosted, type OnEvent, type Runtime } from './runtime.ts'
 import { serializable } from './serializable.ts'
@@ -57,13 +57,24 @@ export async function startLifeCycle(
   const options = resolveStartOptions(given, runtime.warn)
   // Invalid options of the client must not leave a server running. It does not connect before its first call.
   if (given.client !== undefined) runtime.connect({ endpoints: ['127.0.0.1:1'], ...options.client }).close()
-  const server = new LifeCycle(runtime, options, listeners)
-  const started = await server.start()
+  return (await launchServer(runtime, options, listeners)).server
+}
+
+export type Launched = Pick<Hosted, 'clusterId' | 'condition'> & { readonly server: EmbeddedServer }
+
+/** `signal` cancels the start. */
+export async function launchServer(
+  runtime: Runtime,
+  options: ResolvedOptions,
+  listeners: Listeners,
+  signal?: AbortSignal,
+): Promise<Launched> {
+  const started = await new LifeCycle(runtime, options, listeners).start(signal)
   await waitFor(
     runtime,
     'writing .gitignore',
     {},
-    ({ world }) => new Promise<void>((done) => keepOutOfGit(world.disk, given.dataDirectory, done)),
+    ({ world }) => new Promise<void>((done) => keepOutOfGit(world.disk, options.server.dataDirectory, done)),
   )
   return started
 }
@@ -86,13 +97,13 @@ class LifeCycle {
     this.#listeners = listeners
   }
 
-  async start(): Promise<EmbeddedServer> {
+  async start(signal: AbortSignal | undefined): Promise<Launched> {
     const { server, replaceLostDisk, awaitRestore } = this.#options
-    this.#hosted = await this.#launch(server).catch(async (error: unknown) => {
+    this.#hosted = await this.#launch(server, signal).catch(async (error: unknown) => {
       if (!replaceLostDisk || !(error instanceof SkeinError) || !isReplaceable(error)) throw error
-      return this.#launchReplacement()
+      return this.#launchReplacement(signal)
     })
-    const { address } = this.#hosted
+    const { address, clusterId } = this.#hosted
     const client = (this.#client = this.#runtime.connect(clientOptionsOf(this.#options, this.#hosted)))
     const readyHost = {
       runtime: this.#runtime,
@@ -102,7 +113,7 @@ class LifeCycle {
       stopError: () => (this.#state.type === 'stopped' ? this.#state.error : undefined),
       lastRefusal: () => this.#lastRefusal,
     }
-    return {
+    const handle: EmbeddedServer = {
       address,
       client,
       status: () => serializable(this.#hosted.status()),
@@ -114,6 +125,7 @@ class LifeCycle {
       leave: (options) => this.#leave(options),
       [Symbol.asyncDispose]: () => this.#stopNow(),
     }
+    return { server: handle, clusterId, condition: readyHost.condition }
   }
 
   #launch(server: ServerOptions, signal?: AbortSignal): Promise<Hosted> {
@@ -123,7 +135,12 @@ class LifeCycle {
     const here = (): Promise<Hosted> => startInProcess(this.#runtime, server, onEvent, signal)
     const { startInThread } = this.#runtime
     if (thread === false || startInThread === undefined) return here()
-    return startInThread(server, onEvent, thread ? undefined : here, signal)
+    const fallback = (why: string): Promise<Hosted> => {
+      const message = `the server runs in the application's thread, where a blocked event loop stalls it, because its own cannot start (${why}). Leave skein out of the bundle, or set thread: false`
+      this.#runtime.warn('no-thread', message)
+      return here()
+    }
+    return startInThread(server, onEvent, thread ? undefined : fallback, signal)
   }
 
   async #launchReplacement(signal?: AbortSignal): Promise<Hosted> {
@@ -191,10 +208,8 @@ class LifeCycle {
 
   async #readiness(): Promise<Readiness> {
     const condition = await this.#condition()
-    const notRunning = this.#state.type === 'replacing' ? REPLACING.why : 'stopping'
-    const awaitsRestore = this.#options.awaitRestore && condition?.restore !== 'finished'
-    const reason = condition ? (condition.unready ?? (awaitsRestore ? 'waiting for a restore' : undefined)) : notRunning
-    return reason === undefined ? { isReady: true } : { isReady: false, reason }
+    if (condition !== undefined) return readinessOf(condition, this.#options.awaitRestore)
+    return { isReady: false, reason: this.#state.type === 'replacing' ? REPLACING.why : 'stopping' }
   }
 
   /** Programs pass `stop` as a listener, so its argument may be a signal's name or a test's context. */

@@ -1,6 +1,5 @@
 /** `server.ready` and `server.setUp` wait for a quorum, which other calls do not, so that they fail fast in an outage. */
 import { isTransient, type Client, type WaitOptions } from '../../client/index.ts'
-import type { ServerCondition } from '../../cluster/member/index.ts'
 import {
   jitteredBackoffMs,
   refuse,
@@ -9,8 +8,9 @@ import {
   unknownOption,
   type Failure,
 } from '../../platform/base/index.ts'
+import type { SharedCondition } from '../index.ts'
 import type { Runtime } from './runtime.ts'
-import type { ReadyOptions } from './types.ts'
+import type { Readiness, ReadyOptions } from './types.ts'
 import { listOf, waitFor, type Obstacle, type Wait } from './waiting.ts'
 
 export type ReadyHost = {
@@ -18,11 +18,12 @@ export type ReadyHost = {
   readonly client: Client
   readonly awaitsRestore: boolean
   /** Undefined while the server replaces its former self, or is stopping. */
-  condition(): Promise<ServerCondition | undefined>
+  condition(): Promise<SharedCondition | undefined>
   /** Why the server has stopped, if it has. */
   stopError(): SkeinError | undefined
   /** The last rejection between this server and a peer. */
   lastRefusal(): Failure | undefined
+  readonly onObstacle?: (obstacle: Obstacle) => void
 }
 
 const NO_LEADER: Obstacle = {
@@ -97,6 +98,7 @@ async function whenReady(
   const waiting = waitFor(host.runtime, 'waiting for the cluster', limits, async (wait) => {
     while (host.stopError() === undefined) {
       const obstacle = await obstacleNow(wait.signal)
+      if (obstacle !== undefined) host.onObstacle?.(obstacle)
       if (obstacle !== undefined) await wait.pause(obstacle)
       else if (attempt === undefined || (await attempt(wait))) return
     }
@@ -107,14 +109,18 @@ async function whenReady(
   if (stopError !== undefined) throw stopError
 }
 
-function obstacleIn(condition: ServerCondition, host: ReadyHost): Obstacle | undefined {
-  const { status, clusterProblem, restore } = condition
+function obstacleIn(condition: SharedCondition, host: ReadyHost): Obstacle | undefined {
+  const { status, clusterProblem } = condition
   if (status.leader === undefined) {
     const refusal = host.lastRefusal()
     return refusal === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${refusal.message}` }
   }
   if (clusterProblem !== undefined) return { why: clusterProblem, hint: 'Check the options `cluster` and `join`.' }
-  if (!host.awaitsRestore || restore === 'finished') return undefined
+  return host.awaitsRestore ? restoreObstacle(condition) : undefined
+}
+
+export function restoreObstacle({ restore, status }: SharedCondition): Obstacle | undefined {
+  if (restore === 'finished') return undefined
   if (restore === 'none' && status.revision > 1)
     refuse(
       'already-exists',
@@ -124,7 +130,7 @@ function obstacleIn(condition: ServerCondition, host: ReadyHost): Obstacle | und
   return restore === 'none' ? NO_RESTORE : UNFINISHED_RESTORE
 }
 
-function levelObstacle({ levelAwaits }: ServerCondition): Obstacle | undefined {
+function levelObstacle({ levelAwaits }: SharedCondition): Obstacle | undefined {
   if (levelAwaits === undefined) return undefined
   if (levelAwaits.length === 0) return { why: 'the feature level is about to rise', hint: 'Wait longer.' }
   return {
@@ -143,4 +149,10 @@ async function confirmQuorum(client: Client, signal: AbortSignal): Promise<boole
     if (isTransient(error)) return false
     throw error
   }
+}
+
+export function readinessOf(condition: SharedCondition, awaitsRestore: boolean): Readiness {
+  const isUnrestored = awaitsRestore && condition.restore !== 'finished'
+  const reason = condition.unready ?? (isUnrestored ? 'waiting for a restore' : undefined)
+  return reason === undefined ? { isReady: true } : { isReady: false, reason }
 }

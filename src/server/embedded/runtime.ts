@@ -21,7 +21,7 @@ export type Runtime = {
   readonly startInThread?: (
     options: ServerOptions,
     onEvent: OnEvent,
-    fallback?: () => Promise<Hosted>,
+    fallback?: (why: string) => Promise<Hosted>,
     signal?: AbortSignal,
   ) => Promise<Hosted>
   /** Undefined loads the server's code on demand. A simulation provides it, because an import takes real time. */

@@ -13,7 +13,7 @@ import { peerTlsOf, type ServerOptions } from '../../cluster/member/index.ts'
 import type { Hosted } from './runtime.ts'
 import type { SingleServerOptions, StartOptions } from './types.ts'
 
-const START_OPTION_NAMES: OptionNames<StartOptions> = {
+export const START_OPTION_NAMES: OptionNames<StartOptions> = {
   name: true,
   dataDirectory: true,
   listen: true,
@@ -135,8 +135,9 @@ function withDefaults(options: StartOptions | SingleServerOptions): StartOptions
 /** The options of `server.client`. The local server is listed first, as it is the fastest. */
 export function clientOptionsOf(
   { server, client }: ResolvedOptions,
-  { address, clusterId }: Pick<Hosted, 'address' | 'clusterId'>,
+  hosted: Pick<Hosted, 'address' | 'clusterId'>,
 ): ClientOptions {
+  const { address } = hosted
   const { name, advertise, cluster = [], join = [] } = server
   const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address
   // With port 0, only the listener knows the real one.
@@ -147,7 +148,14 @@ export function clientOptionsOf(
   const options = { ...rest, endpoints, ...(tls !== undefined && { tls }) }
   // A space's own port answers with the id of that space.
   const mayUseSpacePorts = client.endpoints !== undefined && server.listenSpaces !== undefined
-  return mayUseSpacePorts ? options : boundToServer(options, { clusterId, address: known[0] ?? address })
+  if (mayUseSpacePorts) return options
+  return boundToServer(options, {
+    address: known[0] ?? address,
+    // `Skein.open` learns it with its first connection.
+    get clusterId() {
+      return hosted.clusterId
+    },
+  })
 }
 
 /** Warns about unknown options, such as a misspelt `quotaBytes`. Existing programs may pass them, so it is no error. */

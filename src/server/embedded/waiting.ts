@@ -73,3 +73,29 @@ export async function asRoot<T>(world: World, access: RootAccess, body: (client:
 
 export const listOf = (names: readonly string[], most = 5): string =>
   `${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`
+
+/** Resolves with undefined once the time has passed or `signal` aborts, unless `promise` settles first. */
+export async function within<T>(
+  runtime: Runtime,
+  limitMs: number,
+  promise: Promise<T> | undefined,
+  signal?: AbortSignal,
+): Promise<T | undefined> {
+  if (signal?.aborted === true) return undefined
+  const world = runtime.openWorld()
+  let expire = (): void => {}
+  const expired = new Promise<undefined>((resolve) => (expire = () => resolve(undefined)))
+  const timer = world.clock.setTimer(Math.max(0, limitMs), expire)
+  signal?.addEventListener('abort', expire)
+  try {
+    return await Promise.race([promise, expired])
+  } finally {
+    signal?.removeEventListener('abort', expire)
+    timer.cancel()
+    world.stop()
+  }
+}
+
+export async function sleep(runtime: Runtime, pauseMs: number, signal?: AbortSignal): Promise<void> {
+  await within(runtime, pauseMs, new Promise<never>(() => {}), signal)
+}

@@ -10,6 +10,7 @@ const INTERNAL = new Set([
   'listeners',
   'beginsAsOlder',
   'isEmbedded',
+  'sharing',
   'witness',
   'witnessOf',
   'metadataWitness',

@@ -65,6 +65,7 @@ export function adoptSocket(
 ): void {
   const localAddress = formatAddress(socket.localAddress, socket.localPort)
   const remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort)
+  const isTcp = socket.localPort !== undefined
   const tlsIdentity = identityOf(socket)
   let wantsDrain = false
   let isPaused = false
@@ -120,10 +121,10 @@ export function adoptSocket(
       reason = failure('connection-lost', `connection with ${remoteAddress} was reset by this side`, {
         address: remoteAddress,
       })
-      // A TLS socket cannot send a TCP reset, so it is only destroyed, which drops what is queued as well. The same is
+      // A TLS or Unix socket cannot send a TCP reset, so it is only destroyed, which drops what is queued as well. The same is
       // done if the socket is already ending: Node.js 20 then loses the request for a reset, and the process would
       // never exit.
-      const canReset = tlsIdentity === undefined && !('encrypted' in socket) && !socket.writableEnded
+      const canReset = isTcp && tlsIdentity === undefined && !('encrypted' in socket) && !socket.writableEnded
       if (canReset) socket.resetAndDestroy()
       else socket.destroy()
     },

@@ -2,11 +2,12 @@
  * Listens with `node:net` and `node:tls`. The time for a TLS handshake is limited, and new connections use renewed
  * certificates.
  */
+import fs from 'node:fs'
 import net from 'node:net'
 import tls from 'node:tls'
 import { err, failure, ok } from '../../base/index.ts'
 import type { Diagnostics, Listener, Network, TlsOptions } from '../index.ts'
-import { formatAddress, parseAddress } from '../index.ts'
+import { formatAddress, parseAddress, socketPathOf } from '../index.ts'
 import { adoptSocket } from './connection.ts'
 import type { Credentials, Loaded } from './tls-credentials.ts'
 import { listenFailure, tlsProblem } from './failures.ts'
@@ -60,13 +61,15 @@ function followFiles(
 }
 
 /** Calls back when the server listens, or with the error that prevents it. */
-function listenOn(server: net.Server, host: string, port: number, settled: (error: Error | undefined) => void): void {
+function listenOn(server: net.Server, where: net.ListenOptions, settled: (error: Error | undefined) => void): void {
   const onError = (error: Error): void => settled(error)
   server.once('error', onError)
   // Workers of `node:cluster` would otherwise share the port, and clients would alternate between unrelated stores.
-  server.listen({ host, port, backlog: BACKLOG, exclusive: true }, () => {
+  server.listen({ ...where, backlog: BACKLOG, exclusive: true }, () => {
     server.off('error', onError)
-    settled(undefined)
+    if (where.path === undefined) settled(undefined)
+    // Best effort: its directory is private too.
+    else fs.chmod(where.path, 0o600, () => settled(undefined))
   })
 }
 
@@ -77,7 +80,8 @@ export function createListen(
 ): Network['listen'] {
   return (address, { tls: tlsOptions }, accept, done) => {
     if (turns.stopped) return
-    const where = parseAddress(address)
+    const path = socketPathOf(address)
+    const where = path === undefined ? parseAddress(address) : { path }
     if (where === undefined) {
       turns.later(done, err(failure('invalid-request', `"${address}" is not host:port`, { address })))
       return
@@ -91,7 +95,7 @@ export function createListen(
       server.on(tlsOptions === undefined ? 'connection' : 'secureConnection', (socket: net.Socket) => {
         adoptSocket(socket, turns, accept, current?.().revocations)
       })
-      listenOn(server, where.host, where.port, (error) => {
+      listenOn(server, where, (error) => {
         if (error !== undefined) {
           forget()
           end()
@@ -102,7 +106,7 @@ export function createListen(
         const bound = server.address() as net.AddressInfo | null
         const listener: Listener = {
           ...(current !== undefined && { validities: () => current().validities }),
-          address: formatAddress(where.host, bound?.port ?? where.port),
+          address: 'path' in where ? address : formatAddress(where.host, bound?.port ?? where.port),
           close(closed) {
             forget()
             end()

@@ -65,7 +65,7 @@ export async function lockBySocket(directory: string): Promise<SocketLock | unde
  * Returns a path of the directory that is short enough for the address of a socket in it. `fd` is an open descriptor of
  * the directory.
  */
-function shortPath(directory: string, fd: number): string {
+export function shortPath(directory: string, fd: number): string {
   if (Buffer.byteLength(join(directory, temporaryName())) <= MAX_SOCKET_PATH_BYTES) return directory
   if (fs.existsSync(`/proc/self/fd/${fd}`)) return `/proc/self/fd/${fd}`
   throw Object.assign(new Error('the path is too long for a socket'), { code: 'ENAMETOOLONG' })
@@ -123,7 +123,7 @@ async function highestIn(directory: string): Promise<number> {
   return Math.max(0, ...(await fs.promises.readdir(directory)).map(numberOf))
 }
 
-async function remove(path: string): Promise<void> {
+export async function remove(path: string): Promise<void> {
   await unless(['ENOENT'], fs.promises.unlink(path))
 }
 
@@ -138,7 +138,7 @@ async function unless(expected: readonly string[], operation: Promise<unknown>):
   }
 }
 
-function listen(path: string): Promise<net.Server> {
+export function listen(path: string): Promise<net.Server> {
   return new Promise((resolve, reject) => {
     const server = net.createServer((socket) => socket.destroy())
     server.once('error', reject)
@@ -152,7 +152,7 @@ function listen(path: string): Promise<net.Server> {
 }
 
 /** Tells whether a process listens on the socket. */
-function accepts(path: string): Promise<boolean> {
+export function accepts(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = net.connect({ path })
     socket.once('connect', () => {

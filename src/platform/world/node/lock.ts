@@ -15,9 +15,12 @@ import { platformProblem } from './platform.ts'
 /** Errors of file systems that do not support sockets or links, and of a path that is too long for a socket. */
 const UNSUPPORTED: readonly string[] = ['ENOTSUP', 'EOPNOTSUPP', 'EPERM', 'ENOSYS', 'EINVAL', 'ENAMETOOLONG']
 
+/** The sockets of the processes that share a directory (`shared-directory.ts`). */
+export const SOCKET_FOLDER = 'LOCK.d'
+
 /** Tells whether a file in a locked directory belongs to the lock. */
 export function isLockFile(name: string): boolean {
-  return name === 'LOCK' || isNameOfLock(name)
+  return name === 'LOCK' || name === SOCKET_FOLDER || isNameOfLock(name)
 }
 
 export async function takeLock(path: string): Promise<Result<DirectoryLock>> {
@@ -62,12 +65,18 @@ async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
  * sockets.
  */
 function withoutSocketLock(path: string, error: unknown): DirectoryLock {
-  const errno = errnoOf(error)
-  if (!UNSUPPORTED.includes(errno)) throw error
-  const weakness = `${path} cannot hold the lock that keeps out servers in other containers (${errno}): make sure that no other container uses this directory, or use a volume on a local disk`
+  const weakness = socketWeakness(path, error)
+  if (weakness === undefined) throw error
   return { release: () => undefined, weakness }
 }
 
-function onNetwork(path: string, name: string): string {
+/** Undefined unless the error means that the file system cannot hold sockets. */
+export function socketWeakness(path: string, error: unknown): string | undefined {
+  const errno = errnoOf(error)
+  if (!UNSUPPORTED.includes(errno)) return undefined
+  return `${path} cannot hold the lock that keeps out servers in other containers (${errno}): make sure that no other container uses this directory, or use a volume on a local disk`
+}
+
+export function onNetwork(path: string, name: string): string {
   return `${path} is on a network file system (${name}): the database can be damaged there, and servers on other machines are not kept out; move the directory to a local disk`
 }

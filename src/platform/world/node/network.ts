@@ -5,7 +5,14 @@
 import net from 'node:net'
 import tls from 'node:tls'
 import { err, failure, ok, PHRASE } from '../../base/index.ts'
-import { parseAddress, type Diagnostics, type DialOptions, type Network, type TlsOptions } from '../index.ts'
+import {
+  parseAddress,
+  socketPathOf,
+  type Diagnostics,
+  type DialOptions,
+  type Network,
+  type TlsOptions,
+} from '../index.ts'
 import { adoptSocket } from './connection.ts'
 import { createCredentials, textsOf, type Credentials } from './tls-credentials.ts'
 import { dialFailure } from './failures.ts'
@@ -110,12 +117,14 @@ function connect(
     }
     done(socket, revocations)
   }
-  const { tls: tlsOptions } = options
-  if (tlsOptions === undefined) return attempt(() => net.connect({ ...destination, noDelay: true }))
+  const { tls: tlsOptions, via = '' } = options
+  const path = socketPathOf(via)
+  const route = path === undefined ? (parseAddress(via) ?? destination) : { host: destination.host, path }
+  if (tlsOptions === undefined) return attempt(() => net.connect({ ...route, noDelay: true }))
   credentialsOf(tlsOptions).load((loaded) => {
     if (loaded instanceof Error) return done(loaded, NO_REVOCATIONS)
     const servername = tlsOptions.serverName ?? (net.isIP(destination.host) === 0 ? destination.host : '')
-    const secure = { ...destination, secureContext: loaded.context, servername, ALPNProtocols: ['h2'] }
+    const secure = { ...route, secureContext: loaded.context, servername, ALPNProtocols: ['h2'] }
     return attempt(() => tls.connect(secure), loaded.revocations)
   })
 }

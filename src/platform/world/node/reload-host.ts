@@ -1,4 +1,5 @@
-/** What the option `hotReload` needs to know about the application's process. */
+/** What hot reloads need to know about the application's process. */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { resolve } from 'node:path'
 import process from 'node:process'
 
@@ -7,6 +8,9 @@ const MAX_FRAMES = 50
 const FRAME = /^\s*at (?!async )(?:.*? \()?(.+):\d+:\d+\)?$/gm
 
 export const isProduction = (): boolean => process.env['NODE_ENV'] === 'production'
+
+/** Set while a job's handler runs. */
+export const jobContext: AsyncLocalStorage<true> = new AsyncLocalStorage()
 
 export const absolutePath = (path: string): string => resolve(path)
 

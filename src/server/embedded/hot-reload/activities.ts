@@ -12,6 +12,8 @@ export type EvaluationHost = {
   readonly isProduction: boolean
   /** Whether the running code was called by the module that called `Skein.start`. False if that is unknown. */
   readonly isInStartModule: () => boolean
+  /** An evaluation retires only its predecessor from the same file. */
+  readonly file?: string | undefined
 }
 
 /** Something that runs until it is stopped. */
@@ -27,22 +29,25 @@ export type Activity = {
 export type Evaluation = {
   /** Aborted when it is retired, or the server stops. */
   readonly signal: AbortSignal
-  /** Aborted when it is retired. Undefined in production. */
-  readonly retired: AbortSignal | undefined
+  /** Aborted when it is retired, and by `endStreams`. */
+  readonly retired: AbortSignal
   /** Stops the activity's predecessors. Call the result once it has ended. */
   readonly add: (activity: Activity) => () => void
   /** Stops only this evaluation's activities. */
   readonly stopActivities: () => void
-  /** For watches. Only the first `MAX_RETIRE_LISTENERS` are called. */
-  readonly onRetired: (close: () => void) => void
+  /** Its activities that are running now. */
+  readonly running: () => readonly Activity[]
+  /** Closes a watch when the evaluation is retired. Call the result once it has ended. */
+  readonly addStream: (close: () => void) => () => void
 }
 
 type Running = Activity & { readonly evaluation: number; readonly tick: object; isStopped: boolean }
 
+/** The reason of `Evaluation.retired` after `endStreams`. */
+export const SHUTDOWN = 'shutdown'
+
 const DRAIN_MS = 10_000
 const SUCCESSOR_WAIT_MS = 5_000
-/** Watches do not report their end, so those of requests would pile up. A module's own come first. */
-const MAX_RETIRE_LISTENERS = 1_000
 
 export class Activities {
   readonly #runtime: Runtime
@@ -51,9 +56,12 @@ export class Activities {
   readonly #live = new Set<AbortController>()
   /** The names of the activities that a reload has stopped, until they get a successor. */
   readonly #unreplaced = new Set<string>()
+  readonly #streams = new Set<{ readonly evaluation: number; readonly close: () => void }>()
+  /** The controllers of `Evaluation.retired`. */
+  readonly #unretired = new Set<AbortController>()
+  readonly #retireByFile = new Map<string | undefined, () => void>()
   #evaluations = 0
   #tick: object | undefined
-  #retirePrevious: (() => void) | undefined
   #cancelWarning: (() => void) | undefined
 
   constructor(runtime: Runtime) {
@@ -61,22 +69,27 @@ export class Activities {
   }
 
   begin(host: EvaluationHost): Evaluation {
-    if (!host.isProduction) this.#retirePrevious?.()
+    if (!host.isProduction) this.#retireByFile.get(host.file)?.()
     const evaluation = ++this.#evaluations
     const [ended, retired] = [new AbortController(), new AbortController()]
-    const listeners = new Set<() => void>()
+    const running = (): Running[] => [...this.#running].filter((one) => one.evaluation === evaluation && !one.isStopped)
+    const stopActivities = (): void => running().forEach((one) => this.#stop(one))
     this.#live.add(ended)
-    this.#retirePrevious = () => {
-      for (const { name, isStopped } of this.#running) if (!isStopped) this.#unreplaced.add(name)
+    this.#unretired.add(retired)
+    this.#retireByFile.set(host.file, () => {
+      for (const { name } of running()) this.#unreplaced.add(name)
+      this.#unretired.delete(retired)
       retired.abort()
-      for (const listener of listeners) listener()
-      listeners.clear()
-      this.stop()
+      for (const stream of this.#streams) if (stream.evaluation === evaluation) stream.close()
+      stopActivities()
+      this.#live.delete(ended)
+      ended.abort()
+      this.#cancelWarning?.()
       this.#warnUnlessReplaced()
-    }
+    })
     return {
       signal: ended.signal,
-      retired: host.isProduction ? undefined : retired.signal,
+      retired: retired.signal,
       add: (activity) => {
         const added = { ...activity, evaluation, tick: this.#currentTick(), isStopped: false }
         this.#running.add(added)
@@ -84,11 +97,12 @@ export class Activities {
         else this.#replace(added, host)
         return () => void this.#running.delete(added)
       },
-      stopActivities: () => {
-        for (const running of this.#running) if (running.evaluation === evaluation) this.#stop(running)
-      },
-      onRetired(listener) {
-        if (!host.isProduction && listeners.size < MAX_RETIRE_LISTENERS) listeners.add(listener)
+      stopActivities,
+      running,
+      addStream: (close) => {
+        const stream = { evaluation, close }
+        this.#streams.add(stream)
+        return () => void this.#streams.delete(stream)
       },
     }
   }
@@ -101,9 +115,16 @@ export class Activities {
   }
 
   /** The application's shutdown handler knows the workers of only one evaluation. */
-  async drain(): Promise<void> {
+  async drain(withinMs: number = DRAIN_MS): Promise<void> {
     for (const running of this.#running) this.#stop(running)
-    await Promise.all([...this.#running].map(async ({ drain }) => drain?.(DRAIN_MS)))
+    await Promise.all([...this.#running].map(async ({ drain }) => drain?.(withinMs)))
+  }
+
+  /** Closes all watches, cancels waits and resigns leaderships. */
+  endStreams(): void {
+    for (const retired of this.#unretired) retired.abort(SHUTDOWN)
+    this.#unretired.clear()
+    for (const { close } of this.#streams) close()
   }
 
   #replace(added: Running, host: EvaluationHost): void {
@@ -128,7 +149,7 @@ export class Activities {
     const world = this.#runtime.openWorld()
     const timer = world.clock.setTimer(SUCCESSOR_WAIT_MS, () => {
       const names = listOf([...this.#unreplaced])
-      const message = `a hot reload has stopped ${names}, without a successor. Unless you removed that code, call it from the module that calls Skein.start`
+      const message = `a hot reload has stopped ${names}, without a successor. Unless you removed that code, call it from the module that calls Skein.open or Skein.start`
       if (names !== '') this.#runtime.warn('not-reloaded', message)
       this.#unreplaced.clear()
       world.stop()

@@ -36,7 +36,7 @@ type SharedServer = {
 }
 
 /** The options by name, each in a comparable form. */
-type Settings = Readonly<Record<string, string | undefined>>
+export type Settings = Readonly<Record<string, string | undefined>>
 
 /** A development server that bundles the package may evaluate a new copy after each edit. */
 const MAX_CLIENTS = 32
@@ -71,15 +71,22 @@ async function findRunning({ servers, directory }: ReloadHost, settings: Setting
   await shared.stopping
   // This waits until the directory and the port are free.
   if (shared.server.signal.aborted) return stopShared(shared, servers).then(() => undefined)
-  const names = Object.keys({ ...settings, ...shared.settings })
-  const changed = names.filter((name) => settings[name] !== shared.settings[name])
+  refuseChanges(shared.server.address, shared.settings, settings)
+  return shared
+}
+
+export function changedSettings(before: Settings, after: Settings): readonly string[] {
+  return Object.keys({ ...after, ...before }).filter((name) => after[name] !== before[name])
+}
+
+export function refuseChanges(address: string, before: Settings, after: Settings): void {
+  const changed = changedSettings(before, after)
   if (changed.length > 0)
     refuse(
       'invalid-request',
-      `this process already runs the server at ${shared.server.address}, and a hot reload cannot change its ${listOf(changed)}`,
+      `this process already runs the server at ${address}, and a hot reload cannot change its ${listOf(changed)}`,
       'Restart the process, or undo the change.',
     )
-  return shared
 }
 
 async function launch(
@@ -106,7 +113,7 @@ async function launch(
 
 function handleOf(shared: SharedServer, runtime: Runtime, host: ReloadHost): EmbeddedServer {
   const { server, activities } = shared
-  const client = clientOf(shared, runtime)
+  const client = clientOfCopy(shared.clients, runtime.connect, () => runtime.connect(shared.clientOptions))
   const evaluation = activities.begin(host)
   const stop: EmbeddedServer['stop'] = async (options) => {
     const stopping = activities.drain().then(async () => stopShared(shared, host.servers, options))
@@ -133,19 +140,20 @@ async function stopShared(
   for (const [directory, other] of running) if (other === shared) running.delete(directory)
 }
 
-function clientOf({ server, clients, clientOptions }: SharedServer, { connect }: Runtime): Client {
-  const client = clients.get(connect) ?? connect(clientOptions)
-  clients.set(connect, client)
-  for (const [copy, oldest] of clients) {
-    if (clients.size <= MAX_CLIENTS || oldest === server.client) continue
-    oldest.close()
-    clients.delete(copy)
+/** The client of one copy of the package. That of the first copy is never evicted. */
+export function clientOfCopy(clients: Map<object, Client>, copy: object, connect: () => Client): Client {
+  const client = clients.get(copy) ?? connect()
+  clients.set(copy, client)
+  const [, oldest] = clients
+  if (clients.size > MAX_CLIENTS && oldest !== undefined) {
+    oldest[1].close()
+    clients.delete(oldest[0])
   }
   return client
 }
 
 /** Also validates the options. Only the first start warns about them. */
-function settingsOf(given: Options, dataDirectory: string): Settings {
+export function settingsOf(given: Options, dataDirectory: string): Settings {
   const { server, ...others } = resolveStartOptions(given, () => undefined)
   // The default of `cluster` repeats other options.
   const { cluster }: Partial<StartOptions> = given

@@ -1,19 +1,27 @@
 /** A facade of the shared client that reports an evaluation's long-lived calls. Its other calls outlive the evaluation. */
-import { withWorkerTracking, type Client, type Election, type JobQueue } from '../../../client/index.ts'
+import { createSignals, withWorkerTracking, type Client, type Election, type JobQueue } from '../../../client/index.ts'
 import type { Bytes, HoldOptions, WaitOptions } from '../../../client/index.ts'
 import { text } from '../../../platform/base/index.ts'
-import type { Evaluation } from './activities.ts'
+import { SHUTDOWN, type Evaluation } from './activities.ts'
+
+const signals = createSignals()
 
 /** The methods of clients, spaces and views that return something to close, and those that return another view. */
 const WATCHING: readonly string[] = ['watch', 'follow', 'followAll']
-const DERIVING: readonly string[] = ['with', 'map']
+const DERIVING: readonly string[] = ['with', 'map', 'partition']
 
-export function trackedClient(client: Client, evaluation: Evaluation, space: string = 'default'): Client {
+/** `adaptQueue` wraps each queue once more. */
+export type Tracking = Evaluation & { readonly adaptQueue?: <T, R>(queue: JobQueue<T, R>) => JobQueue<T, R> }
+
+export function trackedClient(client: Client, evaluation: Tracking, space: string = 'default'): Client {
   const nameOf = (queue: Bytes): string =>
     `${typeof queue === 'string' ? queue : text(queue)}${space === 'default' ? '' : ` in ${space}`}`
   const tracked: Client = {
     ...trackedWatches(client, evaluation),
-    queue: (name, codec) => trackedQueue(client.queue(name, codec), evaluation, nameOf(name)),
+    queue(name, codec) {
+      const queue = trackedQueue(client.queue(name, codec), evaluation, nameOf(name))
+      return evaluation.adaptQueue?.(queue) ?? queue
+    },
     election: (name) => trackedElection(client.election(name), evaluation),
     space: ((name: string, kind: never) => {
       const opened: object = client.space(name, kind)
@@ -56,25 +64,24 @@ function trackedQueue<T, R>(queue: JobQueue<T, R>, evaluation: Evaluation, name:
 
 function trackedElection(election: Election, evaluation: Evaluation): Election {
   const { retired } = evaluation
-  if (retired === undefined) return election
   return {
     ...election,
     async campaign(value, options) {
       const leadership = await untilRetired(evaluation, options, async (limits) => election.campaign(value, limits))
       // The lease expires if the resignation fails.
       const resign = (): void => void leadership.resign().catch(() => undefined)
-      // Node.js warns about more than ten listeners on one signal.
-      const reloaded = AbortSignal.any([retired])
-      if (reloaded.aborted) resign()
-      else reloaded.addEventListener('abort', resign)
-      leadership.signal.addEventListener('abort', () => reloaded.removeEventListener('abort', resign))
+      if (retired.aborted) resign()
+      else leadership.signal.addEventListener('abort', signals.on(retired, resign))
       return leadership
     },
     async *observe(options) {
+      const { signal, release } = anyOf([options?.signal, retired])
       try {
-        yield* election.observe(withSignal(options, retired))
+        yield* election.observe({ ...options, signal })
       } catch (error) {
-        await rethrowUnlessRetired(error, retired, options?.signal)
+        if (retired.reason !== SHUTDOWN) await rethrowUnlessRetired(error, retired, options?.signal)
+      } finally {
+        release()
       }
     },
   }
@@ -86,16 +93,24 @@ async function untilRetired<T>(
   options: (HoldOptions & WaitOptions) | undefined,
   wait: (options: (HoldOptions & WaitOptions) | undefined) => Promise<T>,
 ): Promise<T> {
-  if (retired === undefined) return wait(options)
+  const { signal, release } = anyOf([options?.signal, retired])
   try {
-    return await wait(withSignal(options, retired))
+    return await wait({ ...options, signal })
   } catch (error) {
     return rethrowUnlessRetired(error, retired, options?.signal)
+  } finally {
+    release()
   }
 }
 
-function withSignal(options: WaitOptions | undefined, signal: AbortSignal): WaitOptions {
-  return { ...options, signal: options?.signal === undefined ? signal : AbortSignal.any([options.signal, signal]) }
+/** `AbortSignal.any` leaks on a long-lived signal in Node.js 20. */
+function anyOf(sources: readonly (AbortSignal | undefined)[]): { signal: AbortSignal; release: () => void } {
+  const controller = new AbortController()
+  const unsubscribes = sources.map((source) => {
+    if (source?.aborted === true) controller.abort(source.reason)
+    return signals.on(source, () => controller.abort(source?.reason))
+  })
+  return { signal: controller.signal, release: () => unsubscribes.forEach((unsubscribe) => unsubscribe()) }
 }
 
 /**
@@ -117,11 +132,47 @@ function trackedWatches<T extends object>(target: T, evaluation: Evaluation): T 
     const method: unknown = Reflect.get(target, name)
     if (typeof method !== 'function') continue
     Reflect.set(tracked, name, (...given: unknown[]) => {
-      const result = Reflect.apply(method, target, given) as { close(): void }
+      const result = Reflect.apply(method, target, given) as Stream
       if (DERIVING.includes(name)) return trackedWatches(result, evaluation)
-      evaluation.onRetired(() => result.close())
+      trackStream(result, evaluation, name === 'watch' ? given : undefined)
       return result
     })
   }
   return tracked
+}
+
+type Stream = AsyncIterable<unknown> & AsyncDisposable & { close(): void }
+
+/** Tracks a stream until it is closed. A watch also ends with its iterator, and with the signal in its arguments. */
+function trackStream(stream: Stream, evaluation: Evaluation, watchArguments: readonly unknown[] | undefined): void {
+  const [close, iterate] = [stream.close.bind(stream), stream[Symbol.asyncIterator].bind(stream)]
+  const signal = (watchArguments?.at(-1) as WaitOptions | undefined)?.signal
+  if (signal?.aborted === true) return
+  const remove = evaluation.addStream(() => stream.close())
+  const unsubscribe = signals.on(signal, remove)
+  const forget = (): void => {
+    remove()
+    unsubscribe()
+  }
+  stream.close = () => {
+    forget()
+    close()
+  }
+  stream[Symbol.asyncDispose] = async () => stream.close()
+  if (watchArguments === undefined) return
+  stream[Symbol.asyncIterator] = () => {
+    const iterator = iterate()
+    return {
+      ...iterator,
+      next() {
+        const next = iterator.next()
+        next.then(({ done }) => done === true && forget(), forget)
+        return next
+      },
+      async return() {
+        forget()
+        return iterator.return?.() ?? { done: true, value: undefined }
+      },
+    }
+  }
 }

@@ -5,4 +5,5 @@
  *
  * Never: exits the application's process.
  */
+export { openOnNode } from './open.ts'
 export { startOnNode } from './start.ts'

@@ -3,6 +3,7 @@ import { bindContext } from '../../../platform/world/index.ts'
 import {
   absolutePath,
   asyncContext,
+  buildOutputOf,
   callingFiles,
   currentSandbox,
   guardExitHandler,
@@ -20,13 +21,8 @@ import { startInThread } from './thread.ts'
 /** Global, because each of an application's bundles may have a copy of this file. */
 const SERVERS: unique symbol = Symbol.for('skein.servers')
 
-export async function startOnNode(
-  given: StartOptions | SingleServerOptions,
-  listener: OnEvent | undefined,
-  connect: Runtime['connect'],
-): Promise<EmbeddedServer> {
-  const onEvent = bindContext(asyncContext, listener)
-  const runtime: Runtime = {
+export function nodeRuntime(connect: Runtime['connect']): Runtime {
+  return {
     openWorld: (onFail) =>
       sandboxWorld() ??
       openNodeWorld(onFail ? { tracing: loadTracing(), walThread: true, onFail } : { onFail: () => undefined }),
@@ -38,7 +34,19 @@ export async function startOnNode(
     warn,
     guardExitHandler,
   }
+}
+
+export async function startOnNode(
+  given: StartOptions | SingleServerOptions,
+  listener: OnEvent | undefined,
+  connect: Runtime['connect'],
+): Promise<EmbeddedServer> {
+  const onEvent = bindContext(asyncContext, listener)
+  const runtime = nodeRuntime(connect)
   const options = currentSandbox()?.adapt(given) ?? given
+  const isOnDisk = currentSandbox() === undefined && typeof options?.dataDirectory === 'string'
+  const output = isOnDisk ? buildOutputOf(options.dataDirectory) : undefined
+  if (output !== undefined) warn('data-in-build-output', `${output.message}. ${output.hint}`)
   // Without a directory, the ordinary start reports that.
   if (options?.hotReload !== true || typeof options.dataDirectory !== 'string')
     return startEmbedded(runtime, options, onEvent)

@@ -1,0 +1,99 @@
+/**
+ * The sockets by which processes share a data directory. They are in the file system, so they reach other containers on
+ * the same volume, and in a folder that only its owner may enter.
+ *
+ * The folder has a lock of its own, the claim. It spares the other processes a thread that would only fail on the
+ * directory lock, and tells a server that is still starting from one that will never offer the sockets.
+ */
+import { randomBytes } from 'node:crypto'
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { failure, SkeinError } from '../../base/index.ts'
+import type { SharedDirectory } from '../index.ts'
+import { diskFailure } from './failures.ts'
+import { networkFileSystemOf } from './file-systems.ts'
+import { accepts, listen, lockBySocket, remove, shortPath } from './lock-socket.ts'
+import { onNetwork, SOCKET_FOLDER, socketWeakness } from './lock.ts'
+
+const STANDBY = 'standby-'
+const SERVER_SOCKETS = ['clients', 'status'] as const
+
+/** `directory` must exist. Rejects if its lock has a weakness. */
+export async function openSharedDirectory(directory: string): Promise<SharedDirectory> {
+  const network = await networkFileSystemOf(directory)
+  if (network !== undefined) throw weakLock(onNetwork(directory, network))
+  const folder = join(directory, SOCKET_FOLDER)
+  const fail = (error: unknown): never => {
+    throw lockError(directory, error)
+  }
+  const { path, close } = await openFolder(folder).catch(fail)
+  return {
+    sockets: { clients: `unix:${path}/clients`, status: `unix:${path}/status` },
+    claim: async () => claim(folder).catch(fail),
+    standBy: async () => standBy(path).catch(fail),
+    hasStandby: async () => sweepStandbys(path).catch(fail),
+    close,
+  }
+}
+
+/** Returns a path that is short enough for sockets, and valid until `close`. */
+async function openFolder(folder: string): Promise<{ readonly path: string; readonly close: () => void }> {
+  await fs.promises.mkdir(folder, { recursive: true, mode: 0o700 })
+  // A copy of the directory, or Kubernetes' fsGroup, may have widened the mode.
+  await fs.promises.chmod(folder, 0o700)
+  const fd = fs.openSync(folder, 'r')
+  try {
+    return { path: shortPath(folder, fd), close: () => fs.closeSync(fd) }
+  } catch (error) {
+    fs.closeSync(fd)
+    throw error
+  }
+}
+
+async function claim(folder: string): Promise<(() => void) | undefined> {
+  const lock = await lockBySocket(folder)
+  if (lock === undefined) return undefined
+  try {
+    // A server that crashed has left them behind.
+    for (const name of SERVER_SOCKETS) await remove(join(folder, name))
+    return lock.release
+  } catch (error) {
+    lock.release()
+    throw error
+  }
+}
+
+async function standBy(folder: string): Promise<() => void> {
+  await sweepStandbys(folder)
+  const socket = await listen(join(folder, `${STANDBY}${randomBytes(6).toString('hex')}`))
+  return () => void socket.close()
+}
+
+/** Removes the sockets of standbys that have crashed, and returns whether any is left. */
+async function sweepStandbys(folder: string): Promise<boolean> {
+  let isAnyAlive = false
+  for (const name of await fs.promises.readdir(folder)) {
+    if (!name.startsWith(STANDBY)) continue
+    if (await accepts(join(folder, name))) isAnyAlive = true
+    else await remove(join(folder, name))
+  }
+  return isAnyAlive
+}
+
+function lockError(directory: string, error: unknown): SkeinError {
+  const { syscall } = error as NodeJS.ErrnoException
+  const weakness = syscall === 'chmod' ? undefined : socketWeakness(directory, error)
+  if (weakness !== undefined) return weakLock(weakness)
+  const cause = diskFailure('lock', directory, error)
+  if (cause.code !== 'permission-denied') return new SkeinError(cause)
+  return new SkeinError({
+    ...cause,
+    hint: 'Run every process that opens this `dataDirectory` as the user who owns it.',
+  })
+}
+
+function weakLock(weakness: string): SkeinError {
+  const hint =
+    'Use a local disk. If only one process ever opens the directory, also in a deploy, set `singleProcess: true`.'
+  return new SkeinError({ ...failure('invalid-request', weakness), hint })
+}

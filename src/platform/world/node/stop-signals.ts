@@ -1,0 +1,109 @@
+/**
+ * Handles SIGTERM and SIGINT for `skein.start()`. The process's other listeners run at once, so that a framework drains
+ * its requests meanwhile. Only the end of the process is deferred until the stores have stopped: the signal's default
+ * action, or a call of `process.exit`, which Next.js and Nitro make when their last request has finished.
+ */
+import { constants } from 'node:os'
+import process from 'node:process'
+import type { StopSignal } from '../index.ts'
+import type { Variables } from './environment.ts'
+import { observeHttpRequests } from './http-requests.ts'
+
+const SIGNALS = ['SIGTERM', 'SIGINT'] as const
+/** npm and development servers forward a Ctrl-C that the terminal has already sent to the whole process group. */
+const DUPLICATE_SECONDS = 1
+
+type Signal = (typeof SIGNALS)[number]
+type StopStore = (signal: StopSignal) => Promise<void>
+/** What would have ended the process by now. */
+type Ending =
+  | { readonly type: 'exit'; readonly code: Parameters<typeof process.exit>[0] }
+  | { readonly type: 'signal'; readonly signal: Signal }
+type Shutdown = { readonly sinceSeconds: number; readonly hurry: AbortController; ending: Ending | undefined }
+
+/** Global, because each of an application's bundles may have a copy of this file. */
+const HANDLER: unique symbol = Symbol.for('skein.stopSignals')
+const globals = globalThis as { [HANDLER]?: SignalHandler | undefined }
+
+/** Calls `stop` at a signal, until the result is called. */
+export function handleStopSignals(stop: StopStore): () => void {
+  return (globals[HANDLER] ??= new SignalHandler()).add(stop)
+}
+
+/** The time from the stop signal to SIGKILL, by the platform's default. That of Docker is the fallback. */
+export function platformGracePeriodMs(variables: Variables = process.env): number {
+  if (variables['pm_id'] !== undefined) return Number(variables['kill_timeout']) || 1_600
+  if (variables['FLY_MACHINE_ID'] !== undefined) return 5_000
+  return variables['KUBERNETES_SERVICE_HOST'] === undefined ? 10_000 : 30_000
+}
+
+class SignalHandler {
+  readonly #stores = new Set<StopStore>()
+  readonly #requests = observeHttpRequests()
+  readonly #listeners = SIGNALS.map((signal) => ({ signal, listener: () => this.#onSignal(signal) }))
+  #shutdown: Shutdown | undefined
+
+  constructor() {
+    // First, because another listener may exit at once.
+    for (const { signal, listener } of this.#listeners) process.prependListener(signal, listener)
+  }
+
+  add(stop: StopStore): () => void {
+    this.#stores.add(stop)
+    return () => {
+      if (this.#stores.delete(stop) && this.#stores.size === 0 && this.#shutdown === undefined) this.#uninstall()
+    }
+  }
+
+  #uninstall(): void {
+    for (const { signal, listener } of this.#listeners) process.off(signal, listener)
+    this.#requests.close()
+    globals[HANDLER] = undefined
+  }
+
+  #onSignal(signal: Signal): void {
+    const isFirst = this.#shutdown === undefined
+    const shutdown = (this.#shutdown ??= {
+      sinceSeconds: process.uptime(),
+      hurry: new AbortController(),
+      ending: undefined,
+    })
+    if (!hasOtherHandler(signal)) shutdown.ending ??= { type: 'signal', signal }
+    if (isFirst) void this.#stopStores(shutdown)
+    else if (signal === 'SIGINT' && process.uptime() - shutdown.sinceSeconds > DUPLICATE_SECONDS) shutdown.hurry.abort()
+  }
+
+  async #stopStores(shutdown: Shutdown): Promise<void> {
+    const exit = Reflect.get(process, 'exit')
+    Reflect.set(process, 'exit', (code?: number): void => {
+      if (shutdown.ending?.type !== 'exit') shutdown.ending = { type: 'exit', code }
+    })
+    const haveFinished = this.#requests.drain()
+    // Next.js runs the callbacks of `after` between its last response and its exit.
+    const awaitsExit = process.title.startsWith('next-server') && process.env['NEXT_MANUAL_SIG_HANDLE'] === undefined
+    const isDrained = (): boolean => shutdown.ending?.type === 'exit' || (!awaitsExit && haveFinished())
+    await Promise.allSettled([...this.#stores].map(async (stop) => stop({ isDrained, hurry: shutdown.hurry.signal })))
+    Reflect.set(process, 'exit', exit)
+    this.#uninstall()
+    if (shutdown.ending !== undefined) end(shutdown.ending)
+  }
+}
+
+/** The listeners of the package `signal-exit` do not count: they act only if they are the last. */
+function hasOtherHandler(signal: Signal): boolean {
+  const emitters = [
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+    Reflect.get(process, '__signal_exit_emitter__'),
+  ] as readonly ({ readonly count?: number } | undefined)[]
+  const passive = emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
+  return process.listenerCount(signal) > 1 + passive
+}
+
+function end(ending: Ending): void {
+  if (ending.type === 'exit') process.exit(ending.code ?? process.exitCode)
+  // Only passive listeners are left. A real signal would not reach them before an idle process exits.
+  process.emit(ending.signal, ending.signal)
+  process.kill(process.pid, ending.signal)
+  // The kernel takes no default action for the first process of a container.
+  process.exit(128 + constants.signals[ending.signal])
+}

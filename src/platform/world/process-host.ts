@@ -1,0 +1,26 @@
+/** What `Skein.open` needs from the operating system beyond a `World`. */
+import type { Address } from './network.ts'
+
+/** A data directory that several processes have opened. Its methods reject with a `SkeinError`. */
+export interface SharedDirectory {
+  /** The server's Unix sockets. */
+  readonly sockets: { readonly clients: Address; readonly status: Address }
+  /**
+   * Takes the right to start the server, and returns its release. Undefined if another process has it. The server still
+   * takes the directory lock.
+   */
+  claim(): Promise<(() => void) | undefined>
+  /** Announces that this process takes over as soon as the server ends, and returns the withdrawal. */
+  standBy(): Promise<() => void>
+  hasStandby(): Promise<boolean>
+  /** Call it after the server has closed its sockets. */
+  close(): void
+}
+
+/** A SIGTERM or SIGINT that is being handled. */
+export type StopSignal = {
+  /** Whether the process's HTTP servers have finished their requests. */
+  readonly isDrained: () => boolean
+  /** Aborted by a second Ctrl-C. */
+  readonly hurry: AbortSignal
+}

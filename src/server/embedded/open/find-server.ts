@@ -1,0 +1,80 @@
+/** Links a process to its directory's server, and starts that server if no other process does. */
+import { failure, SkeinError, type Result } from '../../../platform/base/index.ts'
+import type { SharedDirectory } from '../../../platform/world/index.ts'
+import { startError } from '../runtime.ts'
+import { waitFor, type Obstacle } from '../waiting.ts'
+import type { OpenHost } from './host.ts'
+import { localLink, remoteLink, type Link, type LinkRequest } from './links.ts'
+import type { ResolvedOpenOptions } from './options.ts'
+
+export const NO_SERVER: Obstacle = {
+  why: 'the server of the data directory is starting',
+  hint: 'Wait longer. A server that joins a cluster needs its quorum.',
+}
+/** How long a process that has not called `start` leaves the takeover to one that has, which may be paused. */
+const STANDBY_LEAD_MS = 3_000
+/** A killed process releases its claim and the directory lock one after the other. */
+const LOCK_LAG_MS = 300
+const POLL_MS = 20
+
+/** Creates the data directory, unless a build runs or would delete it. Undefined if it is not shared. */
+export async function prepareDirectory(
+  host: OpenHost,
+  { server: { dataDirectory }, singleProcess }: ResolvedOpenOptions,
+): Promise<SharedDirectory | undefined> {
+  const build = host.runningBuild()
+  if (build !== undefined)
+    throw new SkeinError({
+      ...failure(
+        'invalid-request',
+        `Skein opens no store during ${build}. Render this page or route at request time: \`await connection()\` in Next.js, or turn off its prerendering`,
+      ),
+      hint: "Move requests from a module's top level into `skein.onStart`.",
+    })
+  return waitFor(host.runtime, 'creating the data directory', {}, async ({ world: { disk } }) => {
+    const output = host.buildOutputOf(dataDirectory)
+    if (output !== undefined) {
+      const names = await new Promise<Result<readonly string[]>>((done) => disk.list(dataDirectory, done))
+      if (!names.ok || !names.value.includes('identity.json')) throw new SkeinError(output)
+      host.runtime.warn('data-in-build-output', `${output.message}. ${output.hint}`)
+    }
+    const created = await new Promise<Result<void>>((done) => disk.makeDirectory(dataDirectory, done))
+    if (!created.ok) throw startError(created.error)
+    return singleProcess ? undefined : host.openSharedDirectory?.(dataDirectory)
+  })
+}
+
+export async function findServer(
+  request: LinkRequest,
+  directory: SharedDirectory,
+  isStandby: () => boolean,
+): Promise<Link> {
+  return waitFor(request.runtime, 'opening the store', { signal: request.signal }, async (wait) => {
+    const { clock } = wait.world
+    const beganMs = clock.monotonicMs()
+    let firstClaimMs: number | undefined
+    for (; ; await wait.pause(NO_SERVER, POLL_MS)) {
+      const remote = await remoteLink(request, directory)
+      if (remote !== undefined) return remote
+      const isPatient = !isStandby() && clock.monotonicMs() - beganMs < STANDBY_LEAD_MS
+      if (isPatient && (await directory.hasStandby())) continue
+      const release = await directory.claim()
+      if (release === undefined) continue
+      firstClaimMs ??= clock.monotonicMs()
+      try {
+        return await localLink(request, { sockets: directory.sockets, release })
+      } catch (error) {
+        release()
+        if (!(error instanceof SkeinError) || error.code !== 'data-in-use') throw error
+        if (clock.monotonicMs() - firstClaimMs > LOCK_LAG_MS) throw unshared(error)
+      }
+    }
+  })
+}
+
+function unshared({ message, details }: SkeinError): SkeinError {
+  return new SkeinError({
+    ...failure('data-in-use', `${message}, which does not share it: stop that first`, details),
+    hint: 'Stop that process first. Only `Skein.open` without `singleProcess` shares a directory, since 0.10.0.',
+  })
+}

@@ -1,0 +1,73 @@
+/** The network of an opened store's client. It holds dials back until there is a server, and an awaited restore is over. */
+import { refusedDial } from '../../../client/index.ts'
+import { err, type Failure, type SkeinError } from '../../../platform/base/index.ts'
+import type { Address, Network, World } from '../../../platform/world/index.ts'
+import { restoreObstacle } from '../ready.ts'
+import type { Runtime } from '../runtime.ts'
+import { sleep } from '../waiting.ts'
+import type { Attachment } from './attachment.ts'
+
+const RESTORE_POLL_MS = 100
+const REDIAL_MS = 20
+/** A server that is stopping or gone. */
+const ABSENT: readonly unknown[] = ['ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EAGAIN', 'UNKNOWN']
+
+export class Gate {
+  readonly #runtime: Runtime
+  readonly #attachment: Attachment
+  /** The endpoint of the directory's server. The others are its peers. */
+  readonly #ownAddress: Address
+  #opened: Promise<void> | undefined
+  #whyUnrestored: string | undefined
+
+  constructor(runtime: Runtime, attachment: Attachment, ownAddress: Address) {
+    this.#runtime = runtime
+    this.#attachment = attachment
+    this.#ownAddress = ownAddress
+  }
+
+  get problem(): string | undefined {
+    return this.#attachment.problem ?? this.#whyUnrestored
+  }
+
+  async open(): Promise<void> {
+    return (this.#opened ??= this.#awaitRestore().catch((error: unknown) => {
+      this.#opened = undefined
+      throw error
+    }))
+  }
+
+  networkOf({ network, clock }: World): Network {
+    const dial: Network['dial'] = (address, options, opened) => {
+      const dialOwn = (via: Address): void =>
+        network.dial(address, { ...options, via }, (dialled) => {
+          if (dialled.ok) return opened(dialled)
+          if (!isAbsent(dialled.error)) return opened(err(refusedDial(dialled.error)))
+          return void clock.setTimer(REDIAL_MS, () => dial(address, options, opened))
+        })
+      const isOwn = address === this.#ownAddress
+      this.open()
+        .then(async () =>
+          isOwn ? dialOwn((await this.#attachment.link()).via) : network.dial(address, options, opened),
+        )
+        .catch((error: SkeinError) => clock.setTimer(0, () => void opened(err(refusedDial(error)))))
+    }
+    return { listen: (...given) => network.listen(...given), dial, whyHeld: () => this.problem }
+  }
+
+  async #awaitRestore(): Promise<void> {
+    for (; ; await sleep(this.#runtime, RESTORE_POLL_MS)) {
+      const link = await this.#attachment.link()
+      if (!link.awaitsRestore) break
+      const condition = await link.condition()
+      // A server without a leader may have applied only a part of its log.
+      if (condition?.status.leader === undefined) continue
+      const obstacle = restoreObstacle(condition)
+      if (obstacle === undefined) break
+      this.#whyUnrestored = `waiting for a restore: ${obstacle.why}. ${obstacle.hint}`
+    }
+    this.#whyUnrestored = undefined
+  }
+}
+
+const isAbsent = ({ details }: Failure): boolean => ABSENT.includes(details?.['errno'] ?? 'UNKNOWN')

@@ -1,0 +1,31 @@
+/** What `Skein.open` needs from its process. `../node/open.ts` provides it. */
+import type { Client, ClientOptions } from '../../../client/index.ts'
+import type { Failure } from '../../../platform/base/index.ts'
+import type { Network, SharedDirectory, StopSignal, World } from '../../../platform/world/index.ts'
+import type { Runtime } from '../runtime.ts'
+
+export type OpenHost = {
+  readonly runtime: Runtime
+  /** Its identity is that of this copy of the package. */
+  readonly connectThrough: (
+    networkOf: (world: World) => Network,
+    options: ClientOptions,
+    onFailed: (violation: Error) => void,
+  ) => Client
+  /** `NODE_ENV`. */
+  readonly mode: string | undefined
+  /** The file that has called `Skein.open`. */
+  readonly file: string | undefined
+  /** The application's files on the stack. */
+  readonly callers: () => readonly string[]
+  readonly gracePeriodMs: number
+  readonly absolutePath: (path: string) => string
+  readonly runningBuild: () => string | undefined
+  readonly buildOutputOf: (directory: string) => Failure | undefined
+  /** Undefined where a directory has only one process. */
+  readonly openSharedDirectory: ((directory: string) => Promise<SharedDirectory>) | undefined
+  readonly handleStopSignals: ((stop: (signal: StopSignal) => Promise<void>) => () => void) | undefined
+  /** Binds a function to the caller's asynchronous context. */
+  readonly bind: <F>(body: F) => F
+  readonly jobContext: { run<T>(value: true, body: () => T): T; getStore(): true | undefined }
+}

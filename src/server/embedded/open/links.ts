@@ -1,0 +1,139 @@
+/** A process's link to its directory's server, which it either runs, or reaches through the directory's sockets. */
+import {
+  concatBytes,
+  EMPTY,
+  MAX_SUPPORTED_LEVEL,
+  failure,
+  text,
+  unsupportedLevel,
+} from '../../../platform/base/index.ts'
+import type { Address, Connection, SharedDirectory } from '../../../platform/world/index.ts'
+import type { SharedCondition, StatusReport } from '../../index.ts'
+import { launchServer } from '../life-cycle.ts'
+import { startError, type OnEvent, type Runtime } from '../runtime.ts'
+import type { ResolvedOptions } from '../start-options.ts'
+import type { EmbeddedServer } from '../types.ts'
+
+export type Link = {
+  /** Undefined if another process runs it. */
+  readonly server: EmbeddedServer | undefined
+  readonly address: Address
+  /** Where this process's client connects. */
+  readonly via: Address
+  readonly clusterId: bigint
+  readonly awaitsRestore: boolean
+  readonly condition: () => Promise<SharedCondition | undefined>
+  /** Resolves once another server can start, or the link is closed. */
+  readonly ended: Promise<void>
+  readonly close: () => Promise<void>
+}
+
+export type LinkRequest = {
+  readonly runtime: Runtime
+  readonly options: ResolvedOptions
+  readonly onEvent: OnEvent
+  readonly signal: AbortSignal
+}
+
+const DIAL_TIMEOUT_MS = 2_000
+const NEWLINE = 10
+
+/** Starts the server in this process. `release` is called once it has stopped. */
+export async function localLink(
+  { runtime, options, onEvent, signal }: LinkRequest,
+  claimed?: Pick<SharedDirectory, 'sockets'> & { readonly release: () => void },
+): Promise<Link> {
+  const awaitsRestore = options.awaitRestore
+  const sharing = claimed && { ...claimed.sockets, awaitsRestore }
+  const shared = { ...options, server: { ...options.server, ...(sharing && { sharing }) } }
+  const { server, clusterId, condition } = await launchServer(runtime, shared, { onEvent }, signal)
+  const ended = new Promise<void>((resolve) => {
+    if (server.signal.aborted) resolve()
+    else server.signal.addEventListener('abort', () => resolve())
+  })
+    .then(async () => server.stop())
+    .finally(claimed?.release)
+  const { address } = server
+  const close = async (): Promise<void> => server.stop().then(async () => ended)
+  return { server, address, via: sharing?.clients ?? address, clusterId, awaitsRestore, condition, ended, close }
+}
+
+/** Undefined unless a server answers. Rejects if this process could not take over from it. */
+export async function remoteLink(
+  { runtime, options, signal }: LinkRequest,
+  { sockets }: SharedDirectory,
+): Promise<Link | undefined> {
+  const status = new StatusConnection(runtime, sockets.status)
+  const close = async (): Promise<void> => status.close()
+  const cancel = (): void => status.close()
+  signal.addEventListener('abort', cancel)
+  const report = await status.request()
+  signal.removeEventListener('abort', cancel)
+  if (report?.condition === undefined) return close().then(() => undefined)
+  const { name, dataDirectory } = options.server
+  if (report.name !== name || report.level > MAX_SUPPORTED_LEVEL) {
+    status.close()
+    if (report.name === name) throw startError(unsupportedLevel(report.level, dataDirectory))
+    throw startError(failure('data-mismatch', `${dataDirectory} belongs to the server ${report.name}, not to ${name}`))
+  }
+  return {
+    server: undefined,
+    address: report.address,
+    via: sockets.clients,
+    clusterId: BigInt(report.clusterId),
+    awaitsRestore: report.awaitsRestore || options.awaitRestore,
+    condition: async () => (await status.request())?.condition,
+    ended: status.closed,
+    close,
+  }
+}
+
+/** The client of `status-socket.ts`. Concurrent requests share one response. */
+class StatusConnection {
+  readonly closed: Promise<void>
+  readonly #world: ReturnType<Runtime['openWorld']>
+  #onClosed = (): void => {}
+  #state: Connection | 'dialling' | 'closed' = 'dialling'
+  #received: Uint8Array = EMPTY
+  readonly #waiting: ((report: StatusReport | undefined) => void)[] = []
+
+  constructor(runtime: Runtime, via: Address) {
+    this.closed = new Promise((resolve) => (this.#onClosed = resolve))
+    this.#world = runtime.openWorld()
+    this.#world.network.dial('localhost:0', { via, timeoutMs: DIAL_TIMEOUT_MS }, (dialled) => {
+      if (!dialled.ok) return void this.close()
+      this.#state = dialled.value
+      if (this.#waiting.length > 0) this.#send()
+      return { onData: (bytes) => this.#receive(bytes), onDrain() {}, onClose: () => this.close() }
+    })
+  }
+
+  /** Resolves with undefined if the connection closes first. */
+  async request(): Promise<StatusReport | undefined> {
+    if (this.#state === 'closed') return undefined
+    if (this.#waiting.length === 0) this.#send()
+    return new Promise((resolve) => void this.#waiting.push(resolve))
+  }
+
+  close(): void {
+    this.#state = 'closed'
+    this.#world.stop()
+    this.#respond(undefined)
+    this.#onClosed()
+  }
+
+  #send(): void {
+    if (typeof this.#state === 'object') this.#state.write(Uint8Array.of(NEWLINE))
+  }
+
+  #receive(bytes: Uint8Array): void {
+    const line = concatBytes([this.#received, bytes])
+    const isWhole = line.at(-1) === NEWLINE
+    this.#received = isWhole ? EMPTY : line
+    if (isWhole) this.#respond(JSON.parse(text(line)) as StatusReport)
+  }
+
+  #respond(report: StatusReport | undefined): void {
+    for (const resolve of this.#waiting.splice(0)) resolve(report)
+  }
+}

@@ -1,0 +1,76 @@
+/** `Skein.open`: each call gets a handle of its own, so that a hot reload knows what the old code has started. */
+import { refuse } from '../../../platform/base/index.ts'
+import { changedSettings, refuseChanges } from '../hot-reload/shared-server.ts'
+import { trackedClient } from '../hot-reload/tracked-client.ts'
+import type { OnEvent } from '../runtime.ts'
+import { deferredQueue } from './deferred-queue.ts'
+import type { OpenHost } from './host.ts'
+import { OpenedDirectory } from './opened-directory.ts'
+import { resolveOpenOptions, type ResolvedOpenOptions } from './options.ts'
+import type { OpenedSkein, OpenOptions } from './types.ts'
+
+/** A build has neither the secrets nor the addresses of production, and opens nothing. */
+const BUILD_OPTIONS: OpenOptions = { dataDirectory: 'unopened' }
+
+/** `directories` has those of the process, by absolute path. */
+export function openSkein(
+  host: OpenHost,
+  directories: Map<string, OpenedDirectory>,
+  given: OpenOptions,
+  onEvent: OnEvent | undefined,
+): OpenedSkein {
+  if (onEvent !== undefined && typeof onEvent !== 'function')
+    refuse('invalid-request', 'the second argument of Skein.open must be a function, which receives events')
+  const options = resolveOpenOptions(host, host.runningBuild() === undefined ? given : BUILD_OPTIONS)
+  const directory = directoryOf(host, directories, options)
+  const shared = directory.clientFor(host)
+  Object.assign(directory.listeners, { onEvent: host.bind(onEvent), onCall: host.bind(options.client.onCall) })
+  const evaluation = directory.activities.begin({
+    file: host.file,
+    isProduction: host.mode === 'production',
+    isInStartModule: () =>
+      host.mode !== 'development' || directory.isInHook || host.callers().includes(host.file ?? ''),
+  })
+  const opening = { host, evaluation, isRepetition: !directory.isIdle }
+  evaluation.retired.addEventListener('abort', () => directory.retire(opening))
+  const stop = async (): Promise<void> => directory.stop()
+  return {
+    client: trackedClient(shared, {
+      ...evaluation,
+      // A job may finish, and would take the end of its watch for a result.
+      addStream: (close) => (host.jobContext.getStore() ? () => undefined : evaluation.addStream(close)),
+      adaptQueue: (queue) => deferredQueue(queue, host, (deferred) => directory.defer(deferred)),
+    }),
+    signal: directory.signal,
+    onStart: (hook) => directory.onStart(opening, hook),
+    onDrain: (hook) => directory.onDrain(opening, hook),
+    start: async () => directory.start(),
+    readiness: async () => directory.readiness(),
+    async server() {
+      const { address, server } = await directory.attachment.link()
+      return { address, isLocal: server !== undefined }
+    },
+    leave: async (limits) => directory.leave(limits),
+    stop,
+    [Symbol.asyncDispose]: stop,
+  }
+}
+
+function directoryOf(
+  host: OpenHost,
+  directories: Map<string, OpenedDirectory>,
+  options: ResolvedOpenOptions,
+): OpenedDirectory {
+  const path = options.server.dataDirectory
+  const known = directories.get(path)
+  if (known !== undefined) {
+    const { settings, server } = known.options
+    if (changedSettings(settings, options.settings).length === 0) return known
+    if (known.attachment.isInUse) refuseChanges(server.listen, settings, options.settings)
+  }
+  const directory = new OpenedDirectory(host, options, () => {
+    if (directories.get(path) === directory) directories.delete(path)
+  })
+  directories.set(path, directory)
+  return directory
+}

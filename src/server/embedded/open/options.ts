@@ -1,0 +1,34 @@
+/** Checks the options of `Skein.open`. */
+import { resolveOptions } from '../../../cluster/member/index.ts'
+import { refuse, unknownOption } from '../../../platform/base/index.ts'
+import { settingsOf, type Settings } from '../hot-reload/shared-server.ts'
+import { startError } from '../runtime.ts'
+import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '../start-options.ts'
+import type { OpenHost } from './host.ts'
+import type { OpenOptions } from './types.ts'
+
+type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess'>>
+export type ResolvedOpenOptions = ResolvedOptions & OwnOptions & { readonly settings: Settings }
+
+const MAX_GRACE_PERIOD_MS = 86_400_000
+
+export function resolveOpenOptions(host: OpenHost, given: OpenOptions): ResolvedOpenOptions {
+  if (typeof given?.dataDirectory !== 'string' || given.dataDirectory === '')
+    refuse('invalid-request', 'the option dataDirectory must be the path of a directory')
+  const { gracePeriodMs = host.gracePeriodMs, handleSignals = true, singleProcess = false, ...rest } = given
+  const own = { gracePeriodMs, handleSignals, singleProcess }
+  const unknown = unknownOption('Skein.open', given, Object.keys({ ...START_OPTION_NAMES, ...own }))
+  if (unknown !== undefined) refuse('invalid-request', unknown)
+  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess }))
+    if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
+  if (typeof gracePeriodMs !== 'number' || !(gracePeriodMs > 0 && gracePeriodMs <= MAX_GRACE_PERIOD_MS))
+    refuse('invalid-request', `the option gracePeriodMs must be a number from 1 to ${MAX_GRACE_PERIOD_MS}`)
+  // The working directory may change before a takeover.
+  const dataDirectory = host.absolutePath(given.dataDirectory)
+  const resolved = resolveStartOptions({ ...rest, dataDirectory }, host.runtime.warn)
+  // Otherwise a new version would fail only at its takeover, when the old one is gone.
+  const checked = resolveOptions(resolved.server)
+  if (!checked.ok) throw startError(checked.error)
+  const ownSettings = Object.fromEntries(Object.entries(own).map(([name, value]) => [name, String(value)]))
+  return { ...resolved, ...own, settings: { ...settingsOf(rest, dataDirectory), ...ownSettings } }
+}

@@ -1,0 +1,134 @@
+/** What a process of `Skein.open` does between a stop signal and its exit. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createSite, linesOf } from './processes.testkit.ts'
+
+/** A job that runs until SIGUSR2, and a second one behind it. */
+const BUSY = `
+  const jobs = client.queue('jobs')
+  jobs.work(async (job) => {
+    const resumed = signalled()
+    console.log('began', job.value)
+    await resumed
+    console.log('finished', job.value)
+  })
+  skein.signal.addEventListener('abort', () => console.log('stopping'))
+  await skein.start()
+  await jobs.pushMany([1, 2])`
+
+for (const signal of ['SIGTERM', 'SIGINT'] as const)
+  test(`${signal} stops workers, ends streams, awaits hooks and jobs, and then takes its course`, async (t) => {
+    const site = await createSite(t)
+    const app = site.run(`
+      const view = client.with({ prefix: 'live/' })
+      const streams = [view.watch(), view.followAll(), client.watch({ key: 'a' }), client.election('e').observe()]
+      const ended = Promise.all(streams.map(async (stream) => { for await (const _ of stream); }))
+      await client.election('e').campaign('me')
+      skein.onDrain(async () => {
+        await ended
+        await client.put('drained', 'x')
+        console.log('drained', (await skein.readiness()).reason)
+      })
+      ${BUSY}`)
+    await app.prints('began 1')
+    app.child.kill(signal)
+    await app.prints('drained')
+    app.child.kill('SIGUSR2')
+    assert.equal(await app.exits(), signal)
+    assert.deepEqual(linesOf(app), ['began 1', 'stopping', 'drained stopping', 'finished 1'])
+    const { client } = site.open()
+    const { waiting, active } = await client.queue('jobs').counts()
+    assert.deepEqual([waiting, active, await client.election('e').leader()], [1, 0, undefined])
+  })
+
+test('at the end of the grace period, a job is requeued and a hook is abandoned', async (t) => {
+  const site = await createSite(t)
+  const hooks = "skein.onDrain(() => new Promise(() => {})); skein.onDrain(() => { throw new Error('oops') })"
+  const app = site.run(`${hooks}; ${BUSY}`, { options: { gracePeriodMs: 6_000 } })
+  await app.prints('began 1')
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 'SIGTERM')
+  assert.match(app.output, /onDrain hook has thrown: oops[^]*no longer for running jobs and a hook/)
+  assert.equal((await site.open().client.queue('jobs').counts()).waiting, 2)
+})
+
+test('a later Ctrl-C requeues at once', async (t) => {
+  const site = await createSite(t)
+  const app = site.run(BUSY, { options: { gracePeriodMs: 3_600_000 } })
+  await app.prints('began 1')
+  await app.until('it exits', () => !app.child.kill('SIGINT'))
+  assert.equal((await site.open().client.queue('jobs').counts()).waiting, 2)
+})
+
+const OTHER_HANDLERS: Record<string, [code: string, exit: number | string]> = {
+  'exits at once': ["process.on('SIGTERM', () => process.exit(7))", 7],
+  'raises the signal again': ["process.once('SIGTERM', () => process.kill(process.pid, 'SIGTERM'))", 'SIGTERM'],
+  'lets the process run out': ["process.on('SIGTERM', () => {})", 0],
+  'calls stop': ["process.on('SIGTERM', () => skein.stop().then(() => process.exit(3)))", 3],
+  'acts only if it is the last': [
+    `globalThis[Symbol.for('signal-exit emitter')] = { count: 1 }
+    setInterval(() => {}, 1_000)
+    process.on('SIGTERM', () => process.listenerCount('SIGTERM') === 1 && process.exit(9))`,
+    9,
+  ],
+}
+for (const [name, [code, exit]] of Object.entries(OTHER_HANDLERS))
+  test(`a job finishes beside a signal handler that ${name}`, async (t) => {
+    const app = (await createSite(t)).run(`${code}; ${BUSY}`, { options: { thread: false } })
+    await app.prints('began 1')
+    app.child.kill('SIGTERM')
+    await app.prints('stopping')
+    app.child.kill('SIGUSR2')
+    assert.equal(await app.exits(), exit)
+    assert.deepEqual(linesOf(app), ['began 1', 'stopping', 'finished 1'])
+  })
+
+test('an HTTP request keeps the store without a hook, and a job keeps its watch', async (t) => {
+  const site = await createSite(t)
+  const app = site.run(`
+    import { createServer } from 'node:http'
+    client.queue('jobs').work(async () => {
+      const watch = client.watch({ key: 'late' })
+      await watch.started
+      console.log('watching')
+      for await (const _ of watch) return console.log('job saw it')
+    })
+    await skein.start()
+    createServer(async (_, response) => {
+      await client.queue('jobs').push(1)
+      await once(skein.signal, 'abort')
+      for (const key of ['late', 'later']) await sleep(400).then(() => client.put(key, 'x'))
+      response.end('stored')
+    }).listen(${site.port}, '127.0.0.1', () => console.log('listens'))`)
+  await app.prints('listens')
+  const response = fetch(`http://127.0.0.1:${site.port}`)
+  await app.prints('watching')
+  app.child.kill('SIGTERM')
+  assert.equal(await (await response).text(), 'stored')
+  assert.equal(await app.exits(), 'SIGTERM')
+  assert.match(app.output, /job saw it/)
+})
+
+test('a signal ends a start that waits for its cluster', async (t) => {
+  const site = await createSite(t)
+  const options = { name: 'S2', join: [`127.0.0.1:${site.port}`], clusterKey: 'ab'.repeat(32) as never }
+  const app = site.run("const started = skein.start(); console.log('starting'); await started", { options })
+  await app.prints('starting')
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 'SIGTERM')
+  assert.deepEqual(linesOf(app), ['starting'])
+})
+
+test('only start installs handlers, and stop removes them', async (t) => {
+  const site = await createSite(t)
+  const code = `
+    for (const step of [() => client.get('a'), skein.start, skein.stop]) {
+      await step()
+      console.log(process.listenerCount('SIGTERM') + process.listenerCount('SIGINT'))
+    }`
+  for (const handleSignals of [true, false]) {
+    const app = site.run(code, { options: { handleSignals } })
+    assert.equal(await app.exits(), 0)
+    assert.deepEqual(linesOf(app), ['0', handleSignals ? '2' : '0', '0'])
+  }
+})
