@@ -43,9 +43,9 @@ function meeting(expected: readonly string[]) {
   }
 }
 
-test('without the option, the error names this process and the option, also in a race', async (t) => {
+test('without the option, the error names this process and Skein.open, also in a race', async (t) => {
   const start = starter(t)
-  const expected = { code: 'data-in-use', message: /this process/, hint: /`hotReload: true`/ }
+  const expected = { code: 'data-in-use', message: /this process/, hint: /`Skein.open`/ }
   const starts = [start({ hotReload: false }), start({ hotReload: false })]
   await Promise.allSettled(starts)
   await assert.rejects(Promise.all(starts), expected)

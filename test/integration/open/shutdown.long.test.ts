@@ -1,5 +1,6 @@
 /** What a process of `Skein.open` does between a stop signal and its exit. */
 import assert from 'node:assert/strict'
+import { connect } from 'node:net'
 import { test } from 'node:test'
 import { createSite, linesOf } from './processes.testkit.ts'
 
@@ -131,4 +132,34 @@ test('only start installs handlers, and stop removes them', async (t) => {
     assert.equal(await app.exits(), 0)
     assert.deepEqual(linesOf(app), ['0', handleSignals ? '2' : '0', '0'])
   }
+})
+
+test('keep-alive connections and event streams do not hold up a server that closes', async (t) => {
+  const site = await createSite(t)
+  const app = site.run(
+    `import { createServer } from 'node:http'
+    await skein.start()
+    const server = createServer({ keepAliveTimeout: 3_600_000 }, async (request, response) => {
+      console.log(request.url)
+      response.write('a')
+      if (request.url === '/slow') await once(skein.signal, 'abort').then(() => sleep(1_500)).then(() => response.end('whole'))
+    }).listen(${site.port}, '127.0.0.1', () => console.log('listens'))
+    skein.onDrain(() => once(server.close(), 'close'))`,
+    { options: { gracePeriodMs: 3_600_000 } },
+  )
+  await app.prints('listens')
+  const heads = [
+    '',
+    'GET /slow HTTP/1.1\r\nhost: a\r\n\r\n',
+    'GET /live HTTP/1.1\r\nhost: a\r\naccept: text/event-stream\r\n\r\n',
+  ]
+  const responses = heads.map(async (head) => {
+    const socket = connect(site.port, '127.0.0.1')
+    socket.write(head)
+    return (await socket.toArray()).join('')
+  })
+  for (const path of ['/slow', '/live']) await app.prints(path)
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 'SIGTERM')
+  assert.match((await Promise.all(responses)).join(), /whole/)
 })

@@ -1,11 +1,13 @@
 /** Mutants of an embedded server's life cycle, and of the waits of its application. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 import { HOT_RELOAD_MUTANTS } from './hot-reload.ts'
+import { OPEN_MUTANTS } from './open.ts'
 
 const LIFE_CYCLE = 'test/integration/embedded-life-cycle.long.test.ts'
 
 export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   ...HOT_RELOAD_MUTANTS,
+  ...OPEN_MUTANTS,
   {
     name: 'founding-is-forgotten',
     bug: 'a new cluster whose servers restart early stays at feature level 0',

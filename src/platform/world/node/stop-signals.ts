@@ -7,7 +7,7 @@ import { constants } from 'node:os'
 import process from 'node:process'
 import type { StopSignal } from '../index.ts'
 import type { Variables } from './environment.ts'
-import { observeHttpRequests } from './http-requests.ts'
+import { HttpRequests } from './http-requests.ts'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 /** npm and development servers forward a Ctrl-C that the terminal has already sent to the whole process group. */
@@ -39,7 +39,7 @@ export function platformGracePeriodMs(variables: Variables = process.env): numbe
 
 class SignalHandler {
   readonly #stores = new Set<StopStore>()
-  readonly #requests = observeHttpRequests()
+  readonly #requests = new HttpRequests()
   readonly #listeners = SIGNALS.map((signal) => ({ signal, listener: () => this.#onSignal(signal) }))
   #shutdown: Shutdown | undefined
 
@@ -78,10 +78,10 @@ class SignalHandler {
     Reflect.set(process, 'exit', (code?: number): void => {
       if (shutdown.ending?.type !== 'exit') shutdown.ending = { type: 'exit', code }
     })
-    const haveFinished = this.#requests.drain()
+    this.#requests.drain()
     // Next.js runs the callbacks of `after` between its last response and its exit.
     const awaitsExit = process.title.startsWith('next-server') && process.env['NEXT_MANUAL_SIG_HANDLE'] === undefined
-    const isDrained = (): boolean => shutdown.ending?.type === 'exit' || (!awaitsExit && haveFinished())
+    const isDrained = (): boolean => shutdown.ending?.type === 'exit' || (!awaitsExit && this.#requests.haveFinished())
     await Promise.allSettled([...this.#stores].map(async (stop) => stop({ isDrained, hurry: shutdown.hurry.signal })))
     Reflect.set(process, 'exit', exit)
     this.#uninstall()

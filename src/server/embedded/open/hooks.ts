@@ -12,6 +12,8 @@ export type Opening = {
   readonly evaluation: Evaluation
   /** It came after `start`, and so is taken for a repetition of an earlier one. */
   readonly isRepetition: boolean
+  /** Whether the running code was called by the module that made the call. */
+  readonly isInOwnModule: () => boolean
 }
 
 export type Hook = {
@@ -20,6 +22,8 @@ export type Hook = {
   readonly source: string
   readonly run: (signal: AbortSignal) => unknown
 }
+
+export const isOfOwnModule = ({ place }: Hook): boolean => place.startsWith('#')
 
 /** How many hooks a module has registered, and whether it has awaited anything since. */
 type Count = { hooks: number; isOver: boolean }
@@ -50,7 +54,7 @@ export class Hooks {
 
   /** Removes the hooks of the module that has opened the store. Those of other modules wait for their successors. */
   retire(opening: Opening): void {
-    for (const hook of this.all) if (hook.opening === opening && hook.place.startsWith('#')) this.#remove(hook)
+    for (const hook of this.all) if (hook.opening === opening && isOfOwnModule(hook)) this.#remove(hook)
   }
 
   #remove(hook: Hook, successor?: Hook): void {
@@ -60,9 +64,8 @@ export class Hooks {
 
   /** The module, unless it has opened the store, and the hook's position in it. */
   #placeOf(opening: Opening, isStarted: boolean): string {
-    const { file = '', mode } = opening.host
-    const callers = opening.host.callers()
-    const module = callers.includes(file) ? '' : [...new Set(callers)].join()
+    const { mode, callers } = opening.host
+    const module = opening.isInOwnModule() ? '' : [...new Set(callers())].join()
     const counts = this.#counts.get(opening) ?? new Map<string, Count>()
     const count = counts.get(module) ?? { hooks: 0, isOver: false }
     this.#counts.set(opening, counts.set(module, count))

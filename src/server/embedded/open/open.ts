@@ -25,13 +25,13 @@ export function openSkein(
   const directory = directoryOf(host, directories, options)
   const shared = directory.clientFor(host)
   Object.assign(directory.listeners, { onEvent: host.bind(onEvent), onCall: host.bind(options.client.onCall) })
+  const isInOwnModule = ownModuleCheck(host)
   const evaluation = directory.activities.begin({
     file: host.file,
     isProduction: host.mode === 'production',
-    isInStartModule: () =>
-      host.mode !== 'development' || directory.isInHook || host.callers().includes(host.file ?? ''),
+    isInStartModule: () => host.mode !== 'development' || directory.isStartingUp || isInOwnModule(),
   })
-  const opening = { host, evaluation, isRepetition: !directory.isIdle }
+  const opening = { host, evaluation, isRepetition: !directory.isIdle, isInOwnModule }
   evaluation.retired.addEventListener('abort', () => directory.retire(opening))
   const stop = async (): Promise<void> => directory.stop()
   return {
@@ -54,6 +54,13 @@ export function openSkein(
     stop,
     [Symbol.asyncDispose]: stop,
   }
+}
+
+/** A bundle has many modules in one file. There, only the code before the next `await` counts. */
+function ownModuleCheck({ file = '', callers }: OpenHost): () => boolean {
+  let isSameTick = true
+  void Promise.resolve().then(() => (isSameTick = false))
+  return () => (isSameTick ? callers().includes(file) : callers().at(-1) === file)
 }
 
 function directoryOf(

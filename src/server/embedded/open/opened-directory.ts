@@ -14,7 +14,7 @@ import { within } from '../waiting.ts'
 import { Attachment, stoppedError } from './attachment.ts'
 import type { Deferred } from './deferred-queue.ts'
 import { Gate } from './gate.ts'
-import { Hooks, type Hook, type Opening } from './hooks.ts'
+import { Hooks, isOfOwnModule, type Hook, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import type { ResolvedOpenOptions } from './options.ts'
 import { shutDown } from './shutdown.ts'
@@ -71,8 +71,14 @@ export class OpenedDirectory {
     return this.#state.type === 'idle'
   }
 
-  get isInHook(): boolean {
-    return this.#startHooks.isRunning
+  /** Whether the running code is that of `start`, or a hook of the module that has opened the store. */
+  get isStartingUp(): boolean {
+    const hook = this.#startHooks.running
+    return this.#state.type === 'starting' || (hook !== undefined && isOfOwnModule(hook))
+  }
+
+  get #isInHook(): boolean {
+    return this.#startHooks.running !== undefined
   }
 
   get #address(): string {
@@ -123,7 +129,7 @@ export class OpenedDirectory {
 
   defer(deferred: Deferred): void {
     if (this.signal.aborted) deferred.cancel()
-    else if (this.#state.type === 'started' || this.isInHook) deferred.begin()
+    else if (this.#state.type === 'started' || this.#isInHook) deferred.begin()
     else this.#deferred.add(deferred)
   }
 
@@ -183,7 +189,7 @@ export class OpenedDirectory {
       case 'idle':
         return 'skein.start() has not been called'
       case 'starting':
-        return this.#gate.problem ?? (this.isInHook ? 'an onStart hook has not returned' : this.#lastObstacle)
+        return this.#gate.problem ?? (this.#isInHook ? 'an onStart hook has not returned' : this.#lastObstacle)
       case 'failed':
         return state.reason
       case 'started':

@@ -20,7 +20,7 @@ export class StartHooks {
   readonly #runs = new Map<Hook, HookRun>()
   readonly #cleanUps = new Set<Promise<unknown>>()
   #queue: Promise<unknown> = Promise.resolve()
-  isRunning = false
+  running: Hook | undefined
 
   constructor(setUp: SetUp, warn: Warn) {
     this.#setUp = setUp
@@ -56,14 +56,14 @@ export class StartHooks {
     const before = new Set(running())
     const run: HookRun = { cancel: new AbortController(), activities: [], result: undefined }
     this.#runs.set(hook, run)
-    this.isRunning = true
+    this.running = hook
     try {
       run.result = await hook.run(run.cancel.signal)
     } catch (error) {
       this.#end(hook)
       throw error
     } finally {
-      this.isRunning = false
+      this.running = undefined
       run.activities = running().filter((activity) => !before.has(activity))
       if (run.cancel.signal.aborted) this.#cleanUp(run, true)
     }
