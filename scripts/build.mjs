@@ -9,6 +9,7 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beAlone } from './alone.mjs'
 import { bundle, COMPACT } from './bundle.mjs'
+import { declareTracedFiles } from './traced-files.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
@@ -17,8 +18,12 @@ const stamp = join(dist, '.built')
 const THREAD_SHIM = join('src', 'server-thread.js')
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
+/** An application with its own packages and build. */
+const HELP_DESK = 'helpdesk'
+
 /** Folders count too: their mtime changes when a file is added or removed. */
 function isNewer(path, than) {
+  if (path === join(root, 'examples', HELP_DESK)) return false
   const stats = statSync(path)
   if (stats.mtimeMs >= than) return true
   return stats.isDirectory() && readdirSync(path).some((name) => isNewer(join(path, name), than))
@@ -44,7 +49,7 @@ function isFresh() {
 /** Whether every source file has been compiled. */
 function isWhole() {
   return ['src', 'test', 'bench', 'examples'].every((folder) =>
-    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+    readdirSync(join(root, folder), { recursive: folder !== 'examples', encoding: 'utf8' })
       .filter((file) => /(?<!\.d)\.ts$/.test(file))
       .every((file) => existsSync(join(dist, folder, file.replace(/ts$/, 'js')))),
   )
@@ -213,6 +218,7 @@ if (status === 0) {
   await buildConsole(build)
   buildCommonJs(buildSync)
   await bundle(build)
+  declareTracedFiles(root)
   mkdirSync(dist, { recursive: true })
   writeFileSync(stamp, '')
   utimesSync(stamp, began, began)

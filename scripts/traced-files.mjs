@@ -1,0 +1,30 @@
+// Next.js's standalone output and Nitro ship only the files that a static tracer finds. Skein and its native packages
+// locate some at run time, so the package's main entry point names them in code that never runs.
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const THREADS = ['./server-thread.js', './password-thread.js']
+
+/** Only the packages of the build's platform are installed. */
+function nativeFiles(root) {
+  const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'node_modules', 'lmdb', 'package.json'), 'utf8'))
+  const builds = ['node.napi.node', 'node.napi.glibc.node', 'node.napi.musl.node', 'node.napi.armv7.glibc.node']
+  const packages = Object.keys(optionalDependencies).filter((name) => !name.includes('win32'))
+  return ['@node-rs/crc32', ...packages.flatMap((name) => [name, ...builds.map((file) => `${name}/${file}`)])]
+}
+
+export function declareTracedFiles(root) {
+  const lib = join(root, 'dist', 'lib')
+  const pages = readdirSync(join(root, 'dist', 'console')).map((name) => `../console/${name}`)
+  const lines = [
+    "const { readFileSync } = require('node:fs')",
+    "const { join } = require('node:path')",
+    ...[...THREADS, ...nativeFiles(root)].map((name) => `try { require('${name}') } catch {}`),
+    ...pages.map((path) => `readFileSync(join(__dirname, '${path}'))`),
+  ]
+  writeFileSync(join(lib, 'traced-files.cjs'), `${lines.join('\n')}\n`)
+  appendFileSync(
+    join(lib, 'index.js'),
+    `import { createRequire } from 'module'\nconst require = createRequire(import.meta.url)\nfunction tracedFiles() { require('./traced-files.cjs') }\n`,
+  )
+}
