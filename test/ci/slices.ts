@@ -17,7 +17,7 @@ export function listed(name: string): readonly string[] {
 }
 
 export function longTests(): readonly string[] {
-  return ['bench', 'examples', 'src', 'test']
+  return ['bench', 'src', 'test']
     .flatMap((top) => readdirSync(join(repository(), top), { recursive: true }).map((file) => `${top}/${String(file)}`))
     .filter((file) => file.endsWith('.long.test.ts'))
     .toSorted()

@@ -90,7 +90,7 @@ function copySources(from: string, to: string): void {
   for (const name of [...files, 'deploy', 'examples', 'scripts', 'src', 'web'])
     cpSync(join(from, name), join(to, name), {
       recursive: true,
-      filter: (path: string) => !/\.(?:test|testkit)\.ts$/.test(path),
+      filter: (path: string) => !/\.(?:test|testkit)\.ts$|helpdesk\/(?:node_modules|data|\.next)/.test(path),
     })
   const about = JSON.parse(readFileSync(join(from, 'package.json'), 'utf8')) as Manifest
   const devDependencies = Object.fromEntries(
@@ -162,7 +162,10 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
     assert.match(wrong.stderr, /at connectClient .*dist\/lib\/client-[\w-]+\.js:\d+/)
 
     // The manual refers to these files, and runs the examples from the installed package.
-    const examples = filesIn('examples').flatMap((file) => [file, join('dist', file.replace(/\.ts$/, '.js'))])
+    assert.ok(!own.includes('examples/helpdesk'))
+    const examples = filesIn('examples')
+      .filter((file) => !file.includes('helpdesk'))
+      .flatMap((file) => [file, join('dist', file.replace(/\.ts$/, '.js'))])
     assert.deepEqual(
       ['SECURITY.md', ...filesIn('deploy'), ...examples].filter((file) => !own.includes(file)),
       [],

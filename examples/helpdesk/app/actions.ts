@@ -1,0 +1,16 @@
+'use server'
+import { redirect } from 'next/navigation'
+import { createTicket } from '../lib/tickets.ts'
+
+function textOf(form: FormData, name: string, maxLength: number): string {
+  const value = form.get(name)
+  if (typeof value !== 'string' || value.length > maxLength)
+    throw new Error(`${name} has at most ${maxLength} characters`)
+  return value
+}
+
+export async function submitTicket(form: FormData): Promise<void> {
+  const file = form.get('attachment')
+  const attachment = file instanceof File && file.size > 0 ? file : undefined
+  redirect(`/tickets/${await createTicket(textOf(form, 'subject', 200), textOf(form, 'message', 20_000), attachment)}`)
+}

@@ -1,0 +1,9 @@
+import { attachments } from '../../../../lib/store.ts'
+
+export async function GET(_request: Request, { params }: { params: Promise<{ id: string }> }): Promise<Response> {
+  const object = await attachments.get((await params).id)
+  if (object === undefined) return new Response('not found', { status: 404 })
+  // Never inline: an uploaded page would run with this site's origin.
+  const headers = { 'content-type': 'application/octet-stream', 'content-disposition': 'attachment' }
+  return new Response(object.body, { headers })
+}

@@ -1,0 +1,21 @@
+import { notFound } from 'next/navigation'
+import type { ReactNode } from 'react'
+import { tickets } from '../../../lib/store.ts'
+
+export default async function TicketPage({ params }: { params: Promise<{ id: string }> }): Promise<ReactNode> {
+  const { id } = await params
+  const ticket = (await tickets.get(id))?.value ?? notFound()
+  return (
+    <section>
+      <h1>{ticket.subject}</h1>
+      <span className={`status ${ticket.status}`}>{ticket.status}</span>
+      <p>{ticket.message}</p>
+      {ticket.attachment && (
+        <a href={`/tickets/${id}/attachment`} download={ticket.attachment}>
+          {ticket.attachment}
+        </a>
+      )}
+      {ticket.reply && <blockquote>{ticket.reply}</blockquote>}
+    </section>
+  )
+}

@@ -1,0 +1,159 @@
+/** Part of `npm run test:frameworks`: takes `examples/helpdesk` through its life, in Chromium. */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
+import { basename, join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { test, type TestContext } from 'node:test'
+import type { Page } from 'playwright-core'
+import { freePortRange } from '../../src/cli/cli.testkit.ts'
+import { repository } from '../architecture/sources.ts'
+import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
+import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
+import { isListening, writeFiles, type Application, type Files } from './recipes.testkit.ts'
+
+const SOURCE = join(repository(), 'examples/helpdesk')
+const INSTALLED = new Set(['node_modules', 'package.json', 'package-lock.json'])
+const NEXT = 'node_modules/next/dist/bin/next'
+const ATTACHMENT = { name: 'screen shot.bin', mimeType: 'text/html', buffer: randomBytes(2_000_000) }
+let installed: string | undefined
+
+async function setUp(t: TestContext) {
+  const project = (installed ??= install(
+    'skein-helpdesk',
+    JSON.parse(readFileSync(join(SOURCE, 'package.json'), 'utf8')),
+  ))
+  for (const name of readdirSync(project)) if (!INSTALLED.has(name)) remove(join(project, name))
+  const filter = (path: string): boolean => ![...INSTALLED, '.next', 'data'].includes(basename(path))
+  cpSync(SOURCE, project, { recursive: true, filter })
+  const port = await freePortRange(5)
+  const storePort = port + 4
+  const store = { STORE_ADDRESS: `127.0.0.1:${storePort}`, SKEIN_ENDPOINTS: `127.0.0.1:${storePort}` }
+  const browser = await openBrowser(['--disable-background-networking'])
+  t.after(async () => browser.close())
+  const run = (args: string[], variables: Files = {}, cwd = project) =>
+    runNode(t, cwd, args, { ...store, ...variables })
+  return {
+    project,
+    port,
+    storePort,
+    run,
+    async complete(...args: string[]) {
+      const command = run(args)
+      assert.equal(await command.exited, 0, command.output)
+      assert.doesNotMatch(command.output, /warning/i)
+    },
+    async visit(path = '/') {
+      const { page } = await openTab(browser, { baseURL: `http://127.0.0.1:${port}` })
+      await page.goto(path)
+      await page.getByText('live', { exact: true }).waitFor()
+      return page
+    },
+    edit() {
+      const file = 'lib/assistant.ts'
+      writeFiles(project, { [file]: readFileSync(join(project, file), 'utf8').replace('Thank you', 'Many thanks') })
+    },
+  }
+}
+
+async function submit(page: Page, subject: string): Promise<void> {
+  await page.getByRole('link', { name: 'Help desk' }).click()
+  await page.getByLabel('Subject').fill(subject)
+  await page.getByLabel('Attachment').setInputFiles(ATTACHMENT)
+  await page.getByRole('button', { name: 'Submit' }).click()
+}
+
+async function assertTicket(page: Page, reply: string): Promise<void> {
+  await page.getByText(reply).waitFor()
+  const href = await page.getByRole('link', { name: ATTACHMENT.name }).getAttribute('href')
+  const response = await fetch(new URL(href ?? '', page.url()))
+  assert.ok(ATTACHMENT.buffer.equals(Buffer.from(await response.arrayBuffer())))
+}
+
+const listed = async (page: Page, subject: string, status: string): Promise<void> =>
+  page.getByRole('listitem').filter({ hasText: subject }).getByText(status, { exact: true }).waitFor()
+
+const untilReady = async (app: Application, port: number): Promise<void> =>
+  app.until('it is ready', async () => (await isListening(port)) && (await fetch(`http://127.0.0.1:${port}/ready`)).ok)
+
+async function assertStops(app: Application): Promise<void> {
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 143)
+  assert.doesNotMatch(app.output, /Warning|Error/)
+}
+
+test('the help desk in development: a dynamic route, a seed script and an edit', async (t) => {
+  const { port, run, complete, visit, edit } = await setUp(t)
+  const app = run([NEXT, 'dev', '--hostname', '127.0.0.1', '--port', String(port)])
+  await untilReady(app, port)
+  const [list, page] = [await visit(), await visit()]
+  await submit(page, '<b>Printer</b>')
+  await assertTicket(page, 'Thank you for reporting “<b>Printer</b>”')
+  await complete('seed.ts')
+  await listed(list, 'The export stops', 'answered')
+  edit()
+  const edited = await visit()
+  await submit(edited, 'Scanner')
+  await assertTicket(edited, 'Many thanks for reporting “Scanner”')
+  await listed(list, 'Scanner', 'answered')
+  assert.doesNotMatch(app.output, /SkeinWarning|SkeinError/)
+})
+
+test('the help desk in production: copied builds, an overlapping deploy, a backup and a restore', async (t) => {
+  const { project, port, storePort, run, complete, visit, edit } = await setUp(t)
+  const standalone = join(project, '.next/standalone')
+  const build = async (): Promise<string> => {
+    await complete(NEXT, 'build')
+    cpSync(join(project, '.next/static'), join(standalone, '.next/static'), { recursive: true })
+    assert.ok(!existsSync(join(standalone, 'data')), 'the build contains the store')
+    return copyAway(standalone)
+  }
+  let target = 0
+  const balancer = createServer((socket) => pipeline(socket, connect(target, '127.0.0.1'), socket, () => undefined))
+  await once(balancer.listen(port, '127.0.0.1'), 'listening')
+  t.after(() => void balancer.close())
+  const launch = (image: string, at: number, variables: Files = {}): Application =>
+    run(['server.js'], { PORT: String(at), DATA_DIRECTORY: join(project, 'data'), ...variables }, image)
+
+  const old = launch(await build(), (target = port + 1))
+  await untilReady(old, target)
+  await assertConsole(storePort)
+  const misplaced = launch(standalone, port + 2, { DATA_DIRECTORY: 'data' })
+  await misplaced.prints('which the next build deletes')
+  await misplaced.kill()
+  const [list, page] = [await visit(), await visit()]
+  await submit(page, 'Printer')
+  await assertTicket(page, 'Thank you for reporting “Printer”')
+
+  edit()
+  const image = await build()
+  const next = launch(image, port + 2)
+  await untilReady(next, port + 2)
+  // Each version has one worker, so each gets one of the two jobs.
+  const seeded = complete('seed.ts')
+  await old.prints('drafting a reply to "The')
+  target = port + 2
+  await Promise.all([assertStops(old), seeded])
+  for (const subject of ['The invoice', 'The export']) await listed(list, subject, 'answered')
+  assert.equal(`${old.output}${next.output}`.match(/drafting a reply to "The/g)?.length, 2, 'a job was interrupted')
+  const deployed = await visit()
+  await submit(deployed, 'Scanner')
+  await assertTicket(deployed, 'Many thanks for reporting “Scanner”')
+  await listed(list, 'Scanner', 'answered')
+  for (const shown of [list, deployed]) assert.deepEqual(await accessibilityProblems(shown), [])
+  const pictures = process.env['SKEIN_PICTURES']
+  if (pictures) await list.screenshot({ path: join(pictures, 'helpdesk.png') })
+
+  await complete('node_modules/.bin/skein', 'backup', 'create', 'backup', '--all-spaces', '--files')
+  await assertStops(next)
+  const restored = launch(image, (target = port + 3), { DATA_DIRECTORY: emptyDirectory(), AWAIT_RESTORE: 'true' })
+  await restored.until('its store listens', async () => isListening(storePort))
+  await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster')
+  await untilReady(restored, target)
+  const again = await visit('/tickets/1')
+  await assertTicket(again, 'Thank you for reporting “Printer”')
+  await submit(again, 'Keyboard')
+  await assertTicket(again, 'Many thanks for reporting “Keyboard”')
+})
