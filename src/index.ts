@@ -355,7 +355,7 @@ function start(
  *
  * ```ts
  * const skein = Skein.open({ dataDirectory: './data' })
- * skein.onStart(() => skein.client.queue('mails').work((job) => console.log(job.value)))
+ * skein.onStart(() => skein.client.queue('mails').work(async (job) => console.log(job.value)))
  * await skein.start()
  * ```
  *

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { compileFunction } from 'node:vm'
 import { freePortRange, runHere, temporaryDirectory, untilTrue } from '../../src/cli/cli.testkit.ts'
-import { Skein, type Client, type EmbeddedServer, type StartOptions } from '../../src/index.ts'
+import { Skein, type Client, type EmbeddedServer, type OpenedSkein, type OpenOptions } from '../../src/index.ts'
 import { repository } from '../architecture/sources.ts'
 import { commandsOf } from './runbooks.testkit.ts'
 
@@ -31,7 +31,7 @@ async function assertFilled(client: Client): Promise<void> {
 
 test('one instance grows to three, which then move to new machines', async (t) => {
   const directory = temporaryDirectory()
-  const servers: EmbeddedServer[] = []
+  const servers: (EmbeddedServer | OpenedSkein)[] = []
   t.after(async () => {
     await Promise.all(servers.map(async (server) => server.stop()))
     await directory.remove()
@@ -43,15 +43,16 @@ test('one instance grows to three, which then move to new machines', async (t) =
   const [, code = ''] = /## From one instance to three[^]*?```js\n([^]*?)```/.exec(GUIDE) ?? []
   const deploy = async (slot: number, machine: number): Promise<void> => {
     machines[slot] = machine
-    const start = async (options: StartOptions): Promise<EmbeddedServer> =>
-      (servers[slot] = await Skein.start({
+    const open = (options: OpenOptions): OpenedSkein =>
+      (servers[slot] = Skein.open({
+        handleSignals: false,
         ...options,
         ...PATIENT,
         dataDirectory: diskOf(machine),
         join: machines.map(addressOf),
       }))
     const scope = {
-      Skein: { start },
+      Skein: { open },
       name: `S${slot + 1}`,
       listen: addressOf(machine),
       tls: undefined,

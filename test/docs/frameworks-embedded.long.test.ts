@@ -1,9 +1,9 @@
-/** Tests the embedded recipes of docs/guides/frameworks.md. `real-frameworks.ts` runs those of SvelteKit and Next.js. */
+/** Tests the embedded recipes of docs/guides/frameworks.md. `real-frameworks.ts` runs those of Next.js, Nuxt and SvelteKit. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { build } from 'esbuild'
-import { freePortRange } from '../../src/cli/cli.testkit.ts'
+import { freePortRange, temporaryDirectory } from '../../src/cli/cli.testkit.ts'
 import { repository } from '../architecture/sources.ts'
 import { Application, assertDrains, assertTypes, embeddedRecipeOf, recipeOf, writeFiles } from './recipes.testkit.ts'
 
@@ -12,17 +12,15 @@ const directory = mkdtempSync(join(repository(), 'dist', 'recipes-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
 
 test('the embedded recipes pass the type checker', async () => {
-  writeFiles(directory, { 'kit.d.ts': "declare module '$app/env' { export const building: boolean }" })
   const paths = ['SvelteKit and Vite', 'Next.js', 'NestJS', 'Express'].flatMap((heading) => {
     const files = recipeOf(heading)
     writeFiles(join(directory, 'types', heading), files)
     return Object.keys(files).map((name) => join(directory, 'types', heading, name))
   })
-  await assertTypes([join(directory, 'kit.d.ts'), ...paths.filter((path) => path.endsWith('.ts'))])
+  await assertTypes(paths.filter((path) => path.endsWith('.ts')))
 })
 
-// NestJS raises the signal again after its hooks.
-for (const [heading, exit] of Object.entries({ NestJS: 'SIGTERM', Express: 0 }))
+for (const heading of ['NestJS', 'Express'])
   test(`${heading} runs jobs, and stops after its requests and jobs`, async (t) => {
     const port = await freePortRange(2)
     const cwd = join(directory, heading)
@@ -36,7 +34,8 @@ for (const [heading, exit] of Object.entries({ NestJS: 'SIGTERM', Express: 0 }))
       target: 'es2022',
       tsconfigRaw: { compilerOptions: { experimentalDecorators: true } },
     })
-    const app = new Application(cwd, ['main.js'], { PORT: String(port) })
-    t.after(async () => app.kill())
-    await assertDrains(app, port, exit)
+    const data = temporaryDirectory()
+    const app = new Application(cwd, ['main.js'], { PORT: String(port), DATA_DIRECTORY: data.path })
+    t.after(async () => app.kill().then(async () => data.remove()))
+    await assertDrains(app, port, 'SIGTERM')
   })

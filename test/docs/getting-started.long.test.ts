@@ -52,6 +52,6 @@ test('one embedded server runs a job, grows to three, and survives a kill', { sk
   assert.equal(instances.length, 3)
   for (const instance of instances) {
     instance.child.kill('SIGINT')
-    assert.equal(await instance.exits(), 0, instance.output)
+    assert.equal(await instance.exits(), 'SIGINT', instance.output)
   }
 })

@@ -1,19 +1,15 @@
-/**
- * `npm run test:frameworks`: runs the guide's recipes in SvelteKit and Next.js. They are too large for the checkout, so
- * this installs them into `SKEIN_FRAMEWORKS`, which is kept for the next run, or else a new temporary directory.
- */
+/** `npm run test:frameworks`: runs the help desk, and the guide's recipes in Next.js, Nuxt and SvelteKit. */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { after, before, test, type TestContext } from 'node:test'
+import { existsSync, mkdtempSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test, type TestContext } from 'node:test'
 import { transformSync } from 'esbuild'
 import { freePortRange } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
-import { repository } from '../architecture/sources.ts'
+import { assertConsole, copyAway, install, remove, runNode } from './frameworks-stage.testkit.ts'
+import './helpdesk.ts'
 import {
-  Application,
+  type Application,
   assertDrains,
   embeddedRecipeOf,
   isListening,
@@ -27,6 +23,7 @@ const PACKAGES = {
   '@sveltejs/kit': '3.7.0',
   '@sveltejs/vite-plugin-svelte': '7.4.0',
   next: '16.5.3',
+  nuxt: '4.7.1',
   react: '19.3.1',
   'react-dom': '19.3.1',
   svelte: '5.64.0',
@@ -41,7 +38,8 @@ type Framework = {
   readonly module: string
   readonly cli: string
   readonly hostFlag: string
-  readonly productionServer: string
+  readonly productionServer: (directory: string) => readonly string[]
+  readonly exitCode: number
 }
 
 const FRAMEWORKS: readonly Framework[] = [
@@ -56,7 +54,8 @@ const FRAMEWORKS: readonly Framework[] = [
     module: 'src/lib/server/skein.js',
     cli: '../node_modules/vite/bin/vite.js',
     hostFlag: '--host',
-    productionServer: 'build/index.js',
+    productionServer: () => ['build/index.js'],
+    exitCode: 0,
   },
   {
     heading: 'Next.js',
@@ -64,37 +63,31 @@ const FRAMEWORKS: readonly Framework[] = [
     module: 'lib/skein.js',
     cli: '../node_modules/next/dist/bin/next',
     hostFlag: '--hostname',
-    productionServer: 'server.mjs',
+    productionServer: () => ['../node_modules/next/dist/bin/next', 'start', '--hostname', '127.0.0.1'],
+    exitCode: 143,
+  },
+  {
+    heading: 'Nuxt',
+    scaffold: {
+      'nuxt.config.js': `export default { compatibilityDate: '2026-01-01', devtools: { enabled: false }, nitro: { prerender: { routes: ['/'] } } }`,
+      'app/app.vue': '<template>Mails</template>',
+    },
+    module: 'server/utils/skein.js',
+    cli: '../node_modules/nuxt/bin/nuxt.mjs',
+    hostFlag: '--host',
+    productionServer: (directory) => [join(copyAway(join(directory, '.output')), 'server/index.mjs')],
+    exitCode: 0,
   },
 ]
 
-/** Keeps the frameworks from looking for updates. */
-const OFFLINE = `const { fetch } = globalThis
-globalThis.fetch = async (to, init) => {
-  if (!['', '127.0.0.1', 'localhost'].includes(new URL(to.url ?? to).hostname)) throw new TypeError('fetch failed')
-  return fetch(to, init)
-}`
-
-const kept = process.env['SKEIN_FRAMEWORKS']
-const root = kept ? resolve(kept, 'skein-frameworks') : mkdtempSync(join(tmpdir(), 'skein-frameworks-'))
-const remove = (path: string): void => rmSync(path, { recursive: true, force: true })
-
-before(() => {
-  const { dependencies } = JSON.parse(readFileSync(join(repository(), 'package.json'), 'utf8'))
-  const manifest = { private: true, dependencies: { ...PACKAGES, ...dependencies } }
-  writeFiles(root, { 'package.json': JSON.stringify(manifest), 'offline.cjs': OFFLINE })
-  execFileSync('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, stdio: 'inherit' })
-  // Both frameworks would bundle a linked package.
-  for (const path of ['package.json', 'dist/console', 'dist/lib', 'dist/src'])
-    cpSync(join(repository(), path), join(root, 'node_modules/skein', path), {
-      recursive: true,
-      filter: (file) => !/\.(test\.js|map|ts)$/.test(file),
-    })
-})
-after(() => kept || remove(root))
+let root: string | undefined
+const projects: string[] = []
+after(() => projects.forEach(remove))
 
 async function createProject(t: TestContext, { heading, scaffold }: Framework) {
+  root ??= install('skein-frameworks', { dependencies: PACKAGES })
   const directory = mkdtempSync(join(root, 'app-'))
+  projects.push(directory)
   const port = await freePortRange(2)
   writeFiles(directory, {
     ...scaffold,
@@ -103,24 +96,16 @@ async function createProject(t: TestContext, { heading, scaffold }: Framework) {
   // Next.js would install TypeScript. `frameworks-embedded.long.test.ts` checks the types.
   for (const [name, code] of Object.entries(embeddedRecipeOf(heading, port + 1)))
     writeFiles(directory, { [name.replace(/\.ts$/, '.js')]: transformSync(code, { loader: 'ts' }).code })
-  const started: Application[] = []
-  t.after(async () => {
-    await Promise.all(started.map(async (app) => app.kill()))
-    remove(directory)
-  })
-  const run = (NODE_ENV: string, ...args: string[]): Application => {
-    const offline = { NEXT_TELEMETRY_DISABLED: '1', NODE_OPTIONS: `--require "${join(root, 'offline.cjs')}"` }
-    const app = new Application(directory, args, { ...offline, NODE_ENV, PORT: String(port) })
-    started.push(app)
-    return app
-  }
+  const run = (NODE_ENV: string, ...args: string[]): Application =>
+    runNode(t, directory, args, { NODE_ENV, PORT: String(port) })
   return { directory, port, run }
 }
 
 /** Waits until the framework has noticed an edit. From then on, only the new handler may run. */
 async function assertHandledBy(app: Application, port: number, version: string): Promise<void> {
   await app.until(`the handler is ${version}`, async () => {
-    await postMail(app, port, 'probe')
+    // Nuxt answers with an error page while it builds.
+    await postMail(app, port, 'probe').catch(() => undefined)
     return app.output.includes(`${version} to probe`)
   })
   const mails = Array.from({ length: 12 }, (_, i) => `<${version} ${i}>`)
@@ -132,7 +117,7 @@ async function assertHandledBy(app: Application, port: number, version: string):
 }
 
 for (const framework of FRAMEWORKS) {
-  const { heading, module, cli, hostFlag, productionServer } = framework
+  const { heading, module, cli, hostFlag, productionServer, exitCode } = framework
 
   test(`${heading}: after an edit, only the new handler runs`, async (t) => {
     const { directory, port, run } = await createProject(t, framework)
@@ -144,13 +129,13 @@ for (const framework of FRAMEWORKS) {
       writeFiles(directory, { [module]: code.replace('sent to', `${version} to`) })
       await assertHandledBy(app, port, version)
     }
-    // A route that has its own worker is reloaded without the module that starts the server.
+    // A route that has its own worker is reloaded without the module that opens the store. Nuxt reloads everything.
     const route =
       Object.keys(embeddedRecipeOf(heading, 0))
-        .find((name) => name.includes('/mails/'))
+        .find((name) => name.includes('/mails'))
         ?.replace(/ts$/, 'js') ?? ''
     const routeCode = readFileSync(join(directory, route), 'utf8')
-    for (const version of ['routed', 'forwarded']) {
+    for (const version of heading === 'Nuxt' ? [] : ['routed', 'forwarded']) {
       writeFiles(directory, {
         [route]: `${routeCode}\nmails.work(async (job) => console.log('${version} to', job.value))`,
       })
@@ -165,13 +150,15 @@ for (const framework of FRAMEWORKS) {
     const { directory, port, run } = await createProject(t, framework)
     // The directory of a development server, with its lock's socket, must not disturb the bundler.
     const dataDirectory = join(directory, 'data')
-    await (await Skein.start({ dataDirectory, listen: `127.0.0.1:${port + 1}`, thread: false })).stop()
+    const skein = Skein.open({ dataDirectory, listen: `127.0.0.1:${port + 1}`, thread: false })
+    await skein.server().then(skein.stop)
     remove(join(dataDirectory, 'LOCK'))
     const build = run('production', cli, 'build')
     assert.equal(await build.exited, 0, build.output)
     assert.ok(!existsSync(join(dataDirectory, 'LOCK')), 'the build has started a server')
-    const app = run('production', productionServer)
+    const app = run('production', ...productionServer(directory))
     await app.until('Skein starts without a request', async () => isListening(port + 1))
-    await assertDrains(app, port)
+    await assertConsole(port + 1)
+    await assertDrains(app, port, exitCode)
   })
 }

@@ -122,7 +122,7 @@ export async function postMail(
     .then(meanwhile)
     .then(() => posting.end(to))
   const [[response]] = await Promise.all([once(posting, 'response') as Promise<[IncomingMessage]>, sent])
-  assert.match((await response.toArray()).join(''), /^\{"id":"/, `status ${response.statusCode}\n${app.output}`)
+  assert.match((await response.toArray()).join(''), /^\{\s*"id": ?"/, `status ${response.statusCode}\n${app.output}`)
 }
 
 /** Runs a job, and sends SIGTERM during a request and another job. Both must finish before the process exits. */

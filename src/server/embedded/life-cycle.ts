@@ -136,7 +136,7 @@ class LifeCycle {
     const { startInThread } = this.#runtime
     if (thread === false || startInThread === undefined) return here()
     const fallback = (why: string): Promise<Hosted> => {
-      const message = `the server runs in the application's thread, where a blocked event loop stalls it, because its own cannot start (${why}). Leave skein out of the bundle, or set thread: false`
+      const message = `the server runs in the application's thread, where a blocked event loop stalls it, because its own cannot start (${why}). Leave the package out of the bundle, or set thread: false`
       this.#runtime.warn('no-thread', message)
       return here()
     }
