@@ -5,7 +5,7 @@ metadata:
   labels: {{- include "skein.labels" . | nindent 4 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
-  # A server that is not ready protects nothing.
-  unhealthyPodEvictionPolicy: AlwaysAllow
+  # An unready server may still vote, or hold the last replica of something.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels: {{- include "skein.selector" . | nindent 6 }}
