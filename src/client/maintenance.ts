@@ -6,6 +6,7 @@ import {
   ALARM_TYPE,
   ALARM_RESPONSE,
   DEFRAGMENT_RESPONSE,
+  MEMBER_ID_REQUEST,
   HASH_KV_RESPONSE,
   SNAPSHOT_RESPONSE,
   ALARM_REQUEST,
@@ -18,6 +19,7 @@ import {
   encodeFollowEntry,
   encodeRestoreEntry,
   FINISH_UPGRADE_PATH,
+  RELEASE_PATH,
   SET_VOTERS_PATH,
   SET_VOTERS_REQUEST,
   FOLLOW_PATH,
@@ -78,6 +80,8 @@ export interface Maintenance {
   follow(entry: FollowEntry, options?: CallOptions): Promise<FollowState>
   /** Sends one request of `skein restore` to a strong space. These are idempotent, so they are retried like reads. @internal */
   restore(entry: RestoreEntry, options?: CallOptions): Promise<RestoreProgress>
+  /** Ends the backfill of the member at this endpoint, for `skein member release`. @internal */
+  release(endpoint: Address, id: bigint): Promise<void>
   /** Defragments this server's database file. The server keeps serving meanwhile. */
   defragment(endpoint: Address, options?: CallOptions): Promise<void>
   /**
@@ -167,6 +171,10 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     restore(entry, options) {
       const message = encodeRestoreEntry(entry)
       return host.call({ path: RESTORE_PATH, message, writes: false, decode: decodeRestoreProgress }, options)
+    },
+    async release(endpoint, id) {
+      const message = MEMBER_ID_REQUEST.encode({ id })
+      await host.callAt(endpoint, { path: RELEASE_PATH, message, writes: false, decode: () => ok({}) }, undefined)
     },
     async defragment(endpoint, options) {
       const rpc = { path: `${PATH}/Defragment`, message: EMPTY, writes: false, decode: DEFRAGMENT_RESPONSE.decode }

@@ -25,9 +25,11 @@ test('a backfill holds for as long as it copies, and only once', () => {
   assert.equal(statesAfter(copying, copying, { a: 'complete' }, copying), 'holding holding finished finished')
 })
 
-test('a move that does not start holds only while it may be queued', () => {
-  const queued = { a: 'waiting', b: 'rebalancing' } as const
-  assert.equal(statesAfter(queued, queued, { a: 'waiting' }, { a: 'waiting' }), 'holding holding holding released')
+test('data that a reachable server has holds for ever, also beside data that none has', () => {
+  for (const a of ['waiting', 'no-target', 'no-quorum', 'no-margin', 'no-vote'] as const) {
+    const stuck = { a, b: 'no-source' } as const
+    assert.equal(statesAfter(stuck, stuck, stuck), 'holding holding holding', a)
+  }
 })
 
 test('what cannot move holds again once it can, but a later repair does not', () => {
@@ -38,20 +40,12 @@ test('what cannot move holds again once it can, but a later repair does not', ()
   )
 })
 
-test('moves that complete between polls keep it holding', () => {
-  const last = { c: 'waiting' } as const
-  assert.equal(
-    statesAfter({ a: 'waiting', b: 'waiting', ...last }, { b: 'waiting', ...last }, last, last),
-    'holding holding holding released',
-  )
-})
-
-test('a slow election does not pass for a lost quorum', () => {
+test('a slow reconnect does not pass for a lost source', () => {
   const electionTimeoutMs = 10_000
-  const leaderless: Pending[] = [{ name: 'a', kind: 'strong', repair: 'no-quorum', isMoving: false }]
-  const first = nextBackfill({ type: 'starting' }, leaderless, 0, electionTimeoutMs)
+  const sourceless: Pending[] = [{ name: 'a', kind: 'strong', repair: 'no-source', isMoving: false }]
+  const first = nextBackfill({ type: 'starting' }, sourceless, 0, electionTimeoutMs)
   const after = (timeouts: number): string =>
-    nextBackfill(first, leaderless, timeouts * electionTimeoutMs, electionTimeoutMs).type
+    nextBackfill(first, sourceless, timeouts * electionTimeoutMs, electionTimeoutMs).type
   assert.deepEqual([after(4), after(10)], ['holding', 'released'])
 })
 
@@ -69,14 +63,14 @@ test('after a release only the stuck placement groups count, or all if they were
     return state.type
   }
   const stuck = [blobs('no-source', 0)]
-  const unknown = [blobs('no-quorum')]
+  const unknown = [blobs('no-source')]
   assert.equal(after(stuck, stuck, [...stuck, blobs('copying', 1)]), 'released')
   assert.equal(after(stuck, stuck, unknown, [...stuck, blobs('copying', 1)]), 'released')
   assert.equal(after(stuck, stuck, unknown, [blobs('copying', 0)]), 'holding')
   assert.equal(after(unknown, unknown, [blobs('copying', 1)]), 'holding')
 
   const space = (name: string, repair: Pending['repair']): Pending => ({ ...blobs(repair), name, kind: 'strong' })
-  const lost = space('lost', 'no-quorum')
+  const lost = space('lost', 'no-source')
   const both = [...stuck, lost]
   assert.equal(after(both, both, unknown), 'released')
   assert.equal(after(both, both, [...unknown, lost], [...both, blobs('copying', 1)]), 'released')
@@ -89,8 +83,8 @@ test('data that has been repaired after a release no longer counts', () => {
   assert.equal(statesAfter(both, both, one, { ...one, b: 'copying' }), 'holding released released released')
 })
 
-test('a move that can start holds the server again beside stuck data, but not behind later repairs', () => {
-  const stuck = { a: 'no-target', b: 'no-source' } as const
+test('a move that can start holds the server again beside stuck data', () => {
+  const stuck = { a: 'no-source', b: 'no-source' } as const
   const waiting = { ...stuck, a: 'waiting', c: 'copying' } as const
-  assert.equal(statesAfter(stuck, stuck, waiting, waiting), 'holding released holding released')
+  assert.equal(statesAfter(stuck, stuck, waiting, waiting), 'holding released holding holding')
 })

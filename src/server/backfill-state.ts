@@ -2,17 +2,18 @@
 import { SERVER_DEFAULTS } from '../platform/base/index.ts'
 import type { DataRisk } from './data-risks.ts'
 
-type Phase = 'copying' | 'waiting' | 'blocked'
+/** `stuck`: a reachable server has the data, which does not move. `sourceless`: none has it. */
+export type Phase = 'copying' | 'stuck' | 'sourceless'
 
-/** How long a phase holds the server back. An election or a reconnect must not pass for data that cannot move. */
-const PATIENCE_MS: Readonly<Record<Phase, number>> = { copying: Infinity, waiting: 30_000, blocked: 10_000 }
+/** How long data without a source holds the server back. A reconnect must not pass for its loss. */
+const SOURCELESS_MS = 10_000
 
 export type Pending = Pick<DataRisk, 'name' | 'group' | 'kind' | 'repair' | 'isMoving'>
 
 export type BackfillState =
   | { readonly type: 'starting' | 'finished' }
   | {
-      /** `released`: the server is ready, because what remains cannot move. It holds again if that changes. */
+      /** `released`: the server is ready, because no reachable server has what remains. It holds again if that changes. */
       readonly type: 'holding' | 'released'
       readonly phase: Phase
       readonly sinceMs: number
@@ -36,12 +37,17 @@ export function nextBackfill(
   const hasProgressed = before?.type === 'holding' && pending.length < before.pending.length
   const sinceMs = before?.phase === phase && !hasProgressed ? before.sinceMs : nowMs
   // Elections and the rebalancer's steps take longer with a longer election timeout.
-  const patienceMs = PATIENCE_MS[phase] * Math.max(1, electionTimeoutMs / SERVER_DEFAULTS.electionTimeoutMs)
-  const isReleased = nowMs - sinceMs >= patienceMs || (state.type === 'released' && phase === 'blocked')
+  const patienceMs = SOURCELESS_MS * Math.max(1, electionTimeoutMs / SERVER_DEFAULTS.electionTimeoutMs)
+  // A release lets the platform discard the next disk, which may be the source of stuck data.
+  const isReleased = phase === 'sourceless' && (nowMs - sinceMs >= patienceMs || state.type === 'released')
   if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
-  const only = state.type === 'released' && pending.some(isUnknownBlobs) ? state.only : new Set(pending.map(keyOf))
+  const only = before?.only !== undefined && pending.some(isUnknownBlobs) ? before.only : new Set(pending.map(keyOf))
   return { type: 'released', phase, sinceMs, pending, only }
 }
+
+/** Whether a newcomer may request its vote. */
+export const hasCopied = (all: readonly Pending[]): boolean =>
+  all.every(({ repair }) => repair === 'complete' || repair === 'no-vote' || repair === 'no-source')
 
 const keyOf = ({ name, group }: Pending): string | number => group ?? name
 
@@ -56,6 +62,7 @@ function isAmong(one: Pending, only: ReadonlySet<string | number> | undefined): 
 /** Few replicas move at once, so a move that has not started may be queued behind others. */
 function phaseOf(pending: readonly Pending[], mayBeQueued: boolean): Phase {
   if (pending.some(({ repair }) => repair === 'copying')) return 'copying'
-  if (pending.some(({ repair }) => repair === 'waiting')) return mayBeQueued ? 'copying' : 'waiting'
-  return 'blocked'
+  if (mayBeQueued && pending.some(({ repair }) => repair === 'waiting')) return 'copying'
+  if (pending.every(({ repair }) => repair === 'no-source')) return 'sourceless'
+  return hasCopied(pending) ? 'copying' : 'stuck'
 }

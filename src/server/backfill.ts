@@ -6,27 +6,30 @@
  */
 import { createSaver } from '../cluster/member/index.ts'
 import type { Blocker } from '../cluster/placement/index.ts'
-import { equalBytes, groupBy, ok, utf8, type MemberId } from '../platform/base/index.ts'
+import { equalBytes, groupBy, ok, utf8, type Done, type MemberId } from '../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Tasks } from '../platform/tasks/index.ts'
 import type { World } from '../platform/world/index.ts'
-import { nextBackfill, type BackfillState, type Pending } from './backfill-state.ts'
+import { hasCopied, nextBackfill, type BackfillState, type Pending, type Phase } from './backfill-state.ts'
 
 const FILE = 'backfilled'
 const MAX_FILE_BYTES = 64
 const EVERY_MS = 1_000
 const MAX_NAMES = 5
 
-const REMEDIES: Readonly<Record<Blocker | 'waiting', string>> = {
+const REMEDIES: Readonly<Record<Blocker | 'waiting' | 'no-margin', string>> = {
   'no-quorum':
     'there is no quorum. Start the servers that are down. If their disks are lost, see "Quorum lost" in the troubleshooting guide',
   'no-source':
     'no reachable server has all the data. Start the servers that are down. If their disks are lost, restore a backup',
   'no-target': 'no server can take a replica. Start the servers that are down, free disk space, or add a server',
+  'no-margin':
+    'no further server may stop. Start the servers that are down, or remove each that is gone for good with skein member remove NAME --disk-lost',
   waiting: 'no move has started. Check the free disk space, and run skein doctor',
 }
 
 /** A slow copy looks like a failing one, and a release would let the platform discard its source. So it is only reported. */
 const STALLED_MS = 120_000
+const REPORTED_AFTER_MS: Readonly<Record<Phase, number>> = { copying: STALLED_MS, stuck: 10_000, sourceless: Infinity }
 const STALLED =
   `No replica has completed for ${STALLED_MS / 60_000} minutes. Unless they are large, check the disks and logs of the new servers, ` +
   'replace one that cannot write, and run skein doctor to find alarms'
@@ -34,6 +37,10 @@ const STALLED =
 export type Backfill = {
   /** Why the server is not ready, if its backfill is the reason. */
   readonly problem: () => string | undefined
+  /** Whether a newcomer has nothing left to copy. Call it after a read barrier. */
+  readonly hasCopied: () => boolean
+  /** Ends the backfill for good, at an operator's word. */
+  readonly release: (done: Done<void>) => void
   /** Calls back once the data directory is no longer written. */
   readonly close: (done: () => void) => void
 }
@@ -44,8 +51,11 @@ type BackfillContext = {
   readonly self: MemberId
   readonly dataDirectory: string
   readonly electionTimeoutMs: number
-  /** Undefined until this server knows the current members and spaces. */
-  readonly risks: () => readonly Pending[] | undefined
+  readonly name: string
+  /** Whether this server knows the current members and spaces, and can receive replicas. */
+  readonly isCurrent: () => boolean
+  readonly risks: () => readonly Pending[]
+  readonly downNames: () => readonly string[]
   readonly pollJoining: (done: () => void) => void
   readonly warn: (message: string) => void
 }
@@ -62,28 +72,33 @@ export function startBackfill(context: BackfillContext): Backfill {
 
   const reason = (): string | undefined => {
     if (state.type !== 'holding') return undefined
-    const progress = `copying replicas: waiting for ${describe(state.pending)}`
-    return state.sinceMs === reportedStallMs ? `${progress}. ${STALLED}` : progress
+    const missing = state.pending.filter(({ repair }) => repair !== 'no-vote')
+    if (missing.length === 0) return 'joining: it has no vote yet'
+    const progress = `copying replicas: waiting for ${describe(missing)}`
+    if (state.sinceMs !== reportedStallMs) return progress
+    const causes = state.phase === 'copying' ? [STALLED] : remediesFor(missing).map((remedy) => `It ${remedy}`)
+    const down = context.downNames()
+    if (down.length > 0) causes.push(`Down: ${down.slice(0, MAX_NAMES).join(', ')}`)
+    const release = `To continue at the risk of losing that data: skein member release ${context.name}`
+    return [progress, ...causes, release].join('. ')
   }
 
   const reportStall = (): void => {
     if (state.type !== 'holding' || state.sinceMs === reportedStallMs) return
-    if (clock.monotonicMs() - state.sinceMs < STALLED_MS) return
+    if (clock.monotonicMs() - state.sinceMs < REPORTED_AFTER_MS[state.phase]) return
     reportedStallMs = state.sinceMs
     context.warn(`this server is still ${reason()}`)
   }
 
   const advance = (): void => {
     if (state.type === 'finished') return
-    const risks = context.risks()
+    const risks = context.isCurrent() ? context.risks() : undefined
     const before = state
     if (risks !== undefined) state = nextBackfill(state, risks, clock.monotonicMs(), context.electionTimeoutMs)
     else if (state.type === 'holding') state = { ...state, sinceMs: clock.monotonicMs() }
     reportStall()
     if (state.type !== 'released' || before.type === 'released') return
-    for (const [repair, stuck] of groupBy(state.pending, (one) => one.repair))
-      if (repair !== 'complete' && repair !== 'copying')
-        context.warn(`this server is ready, but cannot restore the replicas of ${describe(stuck)}: ${REMEDIES[repair]}`)
+    for (const remedy of remediesFor(state.pending)) context.warn(`this server is ready, but ${remedy}`)
   }
 
   const step = (ended: StepDone): void => {
@@ -108,11 +123,30 @@ export function startBackfill(context: BackfillContext): Backfill {
       if (state.type === 'finished' && before !== state) context.world.endOfTurn(task.wake)
       return reason()
     },
+    hasCopied: () => state.type === 'finished' || hasCopied(context.risks()),
+    release(done) {
+      const problem = reason()
+      saver.request((saved) => {
+        if (!saved.ok) return done(saved)
+        if (problem !== undefined) diagnostics.log('warn', 'backfill-released', { message: problem })
+        state = { type: 'finished' }
+        task.end()
+        return done(saved)
+      })
+    },
     close(done) {
       task.end()
       saver.whenIdle(done)
     },
   }
+}
+
+function remediesFor(pending: readonly Pending[]): string[] {
+  return Array.from(groupBy(pending, ({ repair }) => repair)).flatMap(([repair, stuck]) =>
+    repair === 'complete' || repair === 'copying' || repair === 'no-vote'
+      ? []
+      : [`cannot restore the replicas of ${describe(stuck)}: ${REMEDIES[repair]}`],
+  )
 }
 
 function describe(pending: readonly Pending[]): string {

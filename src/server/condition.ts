@@ -1,5 +1,5 @@
 /** Collects what an embedding application's waits depend on. */
-import { NEWEST_FEATURE, SERVER_DEFAULTS } from '../platform/base/index.ts'
+import { NEWEST_FEATURE, ok, SERVER_DEFAULTS } from '../platform/base/index.ts'
 import { whyNotReady } from '../api/etcd/index.ts'
 import { rootToken, type ServerCondition, type ServerOptions } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
@@ -9,29 +9,54 @@ import { startBackfill, type Backfill } from './backfill.ts'
 import { createDataRisks, dependentsIn, type DataRisks } from './data-risks.ts'
 
 /** What keeps a deploy from losing data. */
-export type Guards = { readonly risks: DataRisks; readonly backfill: Backfill }
+export type Guards = {
+  readonly risks: DataRisks
+  readonly backfill: Backfill
+  /** Why the next step of a deploy is not safe, although this server has caught up. */
+  readonly problem: () => string | undefined
+}
+
+const REPLACED =
+  'replaced: another server has taken this member’s place. Start that server instead. If it is gone, start this one on an empty directory, with `replaceLostDisk` or after skein member replace'
+
+const FOUNDER: Backfill = {
+  problem: () => undefined,
+  hasCopied: () => true,
+  release: (done) => done(ok()),
+  close: (done) => done(),
+}
 
 export function startGuards(
   world: World,
-  { dataDirectory, electionTimeoutMs = SERVER_DEFAULTS.electionTimeoutMs }: ServerOptions,
+  { name, dataDirectory, electionTimeoutMs = SERVER_DEFAULTS.electionTimeoutMs }: ServerOptions,
   server: Server,
   blobs: BlobReplicaSets,
   warn: (message: string) => void,
 ): Guards {
   const { memberId: self, tasks, requests } = server
   const risks = createDataRisks(self, server.replicaView, blobs)
-  if (!server.hasJoined) return { risks, backfill: { problem: () => undefined, close: (done) => done() } }
+  const guardsWith = (backfill: Backfill): Guards => ({
+    risks,
+    backfill,
+    problem: () => (server.isReplaced() ? REPLACED : backfill.problem()),
+  })
+  if (!server.hasJoined) return guardsWith(FOUNDER)
+  const canReceive = (): boolean => requests.problem('vote') === undefined || server.replicaView().isNewcomer(self)
   const backfill = startBackfill({
     world,
     tasks,
     self,
     dataDirectory,
     electionTimeoutMs,
-    risks: () => (requests.problem() === undefined ? risks.withoutReplaced() : undefined),
+    name,
+    isCurrent: () => requests.problem('data') === undefined && canReceive(),
+    risks: () => risks.withoutReplaced(),
+    downNames: () => server.replicaView().downNames(),
     pollJoining: (done) => blobs.pollJoining(done),
     warn,
   })
-  return { risks, backfill }
+  server.setVoteCondition(backfill.hasCopied)
+  return guardsWith(backfill)
 }
 
 export function conditionOf(server: Server, guards: Guards): ServerCondition {
@@ -41,7 +66,7 @@ export function conditionOf(server: Server, guards: Guards): ServerCondition {
   const risks = guards.risks.withoutSelf()
   return {
     status: server.status(),
-    unready: whyNotReady(requests, guards.backfill.problem),
+    unready: whyNotReady(requests, guards.problem),
     clusterProblem: server.discovery.problem(),
     levelAwaits: awaitsLevel ? levels.unreported() : undefined,
     restore: restore === undefined ? 'none' : restore.done < restore.steps ? 'running' : 'finished',

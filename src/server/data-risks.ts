@@ -9,7 +9,7 @@ import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 export type DataRisk = Risk & Pick<ReplicaSet, 'name' | 'group' | 'kind'> & { readonly isHosted: boolean }
 
 export type DataRisks = {
-  /** Without this server, and the peers that are stopping. */
+  /** Without this server, the newcomers, and the peers that are stopping. */
   withoutSelf(): readonly DataRisk[]
   /** Without the members that are being replaced, or have been removed. */
   withoutReplaced(): readonly DataRisk[]
@@ -28,22 +28,29 @@ export function createDataRisks(
     const spaces = view.spaces.map(assess)
     const metadata = spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)
     if (metadata === undefined) return spaces
+    // Blobs are of no use without their metadata.
+    const repair = metadata.repair === 'no-source' ? 'no-source' : 'no-quorum'
     if (!metadata.isServing)
-      return [
-        ...spaces,
-        { ...UNKNOWN_BLOBS, isServing: false, canMove: metadata.canMove, loses: undefined, repair: 'no-quorum' },
-      ]
+      return [...spaces, { ...UNKNOWN_BLOBS, isServing: false, canMove: metadata.canMove, loses: undefined, repair }]
     const canSpare = view.eligible.length >= MIN_SERVERS_TO_SPARE
     return [...spaces, ...(blobs.list()?.map(assess) ?? [{ ...UNKNOWN_BLOBS, canSpare }])]
   }
   return {
     withoutSelf() {
       const view = viewOf()
-      return view.isAlone ? [] : risksWithout(view, (server) => server === self || view.isStopping(server))
+      if (view.isAlone || view.isNewcomer(self)) return []
+      const eligible = view.eligible.filter((server) => view.isUp(server) || !view.isNewcomer(server))
+      const isAbsent = (server: MemberId): boolean =>
+        server === self || view.isStopping(server) || view.isNewcomer(server)
+      return risksWithout({ ...view, eligible }, isAbsent)
     },
     withoutReplaced() {
       const view = viewOf()
-      return risksWithout(view, view.isReplaced)
+      if (view.awaitsVoters) return [VOTERS]
+      if (view.isNewcomer(self)) return [...risksWithout(view, view.isReplaced), VOTERS]
+      // A server with a vote must not be unready, and so be discarded, because a later one copies.
+      const eligible = view.eligible.filter((server) => !view.isNewcomer(server))
+      return risksWithout({ ...view, eligible }, (server) => view.isReplaced(server) || view.isNewcomer(server))
     },
   }
 }
@@ -60,6 +67,9 @@ const UNKNOWN_BLOBS: DataRisk = {
   canSpare: false,
   repair: 'waiting',
 }
+
+/** Keeps a backfill from finishing before the newcomers vote. */
+const VOTERS: DataRisk = { ...UNKNOWN_BLOBS, name: 'default', kind: 'strong', loses: undefined, repair: 'no-vote' }
 
 /** What depends on this server. Placement groups with the same risk are one entry. */
 export function dependentsIn(risks: readonly DataRisk[]): readonly DependentSpace[] {

@@ -9,7 +9,7 @@ import { alarmName } from './maintenance.ts'
 import { ProbeResults } from './probe-metrics.ts'
 
 type ProbedRequests = Pick<Requests, 'alarms' | 'problem' | 'status'>
-/** Why a server that has joined still waits for replicas, if it does. */
+/** Why a server that has caught up is not ready: it still waits for replicas, or has been replaced. */
 export type Backfill = () => string | undefined
 type Check = (requests: ProbedRequests, backfill: Backfill) => string | undefined
 
@@ -19,7 +19,7 @@ const CHECKS = {
   serializable_read: () => undefined,
   linearizable_read: (requests) => requests.problem('data'),
   // A permanent learner passes the `non_learner` check, because Skein's learners serve all RPCs.
-  non_learner: (requests, backfill) => requests.problem('vote') ?? backfill(),
+  non_learner: (requests, backfill) => backfill() ?? requests.problem('vote'),
 } as const satisfies Readonly<Record<string, Check>>
 type CheckName = keyof typeof CHECKS
 /** The result of one health check. `why` is the reason for failure, or undefined if it passed. */
@@ -112,7 +112,8 @@ function probeResponse(
   const failed = checked.filter(({ why: reason }) => reason !== undefined)
   if (failed.length === 0) return text(200, `${isVerbose ? lines.join('') : ''}ok\n`)
   const isOnlyUnready = failed.every(({ name }) => name === 'linearizable_read' || name === 'non_learner')
-  return text(503, isOld && isOnlyUnready ? `${requests.problem() ?? failed[0]?.why}\n` : lines.join(''))
+  const reason = failed[0]?.name === 'non_learner' ? failed[0].why : (requests.problem() ?? failed[0]?.why)
+  return text(503, isOld && isOnlyUnready ? `${reason}\n` : lines.join(''))
 }
 
 function alarmsOf(requests: ProbedRequests): readonly string[] {

@@ -100,6 +100,16 @@ export const MEMBER_COMMAND: Command = noun({
     },
     { name: 'promote', summary: 'make a learner a voter', usage: 'SERVER', run: connected(promote) },
     {
+      name: 'release',
+      summary: 'let a new server become ready although replicas are missing',
+      usage: 'SERVER',
+      details: [
+        'A deploy then continues, and may discard the last replica of the data that the server’s /readyz names. This cannot be undone.',
+      ],
+      examples: ['release S3'],
+      run: connected(release),
+    },
+    {
       name: 'update',
       summary: 'change a server’s address',
       usage: 'SERVER HOST:PORT',
@@ -159,6 +169,18 @@ async function promote({ client, output }: MemberContext, [server = '']: readonl
   const { members } = await client.memberPromote(learner.id)
   if (output.json) output.object({ event: 'promoted', member: memberJson(learner), members: members.map(memberJson) })
   else output.print(`${memberName(learner)} votes from now on.`)
+}
+
+async function release({ client, output }: MemberContext, [server = '']: readonly string[]): Promise<void> {
+  const member = await findMember(client, server)
+  const [url] = member.clientUrls
+  if (url === undefined) refuse('invalid-request', `cannot release ${memberName(member)}: it has not started`)
+  await client.maintenance.release(addressOfUrl(url), member.id)
+  if (output.json) output.object({ event: 'released', member: memberJson(member) })
+  else
+    output.print(
+      `${memberName(member)} no longer waits for missing replicas. Run skein doctor before you discard a disk.`,
+    )
 }
 
 async function update(context: MemberContext, [server = '', address = '']: readonly string[]): Promise<void> {

@@ -1,5 +1,6 @@
 /** Chooses the servers that vote in the home group, so that it keeps its size and spans the failure domains. */
 import type { MemberId } from '../../platform/base/index.ts'
+import { failureMargin } from '../../protocol/wire/index.ts'
 import { compareIds, failureDomainOverlap, type PlacementServer } from './server-selection.ts'
 
 export type HomeGroupContext = {
@@ -49,7 +50,12 @@ export function spareVoter(voters: readonly PlacementServer[], leader: MemberId)
 export function planHomeGroup(context: HomeGroupContext): HomeGroupStep | undefined {
   const { voters, voting, wantedVoters, replaceAfterMs } = context
   const lost = voters.find(({ awayMs }) => awayMs > 0 && awayMs >= replaceAfterMs)
-  const move = lost !== undefined || voting < wantedVoters ? bestMove(context, lost) : spreadingMove(context)
+  // Beside an absent voter, a fourth vote adds no failure margin, and the quorum would depend on the new server.
+  const spareServers = context.candidates.filter(isAvailable).length
+  const absent = voters.filter(({ awayMs }) => awayMs > 0).length
+  const atBest = Math.min(wantedVoters, voting + spareServers)
+  const mayAdd = voting < wantedVoters && (absent === 0 || failureMargin('quorum', atBest, atBest - absent) > 0)
+  const move = lost !== undefined || mayAdd ? bestMove(context, lost) : spreadingMove(context)
   if (move === undefined) return undefined
   const { from, to } = move
   if (!to.isStandby) return { type: 'enlist', id: to.server }
@@ -60,6 +66,9 @@ export function planHomeGroup(context: HomeGroupContext): HomeGroupStep | undefi
   }
   return { type: 'seat', id: to.server, replaces: from?.server, voters: wantedVoters }
 }
+
+const isAvailable = ({ awayMs, isDrained, isFull, admits }: PlacementServer): boolean =>
+  awayMs === 0 && !isDrained && !isFull && admits === undefined
 
 type VoteMove = {
   readonly from: PlacementServer | undefined
@@ -77,7 +86,7 @@ function bestMove(
   const staying = voters.filter((voter) => voter !== from)
   const before = from === undefined ? 0 : failureDomainOverlap(from, staying)
   return candidates
-    .filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
+    .filter(isAvailable)
     .map((to) => ({
       from,
       to,

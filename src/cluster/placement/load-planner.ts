@@ -198,7 +198,11 @@ function reportedIn({ sites, reportOf }: LoadInput): readonly ReportingServer[] 
 
 /** Among servers that all wait, steps would only add work and delay growth. */
 const mayTakeLoad = ({ site, report }: ReportingServer): boolean =>
-  !site.isFull && site.isIsolated !== true && !report.isMachineFull && report.waitMs <= WAITING_MS
+  !site.isFull &&
+  site.isIsolated !== true &&
+  site.admits === undefined &&
+  !report.isMachineFull &&
+  report.waitMs <= WAITING_MS
 
 function findOverloaded(state: PlannerState, input: LoadInput): void {
   const reported = reportedIn(input)

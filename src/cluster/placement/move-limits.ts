@@ -8,6 +8,8 @@ import { siteOf, type PlacementServer } from './server-selection.ts'
 const MOVES_PER_SERVER = 2
 /** An older move no longer counts against a limit, so that others can start. */
 const MOVE_MS = 60_000
+/** A learner on a newcomer stays joining until all have caught up, so these moves are paced instead. */
+const NEWCOMER_MOVE_MS = 500
 /** With more of the servers away, the cause is more likely the network than the servers. */
 const BRAKE_FRACTION = 2 / 5
 
@@ -33,10 +35,11 @@ export type MoveLimitsContext = {
  */
 export function isOnItsWay(
   { id, server, state }: ReplicaList[number],
-  { sites, ageMs }: Pick<MoveLimitsContext, 'sites' | 'ageMs'>,
+  { sites, ageMs, mayReturn }: Pick<MoveLimitsContext, 'sites' | 'ageMs'> & { readonly mayReturn?: boolean },
 ): boolean {
   if (state !== 'joining' || ageMs(id) >= MOVE_MS) return false
   const target = siteOf(sites, server)
+  if (target?.admits === 'repairs' && mayReturn !== true && ageMs(id) >= NEWCOMER_MOVE_MS) return false
   return target?.awayMs === 0 && !target.isFull
 }
 

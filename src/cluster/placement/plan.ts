@@ -78,6 +78,11 @@ const HEADROOM_FACTOR = 16
 
 const isUsable = ({ awayMs, isDrained }: PlacementServer): boolean => awayMs === 0 && !isDrained
 
+const isEstablished = ({ admits }: PlacementServer): boolean => admits === undefined
+
+const withoutNewcomers = (context: PlacementContext): PlacementContext =>
+  context.sites.every(isEstablished) ? context : { ...context, sites: context.sites.filter(isEstablished) }
+
 /** Whether a move repairs under-replication. */
 const isRepair = (reason: ReplicaReason): boolean => reason === 'away' || reason === 'number'
 
@@ -152,23 +157,25 @@ export function planMoves(context: PlacementContext, limit: number): readonly Pl
     if (plans.size === limit) break
     if (!context.isLed(space)) continue
     const holders = sitesOf(context.sites, space.copies)
-    const isSettled = space.copies.every(({ state }) => state === 'stays')
+    const isSettled = space.copies.every(({ state }) => state === 'stays') && holders.every(isEstablished)
     const isFullyReplicated =
       holders.length === space.wanted && holders.length === space.copies.length && holders.every(isUsable)
     const copies = isSettled && isFullyReplicated ? undefined : planRepair(space, context, loads, gate)
     if (copies !== undefined) add({ space, copies })
     else if (isSettled) settled.push({ space, holders })
   }
-  const spreading = spreadMoves(context, settled, loads, gate)
-  const returning = leaderZoneMoves(context, settled, loads, gate, plans)
+  // An optional move must not make data depend on a server that may be discarded.
+  const established = withoutNewcomers(context)
+  const spreading = spreadMoves(established, settled, loads, gate)
+  const returning = leaderZoneMoves(established, settled, loads, gate, plans)
   const unplannedOn: SpacesOn = (site) =>
     (spacesBySite(settled).get(site) ?? []).filter(({ space }) => !plans.has(space) && gate.canStart(space, 'balance'))
   while (plans.size < limit && gate.canRebalance()) {
     const next =
       spreading.next().value ??
       returning.next().value ??
-      planFullDiskMove(context, unplannedOn, loads, gate) ??
-      planBalance(context, unplannedOn, loads, gate)
+      planFullDiskMove(established, unplannedOn, loads, gate) ??
+      planBalance(established, unplannedOn, loads, gate)
     if (next === undefined) break
     add(next)
   }
@@ -487,6 +494,8 @@ function movableToZone(
   const target = { ...from, zone, machine: '' }
   return spaces.filter(({ space, holders }) => {
     if (isMoreCrowded(target, from, holders)) return false
+    // Its quorum would depend on the target, which may have just joined, and be unready because of that outage.
+    if (holders.some(({ awayMs }) => awayMs > 0)) return false
     if (isCoolingDown(replicaOn(space, from.server), ageMs)) return false
     return zone === from.zone || !isLastInLeaderZone(space, from, holders)
   })

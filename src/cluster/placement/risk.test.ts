@@ -4,7 +4,7 @@ import { memberId, type MemberId } from '../../platform/base/index.ts'
 import { riskOf, type ReplicaSet, type Risk } from './risk.ts'
 
 /** Each digit is a server. Server 1 is the absent one. */
-type Given = Partial<Record<'complete' | 'leaving' | 'joining' | 'eligible' | 'down' | 'full', string>> &
+type Given = Partial<Record<'complete' | 'leaving' | 'joining' | 'eligible' | 'down' | 'full' | 'learners', string>> &
   Partial<Pick<ReplicaSet, 'wanted' | 'blocker'>>
 
 const ids = (digits = ''): MemberId[] => Array.from(digits, (digit) => memberId(BigInt(digit)))
@@ -12,7 +12,16 @@ const ids = (digits = ''): MemberId[] => Array.from(digits, (digit) => memberId(
 function risk(kind: ReplicaSet['kind'], given: Given): Risk {
   const { complete = '123', eligible = '123', wanted = 3, leaving, joining, down, full, blocker } = given
   return riskOf(
-    { name: '', kind, wanted, blocker, complete: ids(complete), leaving: ids(leaving), joining: ids(joining) },
+    {
+      name: '',
+      kind,
+      wanted,
+      blocker,
+      complete: ids(complete),
+      leaving: ids(leaving),
+      joining: ids(joining),
+      awaitingVote: ids(given.learners),
+    },
     { eligible: ids(eligible), isUp: (id) => !ids(down).includes(id), isFull: (id) => ids(full).includes(id) },
     (id) => id === 1n,
   )
@@ -58,7 +67,20 @@ test('neither an outage, a small cluster nor rebalancing is a repair', () => {
 
 test('a repair that cannot proceed has a cause', () => {
   assert.equal(repairs({ joining: '4', down: '12' }), 'no-quorum copying copying')
-  assert.equal(repairs({ joining: '4', down: '123' }), 'no-quorum no-source no-source')
+  assert.equal(repairs({ joining: '4', down: '123' }), 'no-source no-source no-source')
   assert.equal(repairs({ joining: '4', full: '4' }), 'no-target no-target no-target')
   assert.equal(repairs({ joining: '4', blocker: 'no-source' }), 'no-source no-source no-source')
+})
+
+test('three running servers are no margin while a fourth holds a replica', () => {
+  assert.equal(repairs({ complete: '234', eligible: '2345', down: '2' }), 'no-margin complete no-margin')
+})
+
+test('learners that have caught up wait only for their votes', () => {
+  const growing = { complete: '2', joining: '34', eligible: '234' }
+  assert.equal(risk('strong', { ...growing, learners: '3' }).repair, 'copying')
+  assert.equal(risk('strong', { ...growing, learners: '34' }).repair, 'no-vote')
+  const fourth = { complete: '234', down: '2', learners: '5' }
+  assert.equal(risk('strong', { ...fourth, eligible: '2345' }).repair, 'no-margin')
+  assert.equal(risk('strong', { ...fourth, eligible: '345' }).repair, 'complete', 'the absent voter is being removed')
 })

@@ -18,6 +18,8 @@ export type ReplicaSet = {
   readonly leaving: readonly MemberId[]
   /** The servers that are copying it. */
   readonly joining: readonly MemberId[]
+  /** The newcomers whose learner has caught up. */
+  readonly awaitingVote?: readonly MemberId[]
   /** Why its replicas cannot move, if the servers' states do not show that. */
   readonly blocker?: Blocker | undefined
 }
@@ -42,8 +44,11 @@ export type Risk = {
   readonly loses: 'quorum' | 'redundancy' | undefined
   /** Whether it could spare a server if all were up, and it had its wanted replicas. */
   readonly canSpare: boolean
-  /** Whether it gets its wanted replicas without the absent servers. `waiting` is for a leader's next step. */
-  readonly repair: 'complete' | 'copying' | 'waiting' | Blocker
+  /**
+   * Whether it gets its wanted replicas without the absent servers. `waiting` is for a leader's next step, and `no-vote`
+   * for the promotion of newcomers. With `no-margin` it has them, but so many are down that no other server may stop.
+   */
+  readonly repair: 'complete' | 'copying' | 'waiting' | 'no-vote' | 'no-margin' | Blocker
 }
 
 /** Fewer servers have no failure margin, so waiting for one would never end. */
@@ -85,7 +90,7 @@ const isMoving = (set: ReplicaSet, servers: ServerStates): boolean =>
   set.blocker === undefined &&
   canMove(set, servers) &&
   set.complete.some((server) => servers.isUp(server)) &&
-  set.joining.some((server) => canReceive(servers, server))
+  set.joining.some((server) => canReceive(servers, server) && set.awaitingVote?.includes(server) !== true)
 
 function repairOf(
   set: ReplicaSet,
@@ -99,11 +104,29 @@ function repairOf(
   const isShort = complete.filter((server) => !isGone(server)).length < achievable
   // Until a former voter is removed, its group may be in a joint configuration, whose old half has no margin.
   const hasFormerVoter = kind === 'strong' && leaving.some(isGone)
-  if (!isShort && !hasFormerVoter) return 'complete'
+  const awaitingVote = set.awaitingVote?.filter((server) => !isAbsent(server)) ?? []
+  const future = [...complete.filter((server) => !isGone(server)), ...awaitingVote]
+  const hasSource = complete.some((server) => servers.isUp(server))
+  // A drained member is removed only after the newcomers have taken its replicas, for which they need their votes.
+  const staying =
+    awaitingVote.length === 0
+      ? future
+      : future.filter((server) => servers.isUp(server) || servers.eligible.includes(server))
+  if (!isShort && !hasFormerVoter) return hasSource && lacksMargin(kind, staying, servers) ? 'no-margin' : 'complete'
+  if (!hasSource) return 'no-source'
   if (!canMove(set, servers)) return 'no-quorum'
-  if (!complete.some((server) => servers.isUp(server))) return 'no-source'
   if (set.blocker !== undefined) return set.blocker
+  if (awaitingVote.length > 0 && future.length >= achievable) return 'no-vote'
   if (isMoving(set, servers)) return 'copying'
   const hasTarget = servers.eligible.some((server) => canReceive(servers, server) && !complete.includes(server))
   return hasTarget || !isShort ? 'waiting' : 'no-target'
+}
+
+/** A platform that has replaced an instance under a new name does not know of the member that is down. */
+function lacksMargin(kind: ReplicaSet['kind'], holders: readonly MemberId[], servers: ServerStates): boolean {
+  const up = holders.filter((server) => servers.isUp(server)).length
+  if (up === holders.length || holders.length < MIN_SERVERS_TO_SPARE) return false
+  if (servers.eligible.filter((server) => servers.isUp(server)).length < MIN_SERVERS_TO_SPARE) return false
+  if (kind === 'blobs') return up <= MIN_SAFE_REPLICAS
+  return failureMargin(kind === 'strong' ? 'quorum' : 'one', holders.length, up) < 1
 }

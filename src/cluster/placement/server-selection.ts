@@ -28,6 +28,8 @@ export type PlacementServer = {
   readonly isFull: boolean
   /** Only its partners reach it. It keeps its replicas, but would not learn of a new one. */
   readonly isIsolated?: boolean
+  /** Set while a platform may still discard the server. `repairs`: it takes missing replicas, but founds no space. */
+  readonly admits?: 'repairs' | 'nothing' | undefined
   /**
    * The server's failure domains. Empty if not configured; servers with an empty name do not count as sharing a domain.
    */
@@ -67,7 +69,7 @@ export function createPlacer(
 ): (wanted: number) => readonly MemberId[] {
   const counts = new Map(
     sites
-      .filter(({ isDrained }) => !isDrained)
+      .filter(({ isDrained, admits }) => !isDrained && admits === undefined)
       .map((site) => [site.server, { site, replicas: 0, firsts: 0, lists: [] as Servers[] }]),
   )
   for (const { copies } of spaces)
@@ -78,7 +80,9 @@ export function createPlacer(
       if (count !== undefined && replica === copies[0]) count.firsts++
     }
   const candidates = [...counts.values()].sort((a, b) => compareIds(a.site.server, b.site.server))
-  const lastResorts = sites.filter((site) => site.isLastResort === true && penalty(site) === 0)
+  const lastResorts = sites.filter(
+    (site) => site.isLastResort === true && site.admits === undefined && penalty(site) === 0,
+  )
   return (wanted) => {
     const chosen: typeof candidates = []
     while (chosen.length < wanted) {
@@ -127,7 +131,7 @@ export function sitesOf(sites: readonly PlacementServer[], copies: ReplicaList):
 
 /** The servers that can take a new replica now. */
 const openSites = memoize((sites: readonly PlacementServer[]) =>
-  sites.filter((site) => !site.isDrained && penalty(site) === 0),
+  sites.filter((site) => !site.isDrained && site.admits !== 'nothing' && penalty(site) === 0),
 )
 
 const openDomains = memoize((sites: readonly PlacementServer[]) => ({
@@ -184,7 +188,8 @@ export function chooseServerFor(
   for (const site of openSites(sites)) {
     const { server } = site
     const missesLeaderZone = needsLeaderZone && site.zone !== leadZone
-    const misfit = 4 * failureDomainOverlap(site, others) + 2 * Number(missesLeaderZone)
+    const misfit =
+      4 * failureDomainOverlap(site, others) + 2 * Number(missesLeaderZone) + Number(site.admits === 'repairs')
     if (misfit > bestCost || !canHostReplica(server, copies, mayReturn)) continue
     const isReturning = mayReturn && hasData(server)
     const cost = canReceive?.(server) === false ? misfit + 1 : misfit

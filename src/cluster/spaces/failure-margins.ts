@@ -2,8 +2,9 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { hasPartialView, isConnected } from '../member/index.ts'
 import type { PlacementServer, ReplicaSet, ServerStates } from '../placement/index.ts'
-import { failureMargin, type SpaceRecord } from '../../protocol/wire/index.ts'
+import { failureMargin, type SpaceRecord, type SpaceReplica } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'
+import { newcomersOf } from './vote-request.ts'
 
 /** `margin`: how many more servers the space can lose. */
 export type SpaceMargin = { readonly space: string; readonly margin: number }
@@ -12,12 +13,22 @@ export type ReplicaView = ServerStates & {
   readonly spaces: readonly ReplicaSet[]
   /** Whether this server is the only member. */
   readonly isAlone: boolean
+  readonly isNewcomer: (server: MemberId) => boolean
+  /** Whether this is a data server that gets no replicas before the newcomers vote. */
+  readonly awaitsVoters: boolean
+  /** The names of the eligible servers that are down. */
+  readonly downNames: () => readonly string[]
   readonly isStopping: (server: MemberId) => boolean
   /** Whether the server is being replaced, or has been removed. */
   readonly isReplaced: (server: MemberId) => boolean
 }
 
-function replicaSets({ member, home, served }: SpacesContext): readonly ReplicaSet[] {
+/** Each newcomer vouches for its own learners when it requests its vote, so those of the others pass for caught up. */
+function replicaSets(context: SpacesContext, hasCaughtUp?: (replica: MemberId) => boolean): readonly ReplicaSet[] {
+  const { member, home, served } = context
+  const newcomers = Array.from(newcomersOf(context)).filter((server) => isConnected(member, server))
+  const awaitsVote = ({ id, server, state }: SpaceReplica): boolean =>
+    state === 'joining' && newcomers.includes(server) && (server !== member.self || hasCaughtUp?.(id) === true)
   const { voters, votersOutgoing } = home.status().config
   const knowsLeaders = !hasPartialView(member)
   const setOf = (space: SpaceRecord): ReplicaSet => {
@@ -32,13 +43,14 @@ function replicaSets({ member, home, served }: SpacesContext): readonly ReplicaS
       complete: serversIn('stays', 'leaving'),
       leaving: serversIn('leaving'),
       joining: serversIn('joining'),
+      awaitingVote: kind === 'strong' ? space.copies.filter(awaitsVote).map(({ server }) => server) : [],
       blocker: isLeaderless ? 'no-quorum' : undefined,
     }
   }
   const leaving = votersOutgoing.filter((voter) => !voters.includes(voter))
   // Membership changes, not the rebalancer, decide the number of voters.
   return [
-    { name: 'default', kind: 'strong', wanted: 1, complete: voters, leaving, joining: [] },
+    { name: 'default', kind: 'strong', wanted: 1, complete: voters, leaving, joining: [], awaitingVote: newcomers },
     ...home.spaces().map(setOf),
   ]
 }
@@ -51,18 +63,35 @@ export function spaceMargins(context: SpacesContext): readonly SpaceMargin[] {
   }))
 }
 
-export function replicaView(context: SpacesContext, sites: readonly PlacementServer[]): ReplicaView {
+export function replicaView(
+  context: SpacesContext,
+  sites: readonly PlacementServer[],
+  hasCaughtUp: (replica: MemberId) => boolean,
+): ReplicaView {
   const { member, home, served } = context
   const { members } = home.status().membership
   const withSuccessor = new Set(members.map(({ replaces }) => replaces))
   const staying = new Set(members.filter(({ id, leaves }) => !leaves && !withSuccessor.has(id)).map(({ id }) => id))
+  const eligible = sites
+    .filter(({ isDrained, admits }) => !isDrained && admits !== 'nothing')
+    .map(({ server }) => server)
+  const newcomers = newcomersOf(context)
   return {
-    spaces: replicaSets(context),
-    eligible: sites.filter(({ isDrained }) => !isDrained).map(({ server }) => server),
+    spaces: replicaSets(context, hasCaughtUp),
+    eligible,
+    isNewcomer: (server) => newcomers.has(server),
+    awaitsVoters: sites.some(({ server, admits }) => server === member.self && admits === 'nothing'),
+    downNames: () => eligible.filter((id) => !isConnected(member, id)).map((id) => member.directory.nameOf(id)),
     isAlone: member.directory.known.length === 0,
     isUp: (server) => isConnected(member, server),
     isFull: (server) => served.isFull(server),
     isStopping: (server) => member.gracefulShutdown.isStopping(server),
     isReplaced: (server) => !staying.has(server),
   }
+}
+
+/** A member whose successor is only announced keeps its vote and replicas, unless its disk was declared lost. */
+export function isSelfReplaced({ member: { self, directory }, home }: SpacesContext): boolean {
+  if (directory.own?.leaves === true || directory.own?.role === 'leaving') return true
+  return home.drained().has(self) && home.status().membership.members.some(({ replaces }) => replaces === self)
 }

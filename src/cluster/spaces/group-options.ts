@@ -4,6 +4,7 @@ import { spaceNumbered, type Replica, type ReplicaOptions } from '../../replicat
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { replicaOptions, type MemberState, type Metadata } from '../member/index.ts'
 import { isSpareVoter } from './reconfigure.ts'
+import { newcomersOf } from './vote-request.ts'
 
 /** Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. */
 const TIMEOUT_FACTOR = 2
@@ -41,6 +42,11 @@ export function spaceGroupOptions(
     name: space.name,
     isReserved: home.isReserved(number),
     isSpareVoter: (voter) => isSpareVoter(spaceNumbered(home.spaces(), number) ?? space, voter),
+    isOnNewcomer(replica) {
+      const server = spaceNumbered(home.spaces(), number)?.copies.find(({ id }) => id === replica)?.server
+      // A new leader's catalogue may not list the replica yet.
+      return server === undefined || newcomersOf({ member, home }).has(server)
+    },
     ...(part && { bounds: part, isChild: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,

@@ -7,6 +7,7 @@ import { isConnected } from '../member/index.ts'
 import { ok, type MemberId } from '../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../platform/tasks/index.ts'
 import { encodeMemberChange, MIN_SCALING_VOTERS, slotOf } from '../../protocol/wire/index.ts'
+import { NEWCOMER_ABANDONED_MS } from '../../replication/replica/index.ts'
 import { planHomeGroup, spareVoter } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
@@ -68,7 +69,9 @@ export function healHomeGroup(
         : planHomeGroup({
             voters,
             voting: members.filter(
-              (member) => member.role === 'voter' || (member.joining && member.replaces === undefined),
+              (member) =>
+                member.role === 'voter' ||
+                (member.joining && member.replaces === undefined && downtime.awayMs(member.id) < NEWCOMER_ABANDONED_MS),
             ).length,
             candidates: sites
               .filter(({ server }) => kinds.has(server))

@@ -114,6 +114,8 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     const [old, next] = [from, to].map((id) => directory.nameOf(id))
     const site = sites().find(({ server }) => server === to)
     if (site === undefined) return err(failure('member-not-found', `${next} is not a member that can host replicas`))
+    if (site.admits !== undefined)
+      return err(failure('member-not-found', `${next} is still joining, so no replica can move there yet`))
     if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein member undrain ${next}`))
     if (site.awayMs > 0)
       return err(failure('invalid-request', `${next} cannot be reached, so no replica can move there`))

@@ -6,11 +6,19 @@
  */
 import { hasPartialView, isConnected } from '../member/index.ts'
 import { ok, whenAll, memoize, type MemberId } from '../../platform/base/index.ts'
-import { spaceNumbered, withUnstartedSuccessor, type MemberView } from '../../replication/replica/index.ts'
+import {
+  hasFewVoters,
+  memberWithId,
+  NEWCOMER_ABANDONED_MS,
+  spaceNumbered,
+  withUnstartedSuccessor,
+  type MemberView,
+} from '../../replication/replica/index.ts'
 import { encodeSpaceChange, type SpaceChange, type SpaceRecord } from '../../protocol/wire/index.ts'
 import { UNTIL_WOKEN, type StepDone } from '../../platform/tasks/index.ts'
-import { createPeerDowntime } from './peer-downtime.ts'
+import { createPeerDowntime, type PeerDowntime } from './peer-downtime.ts'
 import { homeUptime, objectUptime } from './uptimes.ts'
+import { newcomersOf } from './vote-request.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, CountGate, PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
 import { admittingBy, createReplicaAges, isBraking, randomReplicaId, planMoves } from '../placement/index.ts'
@@ -50,6 +58,33 @@ const placementChange = ({ space: { number, version, wanted }, copies }: Plan): 
   copies,
 })
 
+type NewcomerRules = {
+  /** Whether the server is a newcomer that has the catalogue. */
+  readonly isHosting: (server: MemberId) => boolean
+  /** Its replicas are dropped, which returns the cluster to its state before the growth. */
+  readonly isAbandoned: (server: MemberId) => boolean
+  readonly admits: (server: MemberId, role: MemberView['role']) => PlacementServer['admits']
+}
+
+function newcomerRules(context: Pick<SpacesContext, 'member' | 'home'>, downtime: PeerDowntime): NewcomerRules {
+  const { home } = context
+  const { membership } = home.status()
+  const hosting = Array.from(newcomersOf(context)).filter((id) => memberWithId(membership, id)?.instance !== undefined)
+  const isAbandoned = (id: MemberId): boolean => hosting.includes(id) && downtime.awayMs(id) >= NEWCOMER_ABANDONED_MS
+  const isArriving = (id: MemberId): boolean =>
+    hosting.includes(id) ? !isAbandoned(id) : isConnected(context.member, id)
+  const isFirstGrowth = Array.from(newcomersOf(context)).some(isArriving) && hasFewVoters(membership)
+  return {
+    isHosting: (id) => hosting.includes(id),
+    isAbandoned,
+    admits(id, role) {
+      if (hosting.includes(id)) return 'repairs'
+      // A data server that has come with the newcomers would be discarded with them.
+      return isFirstGrowth && role === 'data' && !holdersIn(home.spaces()).has(id) ? 'nothing' : undefined
+    },
+  }
+}
+
 export function createReplicaRebalancer(
   { member, home, served, reports }: SpacesContext,
   currentGate: () => CountGate | undefined,
@@ -75,23 +110,26 @@ export function createReplicaRebalancer(
     const drained = home.drained()
     const surplus = new Set(home.scaling().slots?.draining)
     const holders = (): ReadonlySet<MemberId> => holdersIn(home.spaces())
-    // Place no replicas on members that have never started, and may never. Joining members are skipped too: they have
-    // no catalogue yet.
+    // Place no replicas on members that have never started, and may never. A joining replacement is skipped too: it
+    // has no catalogue yet.
     const hasStarted = ({ id, instance }: MemberView): boolean =>
       isUp(id) || instance !== undefined || downtime.knows(id) || holders().has(id)
     // Whether a joining member replaces the only voter. That voter stays until its replicas have moved, so the
     // replacement must be able to take them.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
+    const { isHosting, isAbandoned, admits } = newcomerRules({ member, home }, downtime)
     return members
       .filter(
         (member) =>
-          ((member.role !== 'joining' && member.role !== 'leaving') || isSuccessor(member)) && hasStarted(member),
+          isHosting(member.id) ||
+          (((member.role !== 'joining' && member.role !== 'leaving') || isSuccessor(member)) && hasStarted(member)),
       )
-      .map(({ id, leaves, isEmptied }) => ({
+      .map(({ id, role, leaves, isEmptied }) => ({
         server: id,
+        admits: admits(id, role),
         awayMs: downtime.awayMs(id),
-        isDrained: drained.has(id) || replaced.has(id) || leaves,
+        isDrained: drained.has(id) || replaced.has(id) || leaves || isAbandoned(id),
         isSurplus: surplus.has(id) && !leaves,
         isReplaced: (replaced.has(id) || leaves) && !drained.has(id),
         awaitsSuccessor: replaced.has(id) && !leaves,
@@ -107,7 +145,10 @@ export function createReplicaRebalancer(
     const { members } = home.status().membership
     const replaced = new Set(members.map(({ replaces }) => replaces))
     const drained = home.drained()
-    return members.filter(({ id, role }) => role !== 'leaving' && !replaced.has(id) && !drained.has(id)).length
+    const { isAbandoned } = newcomerRules({ member, home }, downtime)
+    return members.filter(
+      ({ id, role }) => role !== 'leaving' && !replaced.has(id) && !drained.has(id) && !isAbandoned(id),
+    ).length
   }
 
   const capacity: Capacity = {

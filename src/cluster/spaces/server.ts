@@ -31,7 +31,7 @@ import {
   type Traffic,
   type Keyring,
 } from '../member/index.ts'
-import { replicaView, type ReplicaView } from './failure-margins.ts'
+import { isSelfReplaced, replicaView, type ReplicaView } from './failure-margins.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import type { PeerCalls, SpacesContext } from './context.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
@@ -53,6 +53,7 @@ import { createLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
 import { objectUptime } from './uptimes.ts'
+import { startVoteRequest, type VoteRequest } from './vote-request.ts'
 
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
 export interface Server {
@@ -107,6 +108,9 @@ export interface Server {
   /** Whether this server joined a running cluster, rather than founding one. */
   readonly hasJoined: boolean
   readonly replicaView: () => ReplicaView
+  readonly setVoteCondition: VoteRequest['setCondition']
+  /** Whether a successor has taken, or is about to take, this member's votes or replicas for good. */
+  readonly isReplaced: () => boolean
   /** Graceful shutdown, step 1: notifies peers and transfers leadership where possible. */
   handOver(done: () => void): void
   /**
@@ -134,9 +138,19 @@ export function openServer(
 function lifeCycleOf(
   context: SpacesContext,
   spaces: Spaces,
+  voteRequest: VoteRequest,
 ): Pick<
   Server,
-  'objectUptime' | 'need' | 'levels' | 'formerSelf' | 'discovery' | 'homePeers' | 'hasJoined' | 'replicaView'
+  | 'objectUptime'
+  | 'need'
+  | 'levels'
+  | 'formerSelf'
+  | 'discovery'
+  | 'homePeers'
+  | 'hasJoined'
+  | 'replicaView'
+  | 'setVoteCondition'
+  | 'isReplaced'
 > {
   const { levels, directory } = context.member
   return {
@@ -147,7 +161,9 @@ function lifeCycleOf(
     formerSelf: createFormerSelfCheck(context.member),
     homePeers: () => directory.homeServers().flatMap((id) => directory.addressOf(id) ?? []),
     hasJoined: context.member.identity.current.joined,
-    replicaView: () => replicaView(context, spaces.servers()),
+    replicaView: () => replicaView(context, spaces.servers(), voteRequest.hasCaughtUp),
+    setVoteCondition: voteRequest.setCondition,
+    isReplaced: () => isSelfReplaced(context),
   }
 }
 
@@ -181,8 +197,9 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
   const partners = followPartners(context, hostedReplicas, reporter)
   const marking = markAbsences(context)
   const identifying = startIdentityGeneration(member, home)
+  const voteRequest = startVoteRequest(context)
   const onMembers = (): void => {
-    for (const task of [healing, partners, marking, identifying]) task.wake()
+    for (const task of [healing, partners, marking, identifying, voteRequest]) task.wake()
   }
   startSizer(context, { sites: rebalancer.sites, load: () => balancer.view() })
   const onSpaces = (): void => {
@@ -234,7 +251,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),
-    ...lifeCycleOf(context, spaces),
+    ...lifeCycleOf(context, spaces, voteRequest),
     handOver: (then) => member.gracefulShutdown.handOver(then),
     handOverWrites: (then) => member.lineage.advance(() => available.handOver(then)),
     close(then) {

@@ -9,7 +9,7 @@ import { readReplicas } from './blob-reader.ts'
 import { createBlobUpload, PIECE_BYTES, type IsDurable, type Target } from './blob-upload.ts'
 import type { Peers } from './peer-client.ts'
 import { isDurable, type GroupReplica, type PlacementGroupRecord } from './records.ts'
-import { createGroupChooser, writableServers } from './group-chooser.ts'
+import { createGroupChooser, newcomersAmong, writableServers } from './group-chooser.ts'
 import type { PlacementMap } from './placement-map.ts'
 import { groupIn } from './group-scan.ts'
 import { repairSources, remoteReplicas, survivingSources } from './read-sources.ts'
@@ -49,12 +49,13 @@ function isDurableIn(
   candidates: readonly MemberId[] = holders,
   tried: readonly MemberId[] = holders,
 ): boolean {
-  return isDurable(group, holders, () => {
+  const writable = (): readonly MemberId[] => {
     const reached = writableServers(context)
     // A replica added since the upload began counts as available for the blob. One whose write failed does not.
     const isNew = ({ id, server }: GroupReplica): boolean => reached.has(server) && !tried.includes(id)
     return [...candidates, ...group.copies.filter(isNew).map(({ id }) => id)]
-  })
+  }
+  return isDurable(group, holders, writable, newcomersAmong(context))
 }
 
 /** Checks durability against the current replica set, which may have changed since the upload began. */

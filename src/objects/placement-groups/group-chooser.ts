@@ -39,14 +39,23 @@ const reachablePlaces = ({ self, places }: Places): readonly AddressedServer[] =
 export const writableServers = (context: Places): ReadonlySet<MemberId> =>
   new Set(reachablePlaces(context).flatMap(({ server, isFull }) => (isFull ? [] : [server])))
 
+export const newcomersAmong = ({ places }: Places): readonly MemberId[] =>
+  places().flatMap(({ server, admits }) => (admits === 'repairs' ? [server] : []))
+
 /**
  * Counts the placement group's replicas that are not on `servers`. Infinity if those on `servers` cannot make a blob
  * durable.
  */
-function missingOn(group: PlacementGroup | undefined, servers: ReadonlySet<MemberId>): number {
+function missingOn(
+  group: PlacementGroup | undefined,
+  servers: ReadonlySet<MemberId>,
+  newcomers: readonly MemberId[],
+): number {
   if (group === undefined) return Number.POSITIVE_INFINITY
   const writable = group.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
-  return isDurable(group, writable, () => writable) ? group.copies.length - writable.length : Number.POSITIVE_INFINITY
+  return isDurable(group, writable, () => writable, newcomers)
+    ? group.copies.length - writable.length
+    : Number.POSITIVE_INFINITY
 }
 
 /**
@@ -62,9 +71,10 @@ export function createGroupChooser(context: GroupChooserContext): GroupChooser {
 
   const chooseFrom = (servers: ReadonlySet<MemberId>): Choice => {
     let best: Choice = { group: 0, missing: Number.POSITIVE_INFINITY, servers }
+    const newcomers = newcomersAmong(context)
     for (let i = 0; i < TRIES && best.missing > 0; i++) {
       const group = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
-      const missing = missingOn(map.get(group), servers)
+      const missing = missingOn(map.get(group), servers, newcomers)
       if (missing < best.missing) best = { group, missing, servers }
     }
     return best
@@ -86,7 +96,7 @@ export function createGroupChooser(context: GroupChooserContext): GroupChooser {
     },
     isGood(group) {
       const { missing, servers } = find()
-      return missingOn(map.get(group), servers) <= missing
+      return missingOn(map.get(group), servers, newcomersAmong(context)) <= missing
     },
     onFull(server) {
       const nowMs = world.clock.monotonicMs()

@@ -103,16 +103,24 @@ export const requiredReplicas = (record: PlacementGroupRecord): number =>
  * replica is removed before others have all its blobs.
  *
  * While a single-server cluster grows, one replica is enough unless `able` lists a second that can take the blob, so
- * that an unresponsive joining server does not block writes.
+ * that an unresponsive joining server does not block writes. The `newcomers` may all be discarded, so their replicas
+ * are never required, and never suffice.
  */
 export function isDurable(
   record: PlacementGroupRecord,
   holders: readonly MemberId[],
   writable: () => readonly MemberId[],
+  newcomers: readonly MemberId[] = [],
 ): boolean {
   const accepting = writableReplicas(record)
   const count = (ids: readonly MemberId[]): number => accepting.filter(({ id }) => ids.includes(id)).length
-  const needed = requiredReplicas(record) < MIN_SAFE_REPLICAS ? Math.max(1, count(writable())) : MIN_SAFE_REPLICAS
+  const isLasting = ({ server }: GroupReplica): boolean => !newcomers.includes(server)
+  const lasting = accepting.filter(isLasting)
+  if (lasting.length > 0 && !lasting.some(({ id }) => holders.includes(id))) return false
+  const needed =
+    establishedReplicas(record).filter(isLasting).length < MIN_SAFE_REPLICAS
+      ? Math.max(1, count(writable()))
+      : MIN_SAFE_REPLICAS
   return count(holders) >= Math.min(MIN_SAFE_REPLICAS, needed)
 }
 

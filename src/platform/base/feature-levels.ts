@@ -142,6 +142,11 @@ const FEATURES = {
   scalingTarget: 43,
   /** Tombstones of deleted spaces, in the catalogue. No call requires this level. */
   tombstones: 44,
+  /**
+   * A joining member copies its replicas first, and then requests its vote. Used unless a member reports a lower level; no
+   * call requires this one.
+   */
+  newcomers: 45,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

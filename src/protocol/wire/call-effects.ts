@@ -17,7 +17,7 @@ import { GET_KEY_PATH } from './peer-service.ts'
 import { RESTORE_PATH } from './restore.ts'
 import { SCALING_PATHS } from './scaling-service.ts'
 import { DESCRIBE_PATH } from './session-handshake.ts'
-import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH, SET_VOTERS_PATH } from './store-service.ts'
+import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH, RELEASE_PATH, SET_VOTERS_PATH } from './store-service.ts'
 import { SPACE_PATHS } from './space-service.ts'
 
 /**
@@ -115,6 +115,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     '/v3electionpb.Election/Resign',
     FINISH_UPGRADE_PATH,
     SET_VOTERS_PATH,
+    RELEASE_PATH,
     AVAILABLE_PATHS.write,
     OBJECT_PATHS.createBucket,
     OBJECT_PATHS.deleteBucket,

@@ -7,6 +7,9 @@ export const DO_PATH = '/skein.v1.Store/Do'
 /** Raises the cluster feature level once all servers are upgraded. Request and response are empty. */
 export const FINISH_UPGRADE_PATH = '/skein.v1.Server/FinishUpgrade'
 
+/** Ends the backfill of the server that receives it. The request is its member id, and the response is empty. */
+export const RELEASE_PATH = '/skein.v1.Server/Release'
+
 /** Sets the number of voters in the home group. The response is empty. */
 export const SET_VOTERS_PATH = '/skein.v1.Server/SetVoters'
 

@@ -226,6 +226,8 @@ function openMemberChanges(
     hasReportedLevel: (member) => environment.levels?.hasReported(member) === true,
     isSpaceGroup: environment.levels === undefined,
     isSpareVoter: options.isSpareVoter,
+    isOnNewcomer: options.isOnNewcomer,
+    awaitsVoteRequests: environment.awaitsVoteRequests,
     mayHaveBlobs: (server) => environment.mayHaveBlobs?.(server) === true,
     step: (input) => step(replica(), input),
     proposeOwn: (bytes, deadlineMs, done) =>

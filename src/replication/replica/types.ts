@@ -87,6 +87,8 @@ export type ReplicaOptions = {
   readonly isReserved?: boolean | undefined
   /** Whether the space can do without this voter. Asked as its removal enters the log. Default: it can. */
   readonly isSpareVoter?: (replica: MemberId) => boolean
+  /** Whether this replica of a space is on a server that gets its votes last, and so stays a learner. */
+  readonly isOnNewcomer?: (replica: MemberId) => boolean
   /** How many entries the log keeps below the engine's durable index, for followers that are a little behind. */
   readonly keepEntries: number
   /** Above this size in bytes, the log no longer retains entries for lagging followers. */
@@ -140,6 +142,8 @@ export type ReplicaEnvironment = {
   readonly onMetadata?: () => void
   /** Whether the server may hold blobs. Like replicas, they must move before it leaves the cluster. */
   readonly mayHaveBlobs?: (server: MemberId) => boolean
+  /** In the home group: whether newcomers request their votes, which older servers do not. */
+  readonly awaitsVoteRequests?: () => boolean
   readonly onChange: (change: { role: Role; leader: MemberId | undefined; term: Term }) => void
   /** Called on the leader when the group's write availability changes. */
   readonly onWrites?: (event: WriteAvailabilityEvent) => void

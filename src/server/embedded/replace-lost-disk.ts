@@ -7,7 +7,7 @@ import {
   rootToken,
   type ServerOptions,
 } from '../../cluster/member/index.ts'
-import { replaceLostMember } from '../../ops/members/index.ts'
+import { declareLostForRemoval, replaceLostMember } from '../../ops/members/index.ts'
 import { failure, refuse, SkeinError, type Failure, type Result } from '../../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { Runtime } from './runtime.ts'
@@ -60,7 +60,7 @@ export async function prepareReplacement(
 
 /** Does nothing if the former member is gone and its replacement is announced, as after an interrupted attempt. */
 async function replaceNamesake(client: Client, name: string, url: string): Promise<void> {
-  const { members } = await client.memberList({ linearizable: true })
+  const members = await withoutDiscardedSuccessor(client, name, url)
   const former = members.find((member) => member.name === name && member.leaves !== true)
   if (former === undefined && members.some(({ peerUrls }) => peerUrls.includes(url))) return
   // A supervisor may restart an instance that has left, which must not undo the scale-down.
@@ -94,6 +94,33 @@ async function replaceNamesake(client: Client, name: string, url: string): Promi
   const givesUpReplicas = stranded.length === 0 && hosted.some(({ kind }) => kind === 'available')
   if (givesUpReplicas) await replaceLostMember(client, former.id, url, () => undefined)
   else if (!isAnnounced) await client.memberAdd({ peerUrls: [url], replaces: former.id })
+}
+
+/**
+ * Lists the members, after removing an earlier replacement that the platform has discarded before it got a vote. A member
+ * has only one successor.
+ */
+async function withoutDiscardedSuccessor(client: Client, name: string, url: string): Promise<readonly Member[]> {
+  const { members } = await client.memberList({ linearizable: true })
+  const namesakes = members.filter((member) => member.name === name && member.leaves !== true)
+  const successor = members.find(
+    ({ joining, replaces }) => joining === true && namesakes.some(({ id }) => id === replaces),
+  )
+  if (successor === undefined || (successor.name !== '' && successor.name !== name)) return members
+  if (successor.unstarted === true && successor.peerUrls.includes(url)) return members
+  await checkUnreachable(client, successor)
+  const { spaces } = await client.spaces.drain()
+  const isOnlyHolder = spaces.some(
+    ({ copies }) =>
+      copies.some(({ memberId }) => memberId === successor.id) &&
+      copies.every(
+        ({ memberId, state, isAway }) => memberId === successor.id || state === 'joining' || isAway === true,
+      ),
+  )
+  if (isOnlyHolder) return members
+  if (successor.unstarted !== true) await declareLostForRemoval(client, successor.id, () => undefined)
+  await client.memberRemove(successor.id)
+  return members.filter((member) => member !== successor)
 }
 
 /** Blobs are placed apart from their metadata, so the former member may have had their only replica. */

@@ -65,12 +65,16 @@ clusterTest(
   },
 )
 
-clusterTest('a server joins while a voter is down, and is promoted', {}, async (it) => {
+clusterTest('a server joins while a voter is down, and is promoted once that is back', {}, async (it) => {
   const leader = await it.leader()
   await it.simulation.sleep(2_000)
-  it.cluster.servers.find((server) => server !== leader)?.crash()
+  const absent = it.cluster.servers.find((server) => server !== leader)
+  absent?.crash()
   await it.simulation.sleep(2_000)
   const joined = it.cluster.join('N1')
+  await it.simulation.sleep(10_000)
+  assert.ok(isData(joined), 'the quorum would depend on a fourth vote')
+  absent?.start()
   await it.until('it votes', () => votes(joined))
   assert.equal(it.count('became-home-server'), 1)
 })

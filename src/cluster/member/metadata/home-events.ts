@@ -64,6 +64,7 @@ export function openHomeReplica(
     onSpaces: () => (isIgnored() ? undefined : events.onSpaces()),
     onMembers: (membership) => (isIgnored() ? undefined : events.onMembers(membership)),
     onMetadata: feedSource.onMetadata,
+    awaitsVoteRequests: () => !member.levels.isAnyOlder('newcomers'),
     mayHaveBlobs: (server) => listener().mayHaveBlobs(server),
   }
   const group = { group: HOME_GROUP, space: HOME_SPACE, self, incarnation, bootstrap: joined ? undefined : bootstrap }

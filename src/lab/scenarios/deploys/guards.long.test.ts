@@ -86,11 +86,22 @@ deployed('a replacement is unready while it copies objects, across a restart, an
   await untilReason('S3', /^ready$/)
 })
 
-deployed('a space that cannot move is reported, and does not hold a replacement back', 3, async (rig) => {
+deployed('a space without a quorum holds a replacement back until an operator releases it', 3, async (rig) => {
   const { copies } = await rig.client.spaces.create('pair', { replicas: 2 })
   await rig.client.space('pair').put('a', 'b')
   const [lost = '', survivor = ''] = copies.map(({ name }) => name)
-  rig.replace(lost)
+  const address = addressOf(rig.replace(lost).machine)
+  await rig.untilReason(lost, new RegExp(`skein member release ${lost}$`))
+  assert.equal(await rig.platform.isAnyReadyWithin([rig.instance(lost)], 45_000), false)
+  const operator = rig.platform.connect([rig.instance(survivor)])
+  const { members } = await operator.memberList()
+  const idOf = (isFormer: boolean): bigint =>
+    members.find(({ name, leaves = false }) => name === lost && leaves === isFormer)?.id ?? assert.fail()
+  await assert.rejects(operator.maintenance.release(address, idOf(true)), /another one answers/)
+  await operator.maintenance.release(address, idOf(false))
+  await rig.platform.awaitAllReady()
+  rig.instance(lost).kill()
+  rig.platform.start(lost)
   await rig.platform.awaitAllReady()
   assert.match(rig.platform.warnings.join('\n'), /cannot restore the replicas of pair: there is no quorum. Start/)
   await assert.rejects(rig.instance(survivor).leave(), /cannot leave: there is no quorum in pair/)
@@ -114,6 +125,12 @@ deployed('an empty directory does not replace the only holder of objects', 1, as
   const { platform, instance } = rig
   const resumes = platform.addSlots(3).map((name) => stallBlobs(platform.start(name)))
   for (const name of ['S2', 'S3']) await rig.untilReason(name, ONLY_OBJECTS)
+  for (const { id, name } of (await rig.client.memberList()).members)
+    await rig.client.maintenance.release(addressOf(instance(name).machine), id)
+  await platform.poll(async () => {
+    const { spaces } = await rig.client.spaces.drain()
+    return spaces.find(({ copies }) => copies.some(({ state }) => state === 'joining'))?.name
+  })
   instance('S1').kill()
   const unmounted = platform.startOn(platform.newMachine(), 'S1')
   await platform.awaitReadyOrExit(unmounted)
@@ -132,4 +149,36 @@ deployed('a replacement that cannot write blobs stays unready, and names the rem
   assert.equal(rig.platform.warnings.filter((warning) => remedy.test(warning)).length, 1)
   resume()
   await rig.platform.awaitAllReady()
+})
+
+deployed('more spaces than may move at once reach the newcomers before they vote', 1, async ({ platform, client }) => {
+  for (let number = 0; number < 30; number++) await client.spaces.create(`space-${number}`, { replicas: 3 })
+  const joiners = platform.addSlots(3).map((name) => platform.start(name))
+  assert.equal(await platform.isAnyReadyWithin(joiners, 55_000), true)
+})
+
+deployed('an object is not acknowledged by newcomers alone', 1, async (rig) => {
+  const { platform, instance } = rig
+  const resumes = platform.addSlots(3).map((name) => stallBlobs(platform.start(name)))
+  for (const name of ['S2', 'S3']) await rig.untilReason(name, ONLY_OBJECTS)
+  // They can neither copy the old objects, nor can the first instance store a new one.
+  instance('S1').machine.disk.fault = (_operation, path) => (path.includes('/files/') ? 'disk-failed' : undefined)
+  for (const resume of resumes) resume()
+  await assert.rejects(rig.ledger.write(rig.client, 'large', 3))
+})
+
+deployed('a growth succeeds after two that were discarded with their disks', 1, async (rig) => {
+  const { platform, instance } = rig
+  const names = platform.addSlots(3)
+  for (let attempt = 0; attempt < 2; attempt++) {
+    for (const name of names) stallBlobs(platform.start(name))
+    for (const name of names) await rig.untilReason(name, ONLY_OBJECTS)
+    for (const name of names) instance(name).kill()
+    for (const name of names) platform.slots.set(name, platform.newMachine())
+  }
+  for (const name of names) platform.start(name)
+  await platform.awaitAllReady()
+  instance('S1').kill()
+  const client = platform.connect(names.map(instance))
+  for (const write of rig.ledger.acknowledged) await platform.poll(async () => whyMissing(client, write))
 })

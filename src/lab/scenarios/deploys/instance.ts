@@ -7,14 +7,16 @@ import { startServer } from '../../../server/index.ts'
 import type { SimProcess } from '../../sim/simulation.ts'
 import { orError, startWorker } from './ledger.ts'
 
+export type DiskSize = Pick<SimProcess['world'], 'diskSpace'>
+
 type State =
   | { readonly type: 'starting' }
   | { readonly type: 'running'; readonly server: EmbeddedServer }
   /** `cause` is set if the server refused to start, or stopped by itself. */
   | { readonly type: 'exited'; readonly cause: Failure | undefined }
 
-const runtimeOf = ({ world }: SimProcess): Runtime => ({
-  openWorld: () => ({ ...world, stop() {} }),
+const runtimeOf = ({ world }: SimProcess, disk: DiskSize): Runtime => ({
+  openWorld: () => ({ ...world, ...disk, stop() {} }),
   startServer,
   connect: (options) => connectClient(world, options),
   warn: () => undefined,
@@ -26,25 +28,27 @@ export class Instance {
   readonly machine: SimProcess
   /** The last term of the home group that the server has reported. */
   term = 0
+  /** Whether it has ever passed a probe. */
+  wasReady = false
   #state: State = { type: 'starting' }
   #worker: ReturnType<typeof startWorker> | undefined
   /** Resolves once the application serves requests, or never will. Rejects on a bug. */
   readonly started: Promise<void>
 
-  constructor(machine: SimProcess, options: StartOptions, warn: (message: string) => void) {
+  constructor(machine: SimProcess, options: StartOptions, warn: (message: string) => void, disk: DiskSize = {}) {
     this.name = options.name
     this.machine = machine
     if (!machine.running) machine.restart()
-    this.started = this.#start(options, warn)
+    this.started = this.#start(runtimeOf(machine, disk), options, warn)
   }
 
-  async #start(options: StartOptions, warn: (message: string) => void): Promise<void> {
+  async #start(runtime: Runtime, options: StartOptions, warn: (message: string) => void): Promise<void> {
     const onEvent: OnEvent = (event) => {
       if (event.type === 'leader') this.term = event.term
       if (event.type === 'warning') warn(event.message)
       if (event.type === 'removed') this.#state = { type: 'exited', cause: event.reason }
     }
-    const server = await orError(startEmbedded(runtimeOf(this.machine), options, onEvent))
+    const server = await orError(startEmbedded(runtime, options, onEvent))
     if (this.#state.type === 'exited') return
     if (server instanceof SkeinError) {
       this.#state = { type: 'exited', cause: server }
@@ -69,7 +73,9 @@ export class Instance {
   }
 
   async readiness(): Promise<Readiness> {
-    return this.server()?.readiness() ?? { isReady: false, reason: this.exitCause()?.message ?? this.#state.type }
+    const readiness = await this.server()?.readiness()
+    this.wasReady ||= readiness?.isReady === true
+    return readiness ?? { isReady: false, reason: this.exitCause()?.message ?? this.#state.type }
   }
 
   /** SIGTERM. */

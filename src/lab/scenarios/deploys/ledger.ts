@@ -62,7 +62,14 @@ const KINDS: Readonly<Record<KindName, DataKind>> = {
 export const KIND_NAMES = Object.keys(KINDS) as readonly KindName[]
 type LedgerEntry = { readonly kind: KindName; readonly id: string }
 
-export async function setUp(client: Client): Promise<void> {
+export const ROOT = { username: 'root', password: 'secret' } as const
+
+export async function setUp(client: Client, hasUsers: boolean): Promise<void> {
+  if (hasUsers) {
+    await client.users.add(ROOT.username, ROOT.password, { ifNotExists: true })
+    await client.users.grant(ROOT.username, 'root')
+    await client.users.enable()
+  }
   const options = { replicas: REPLICAS, ifNotExists: true }
   await client.spaces.create('orders', options)
   await client.spaces.create('carts', { ...options, kind: 'available' })
@@ -78,9 +85,14 @@ export const startWorker = (client: Client): ReturnType<JobQueue<string>['work']
 
 export const isFirstCluster = async (client: Client): Promise<boolean> => (await client.get(FIRST_KEY)) !== undefined
 
+const blobsOn = (disk: SimDisk): ReturnType<SimDisk['files']> =>
+  disk.files().filter(({ path }) => path.includes('/files/'))
+
+export const blobBytesOn = (disk: SimDisk): number => blobsOn(disk).reduce((sum, { size }) => sum + size, 0)
+
 /** The ids of the objects whose content is in a blob on the disk. */
 function objectsOn(disk: SimDisk): ReadonlySet<string> {
-  const blobs = disk.files().filter(({ path }) => path.includes('/files/'))
+  const blobs = blobsOn(disk)
   return new Set(
     blobs.flatMap(({ path }) => latin1(disk.peek(path) ?? EMPTY).match(/(?<= )\d\/[a-z]+-\d+(?= )/g) ?? []),
   )

@@ -1,10 +1,10 @@
 /** The platform that runs the instances. It knows machines, disks and the readiness probe, and nothing of the cluster. */
-import type { Client } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import type { StartOptions } from '../../../server/embedded/index.ts'
 import type { Draws } from '../../sim/keyed-random.ts'
 import type { SimProcess, Simulation } from '../../sim/simulation.ts'
-import { Instance } from './instance.ts'
-import { OBJECT_TUNING } from './ledger.ts'
+import { Instance, type DiskSize } from './instance.ts'
+import { blobBytesOn, OBJECT_TUNING, ROOT } from './ledger.ts'
 
 export const DATA = 'data'
 export const RETENTION_MS = 180_000
@@ -13,8 +13,18 @@ const READY_WITHIN_MS = 180_000
 /** Copying a server's objects over it outlasts the timeout of the SIGTERM handler. */
 const SLOW_LINK = { bytesPerMs: 60, addedMs: 10 } as const
 
+/** A disk of this size keeps `RESERVE_BYTES` free of objects. */
+const DISK_BYTES = 1e11
+const RESERVE_BYTES = 2 ** 31
+
 /** Ends a run at a problem after which no further step makes sense. */
 export class Halt extends Error {}
+
+export type PlatformStep = {
+  /** The number of instances after the step, or undefined if it is impossible with `size`. */
+  sizeAfter(size: number): number | undefined
+  run(platform: Platform, given: { readonly size: number; readonly durationMs: number }): Promise<void>
+}
 
 export const addressOf = ({ name }: SimProcess): string => `${name}:7701`
 
@@ -30,6 +40,16 @@ export class Platform {
   readonly warnings: string[] = []
   /** Checks the invariants that hold whenever all instances are ready. */
   onAllReady: () => void = () => undefined
+  /** Checks that the given instances take every kind of write, or halts with `problem`. */
+  checkServing: ((instances: readonly Instance[], problem: string) => Promise<void>) | undefined
+  /** Checks that every acknowledged write can be read. */
+  checkDurable: (() => Promise<void>) | undefined
+  /** Whether the application enables authentication. */
+  hasUsers = false
+  /** The instances that have come since all were last ready. */
+  readonly newcomers: Set<string> = new Set()
+  /** The room for objects on the machines whose disk is limited, in bytes. */
+  readonly rooms: Map<SimProcess, number> = new Map()
   readonly #instances = new Map<string, Instance>()
   readonly #machines: SimProcess[] = []
   readonly #hasSlowLinks: boolean
@@ -60,14 +80,18 @@ export class Platform {
     return Array.from(this.slots.keys()).flatMap((name) => this.#instances.get(name) ?? [])
   }
 
+  instance(name: string): Instance {
+    return this.#instances.get(name) as Instance
+  }
+
   elections(): number {
     return Math.max(0, ...this.instances().map(({ term }) => term))
   }
 
-  newMachine(): SimProcess {
+  newMachine(isSlow: boolean = this.#hasSlowLinks): SimProcess {
     const { simulation } = this
     const machine = simulation.process(`m${this.#machines.length + 1}`)
-    for (const other of this.#hasSlowLinks ? this.#machines : []) {
+    for (const other of isSlow ? this.#machines : []) {
       simulation.link(machine.name, other.name).impair(SLOW_LINK)
       simulation.link(other.name, machine.name).impair(SLOW_LINK)
     }
@@ -83,7 +107,9 @@ export class Platform {
   }
 
   start(name: string): Instance {
-    const instance = this.startOn(this.slots.get(name) as SimProcess, name)
+    const machine = this.slots.get(name) as SimProcess
+    if (machine.disk.peek(`${DATA}/identity.json`) === undefined) this.newcomers.add(name)
+    const instance = this.startOn(machine, name)
     this.#instances.set(name, instance)
     return instance
   }
@@ -100,13 +126,36 @@ export class Platform {
       ...(cluster.length > 1 && peers),
       clusterKey: new Uint8Array(32).fill(7),
       insecure: true,
+      ...(this.hasUsers && { client: { auth: ROOT } }),
       replaceLostDisk: true,
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
       tuning: { files: OBJECT_TUNING },
     }
-    const instance = new Instance(machine, options, (message) => void this.warnings.push(`${name}: ${message}`))
+    const warn = (message: string): void => void this.warnings.push(`${name}: ${message}`)
+    const instance = new Instance(machine, options, warn, this.#diskOf(machine))
     instance.started.catch(this.#onBug)
     return instance
+  }
+
+  #diskOf(machine: SimProcess): DiskSize {
+    if (!this.rooms.has(machine)) return {}
+    const roomBytes = (): number => (this.rooms.get(machine) ?? RESERVE_BYTES) - blobBytesOn(machine.disk)
+    return { diskSpace: () => ({ sizeBytes: DISK_BYTES, freeBytes: RESERVE_BYTES + roomBytes() }) }
+  }
+
+  /** A client on the first one's machine that calls only these instances. */
+  connect(instances: readonly Instance[]): Client {
+    const endpoints = instances.map(({ machine }) => addressOf(machine))
+    const { world } = (instances[0] as Instance).machine
+    return connectClient(world, { endpoints, dialLeaders: false, ...(this.hasUsers && { auth: ROOT }) })
+  }
+
+  /** Whether one of the instances passes a probe before the timeout. */
+  async isAnyReadyWithin(instances: readonly Instance[], timeoutMs: number): Promise<boolean> {
+    const { simulation } = this
+    for (const endMs = simulation.nowMs + timeoutMs; simulation.nowMs < endMs; await simulation.sleep(PROBE_MS))
+      if ((await Promise.all(instances.map(whyUnready))).includes(undefined)) return true
+    return false
   }
 
   /** Polls until `obstacle` returns undefined. Halts the run with the last obstacle if that takes too long. */
@@ -132,6 +181,22 @@ export class Platform {
       return (await Promise.all(this.instances().map(whyUnready))).find((why) => why !== undefined)
     })
     this.onAllReady()
+    await this.#checkNextStep()
+  }
+
+  /** The invariant `next-step`: as soon as a newcomer and all others are ready, any instance may stop. */
+  async #checkNextStep(): Promise<void> {
+    const newcomers = Array.from(this.newcomers)
+    this.newcomers.clear()
+    if (this.checkServing === undefined || newcomers.length === 0 || this.instances().length < 3) return
+    // The loss of the newcomer itself would show nothing.
+    const stopped = this.shuffled().find(({ name }) => !newcomers.includes(name))
+    if (stopped === undefined) return
+    stopped.kill()
+    const others = this.instances().filter((instance) => instance !== stopped)
+    await this.checkServing(others, `next-step: ${newcomers.join(', ')} became ready, but without ${stopped.name}`)
+    this.start(stopped.name)
+    await this.awaitAllReady()
   }
 
   /** The client of a ready instance. */

@@ -5,8 +5,8 @@ import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { DEPLOYS } from './scenario.ts'
 import { COMPACTED_WITHIN_MS } from './steps.ts'
 
-/** The seed's remainder chooses the links and the option that lists the peers. */
-const [CLUSTER, SLOW_LINKS, JOIN] = [0, 1, 2]
+/** The seed's remainder chooses the links, the option that lists the peers, and authentication. */
+const [CLUSTER, SLOW_LINKS, JOIN, USERS] = [0, 1, 2, 4]
 
 function passes(title: string, seed: number, servers: number, ...steps: readonly string[]): void {
   test(title, async () => {
@@ -24,3 +24,10 @@ passes('a longer cluster list founds no second cluster', CLUSTER, 1, 'list-to-th
 passes('join follows new addresses', JOIN, 3, 'all-new-addresses')
 passes('an older copy of a directory stops', CLUSTER, 3, 'staging-copy', 'rollback')
 passes('frequent restarts do not stop compaction', CLUSTER, 1, 'new-addresses', 'frequent-restarts')
+passes('an undone growth leaves the first instance serving, and can resume', USERS, 1, 'undone-growth')
+passes('an undone growth depends on no data server', JOIN, 1, 'undone-growth-to-six')
+passes('an undone growth can be repeated on empty disks', JOIN, 1, 'undone-growth-empty-disks')
+passes('an undone growth can be repeated under other names', JOIN, 1, 'undone-growth-other-names')
+passes('an instance whose move is undone is not ready without a vote', USERS, 3, 'undone-move')
+passes('a move to a smaller disk is stuck until the disk grows', JOIN, 3, 'smaller-disk')
+passes('an instance under another name is not ready while the old member counts', JOIN, 3, 'other-name')

@@ -1,15 +1,17 @@
 /**
  * The scenario `deploys`: a platform grows, restarts, moves and copies an application that embeds its servers. Unlike
- * the operators of other scenarios, it waits for nothing but `readiness()`. `steps.ts` has what it does.
+ * the operators of other scenarios, it waits for nothing but `readiness()`. `steps.ts` has what it does, and
+ * `impatient-steps.ts` what it undoes or gets wrong.
  */
-import { connectClient } from '../../../client/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { describeAbortedRun, inPart, unexpectedCrashes } from '../../problems.ts'
 import type { Case, Scenario, ScenarioRun } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { simulationOf, type ScenarioRunOptions } from '../../sim/simulation.ts'
+import { IMPATIENT_STEPS } from './impatient-steps.ts'
+import type { Instance } from './instance.ts'
 import { holdsPack, isFirstCluster, KIND_NAMES, Ledger, orError, setUp, whyMissing, type KindName } from './ledger.ts'
-import { addressOf, Halt, Platform } from './platform.ts'
+import { Halt, Platform } from './platform.ts'
 import { COMPACTED_WITHIN_MS, STEPS } from './steps.ts'
 
 const STEPS_PER_SEED = 3
@@ -63,7 +65,7 @@ type Deployment = {
   readonly onBug: (error: unknown) => void
 }
 
-/** Seeds 2 and 3 of every four replace `cluster` with `join` after the first deploy. */
+/** Seeds 2 and 3 of every four replace `cluster` with `join` after the first deploy, and 4 to 7 of every eight have users. */
 async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Promise<ScenarioRun> {
   const { servers, steps = [], durationMs, only } = workload
   const simulation = simulationOf({ seed, ...runOptions })
@@ -79,6 +81,9 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
   const platform = new Platform(simulation, hasSlowLinks(seed), onBug)
   const context = { platform, ledger: new Ledger(), report, onBug }
   platform.onAllReady = () => checkReplicated(context)
+  platform.hasUsers = seed % 8 >= 4
+  platform.checkServing = async (instances, problem) => checkServing(context, instances, problem)
+  platform.checkDurable = async () => checkDurable(context)
   const play = async (): Promise<void> => {
     await deployFirst(context, servers)
     if (seed % 4 >= 2) platform.peersIn = 'join'
@@ -92,9 +97,9 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
       operations.push(`platform:${number}`)
       await STEPS[name]?.run(platform, { size, durationMs })
       await platform.awaitAllReady()
-      // With all instances up, nothing is immovable.
+      // With all instances up on large disks, nothing is immovable.
       for (const warning of platform.warnings.splice(0))
-        if (warning.includes('cannot restore')) report(`repairs: ${warning}`)
+        if (warning.includes('cannot restore') && !(name in IMPATIENT_STEPS)) report(`repairs: ${warning}`)
       tally[name] = (tally[name] ?? 0) + 1
     }
     phase = 'at-rest'
@@ -128,7 +133,7 @@ async function insist(platform: Platform, problem: string, call: () => Promise<v
 async function deployFirst({ platform, ledger }: Deployment, servers: number): Promise<void> {
   for (const name of platform.addSlots(servers)) platform.start(name)
   const client = await platform.client()
-  await insist(platform, 'set-up', async () => setUp(client))
+  await insist(platform, 'set-up', async () => setUp(client, platform.hasUsers))
   const objects = Array.from({ length: FIRST_OBJECTS }, (): KindName[] => ['large', 'packed']).flat()
   for (const kind of [...objects, ...KIND_NAMES])
     await insist(platform, 'set-up', async () => ledger.write(client, kind, servers))
@@ -149,7 +154,10 @@ function sendRequests(context: Deployment, number: number): void {
   const request = async (): Promise<void> => {
     if (!(await isFirstCluster(client)))
       return report(`one-cluster: the client of ${instance?.name} reads another cluster`)
-    return ledger.write(client, KIND_NAMES[number % KIND_NAMES.length] as KindName, platform.slots.size)
+    const kind = KIND_NAMES[number % KIND_NAMES.length] as KindName
+    // Two newcomers may acknowledge a write of an available space, and then both be discarded.
+    const mayBeLost = kind === 'crdt' && platform.newcomers.size > 1 && instance?.wasReady !== true
+    return mayBeLost ? undefined : ledger.write(client, kind, platform.slots.size)
   }
   orError(request()).catch(onBug)
 }
@@ -163,17 +171,31 @@ function checkReplicated({ platform, ledger }: Deployment): void {
 
 async function checkDurable({ platform, ledger }: Deployment): Promise<void> {
   const client = await platform.client()
-  for (const write of ledger.acknowledged)
+  for (const write of ledger.acknowledged.slice())
     await platform.poll(async () => {
       const why = await whyMissing(client, write)
       return why && `durable: the acknowledged write ${why}`
     }, REST_MS)
 }
 
+async function checkServing(
+  { platform, ledger }: Deployment,
+  instances: readonly Instance[],
+  problem: string,
+): Promise<void> {
+  const client = platform.connect(instances)
+  for (const kind of KIND_NAMES)
+    await insist(platform, `${problem} the cluster takes no ${kind}`, async () =>
+      ledger.write(client, kind, instances.length),
+    )
+  client.close()
+}
+
 /** `server.client` would fail over, and so hide a server that drops writes. */
 async function checkWritable({ platform, ledger, report }: Deployment): Promise<void> {
-  for (const { name, machine } of platform.instances()) {
-    const client = connectClient(machine.world, { endpoints: [addressOf(machine)], dialLeaders: false })
+  for (const instance of platform.instances()) {
+    const { name } = instance
+    const client = platform.connect([instance])
     for (const kind of KIND_NAMES)
       await insist(platform, `writable: ${name} is ready, but takes no ${kind}`, async () =>
         ledger.write(client, kind, 1),

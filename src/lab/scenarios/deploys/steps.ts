@@ -1,15 +1,10 @@
 /** What a platform does to an application. Every step begins with all instances ready. */
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { SimProcess } from '../../sim/simulation.ts'
+import { IMPATIENT_STEPS } from './impatient-steps.ts'
 import type { Instance } from './instance.ts'
 import { orError } from './ledger.ts'
-import { DATA, Halt, RETENTION_MS, type Platform } from './platform.ts'
-
-export type PlatformStep = {
-  /** The number of instances after the step, or undefined if it is impossible with `size`. */
-  sizeAfter(size: number): number | undefined
-  run(platform: Platform, given: { readonly size: number; readonly durationMs: number }): Promise<void>
-}
+import { DATA, Halt, RETENTION_MS, type Platform, type PlatformStep } from './platform.ts'
 
 const RESTART_EVERY_MS = 120_000
 /** Compaction runs once in each period of retention, and a restart may forget some of the uptime. */
@@ -43,6 +38,7 @@ export const STEPS: Readonly<Record<string, PlatformStep>> = {
   'frequent-restarts': { sizeAfter: (size) => (size <= 3 ? size : undefined), run: restartOften },
   rollback: { sizeAfter: fromThree, run: rollBack },
   'staging-copy': { sizeAfter: fromThree, run: startCopy },
+  ...IMPATIENT_STEPS,
 }
 
 /** What happens to an instance while it is down. */
@@ -77,11 +73,11 @@ async function redeploy(platform: Platform, instance: Instance, change?: Change)
     next = platform.start(instance.name)
   }
   await platform.awaitAllReady()
-  return next
+  return platform.instance(next.name)
 }
 
 async function roll(platform: Platform, change: Change): Promise<void> {
-  for (const instance of platform.shuffled()) await redeploy(platform, instance, change)
+  for (const { name } of platform.shuffled()) await redeploy(platform, platform.instance(name), change)
 }
 
 async function restartAll(platform: Platform, change?: Change): Promise<void> {

@@ -20,6 +20,7 @@ import {
 import type { Applier } from '../apply/applier.ts'
 import { countVoting, MAX_MEMBERS, nextMemberStep, planChange, serversOf, type Health } from './member-rules.ts'
 import { isMemberEntry, mayHoldBlobs } from './member-entries.ts'
+import { NewcomerTracker } from './newcomers.ts'
 import type { Membership } from './members.ts'
 import { spacesOn } from '../spaces/space-records.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
@@ -44,6 +45,8 @@ export type MemberChangesContext = {
   /** Whether the group's members are replicas of a space rather than servers of the cluster. */
   readonly isSpaceGroup: boolean
   readonly isSpareVoter?: ReplicaOptions['isSpareVoter']
+  readonly isOnNewcomer?: ReplicaOptions['isOnNewcomer']
+  readonly awaitsVoteRequests?: ReplicaEnvironment['awaitsVoteRequests']
   readonly mayHaveBlobs: NonNullable<ReplicaEnvironment['mayHaveBlobs']>
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
   /** Proposes a membership change initiated by the leader itself. `done` is called on success or failure. */
@@ -104,6 +107,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   let heldUntilMs = Number.NEGATIVE_INFINITY
 
   const firstRequestTimeOf = trackFirstRequests(context)
+  const newcomers = new NewcomerTracker(() => applier.members.membership, now, electionTimeoutMs)
 
   /** The leader's view of member health. A member that has not responded since `sinceMs` counts as down. */
   const healthOf = (status: RaftStatus, sinceMs = now() - electionTimeoutMs): Health => {
@@ -116,6 +120,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       levelOf: (id) => (id === self ? MAX_SUPPORTED_LEVEL : context.levelOf(id)),
       isSpaceGroup: context.isSpaceGroup,
       holdsData: hasReplicas,
+      ...newcomerHealth(context, newcomers, status),
       isActive: (id) => id === self || (progress.get(id)?.heardMs ?? Number.NEGATIVE_INFINITY) > sinceMs,
     }
   }
@@ -208,16 +213,17 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       if (!command.ok) return command
       const decoded = decodeMemberChange(command.value.body)
       if (!decoded.ok) return decoded
-      const [change, { members }] = [decoded.value, applier]
+      const change = decoded.value
+      const health = healthOf(raft.status())
+      if (isVoteRequest(command.value, change)) {
+        newcomers.onRequest(command.value.server)
+        if (health.isVoteHeld?.(command.value.server) === true)
+          return err(failure('learner-not-ready', 'cannot promote yet: another new member is still copying'))
+      }
       const hasPolicy = applier.catalogue.scaling.current.slots !== undefined
       if (hasPolicy && change.type === 'add' && change.replaces === undefined)
         return err(failure('no-slot', 'cannot add a member: under a scaling policy, servers join by themselves'))
-      const isEntry =
-        change.type === 'join'
-          ? hasPolicy ||
-            change.replaces !== undefined ||
-            countVoting(members, members.config) >= (members.wantedVoters ?? change.voters)
-          : isMemberEntry(change, members)
+      const isEntry = needsNoConfig(context, change, health)
       if (isEntry && supportsMemberEntries(context)) return proposeEntry(bytes, change)
       // The proposer has seen the feature level, and this leader is about to apply it.
       if (isEntry) return retryLater('the leader cannot validate the membership change before it has applied its log')
@@ -228,6 +234,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       lastCatalogueIndex = index
     },
     onLeadership(isLeader, nowMs) {
+      if (!isLeader) newcomers.clear()
       leadsSinceMs = isLeader ? (leadsSinceMs ?? nowMs) : undefined
     },
     nextDeadline: nextJoinCheck,
@@ -249,6 +256,29 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     },
     ...NO_REQUESTS,
   }
+}
+
+/** An operator's `member promote` has a session, or comes through another server, and waits for no copy. */
+const isVoteRequest = ({ server, session }: Command, change: MemberChange): boolean =>
+  change.type === 'promote' && change.id === server && session === undefined
+
+function newcomerHealth(
+  { isOnNewcomer, awaitsVoteRequests }: MemberChangesContext,
+  newcomers: NewcomerTracker,
+  { progress }: RaftStatus,
+): Pick<Health, 'isVoteHeld' | 'isAbandoned'> {
+  if (isOnNewcomer !== undefined) return { isVoteHeld: isOnNewcomer }
+  if (awaitsVoteRequests?.() !== true) return {}
+  newcomers.observe(progress)
+  return { isVoteHeld: (id) => newcomers.isVoteHeld(id), isAbandoned: (id) => newcomers.isAbandoned(id) }
+}
+
+/** Whether the change leaves the Raft configuration as it is. */
+function needsNoConfig({ applier }: MemberChangesContext, change: MemberChange, health: Health): boolean {
+  const { members, catalogue } = applier
+  if (change.type !== 'join') return isMemberEntry(change, members)
+  if (catalogue.scaling.current.slots !== undefined || change.replaces !== undefined) return true
+  return countVoting(members, { ...health, config: members.config }) >= (members.wantedVoters ?? change.voters)
 }
 
 function checkNewReplicas(context: MemberChangesContext, command: Uint8Array): Failure | undefined {

@@ -36,6 +36,10 @@ export type Health = {
   readonly isSpaceGroup: boolean
   /** Whether the server may hold replicas of spaces or blobs. It must stay a member while it does. */
   readonly holdsData: (server: MemberId) => boolean
+  /** Whether a joining member must not be promoted yet, although its log has caught up. See `newcomers.ts`. */
+  readonly isVoteHeld?: (id: MemberId) => boolean
+  /** Whether it is a newcomer that a platform has probably discarded. It must not keep others from joining. */
+  readonly isAbandoned?: (id: MemberId) => boolean
 }
 
 const hex = (id: MemberId): string => id.toString(16)
@@ -118,9 +122,13 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
 }
 
 /** The voters, and the joining members that will add a vote. */
-export function countVoting({ records }: KnownMembers, { voters, learners }: Config): number {
+export function countVoting(
+  { records }: KnownMembers,
+  { config, isAbandoned }: Pick<Health, 'config' | 'isAbandoned'>,
+): number {
+  const { voters, learners } = config
   const adding = learners.filter((id) => records.get(id)?.joining === true && records.get(id)?.replaces === undefined)
-  return voters.length + adding.length
+  return voters.length + adding.filter((id) => isAbandoned?.(id) !== true).length
 }
 
 /**
@@ -136,7 +144,7 @@ function seat(
   const { config, self } = health
   const isNeeded =
     replaces === undefined
-      ? countVoting(known, config) < (known.wantedVoters ?? wanted)
+      ? countVoting(known, health) < (known.wantedVoters ?? wanted)
       : config.voters.includes(replaces) &&
         replaces !== self &&
         [...known.records].every(
@@ -167,7 +175,7 @@ export type MemberStep =
 export function nextMemberStep(known: KnownMembers, health: Health): MemberStep | undefined {
   for (const [id, record] of known.records) {
     if (record.leaves && !health.holdsData(id)) return { type: 'propose', change: { type: 'remove', id } }
-    if (!record.joining) continue
+    if (!record.joining || health.isVoteHeld?.(id) === true) continue
     if (promote(id, record, known, health).ok) return { type: 'propose', change: { type: 'promote', id } }
     const change = takeVote(id, record, health)
     if (change !== undefined) return { type: 'takeVote', change }
@@ -198,7 +206,9 @@ function checkAdd(
   const taken = checkPeerUrls(peerUrls, replaces ?? id, known, health.config)
   if (taken !== undefined) return err(taken)
   const allRecords = [...records.values()]
-  const joining = allRecords.filter((record) => record.joining).length
+  const isSuperseded = (other: MemberId): boolean =>
+    other === replaces || allRecords.some((record) => record.replaces === other) || health.isAbandoned?.(other) === true
+  const joining = [...records].filter(([other, record]) => record.joining && !isSuperseded(other)).length
   const learners = health.config.learners.filter((learner) => stateOf(learner, known, health.config) === 'learner')
   if (isLearner && learners.length >= MAX_LEARNERS)
     return err(
@@ -261,9 +271,16 @@ function checkPredecessorLeft(
  * Whether a voter may be added, by etcd's IsReadyToAddVotingMember and isConnectedFullySince. Joining members count as
  * voters.
  */
-function checkGrowth({ records }: KnownMembers, { config, isActive, isSpaceGroup }: Health): Result<never> | undefined {
-  const voting = [...records].filter(([id, record]) => record.joining || config.voters.includes(id))
-  const started = voting.filter(([id, { name }]) => name !== '' || (isSpaceGroup && config.voters.includes(id))).length
+function checkGrowth({ records }: KnownMembers, health: Health): Result<never> | undefined {
+  const { config, isActive, isSpaceGroup, isAbandoned, isVoteHeld } = health
+  const voting = [...records].filter(
+    ([id, record]) => (record.joining && isAbandoned?.(id) !== true) || config.voters.includes(id),
+  )
+  // A newcomer has no name while it copies, and the next one must not wait for its vote.
+  const isCopying = (id: MemberId): boolean => isVoteHeld?.(id) === true && isActive(id)
+  const started = voting.filter(
+    ([id, { name }]) => name !== '' || isCopying(id) || (isSpaceGroup && config.voters.includes(id)),
+  ).length
   const isAlone = started === 1 && voting.length === 1
   if (!isAlone && started < majorityOf(voting.length + 1))
     return err(
