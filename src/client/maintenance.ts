@@ -19,6 +19,9 @@ import {
   encodeFollowEntry,
   encodeRestoreEntry,
   FINISH_UPGRADE_PATH,
+  LOG_TAILS_PATH,
+  LOG_TAILS_RESPONSE,
+  type LogTail,
   RELEASE_PATH,
   SET_VOTERS_PATH,
   SET_VOTERS_REQUEST,
@@ -82,6 +85,8 @@ export interface Maintenance {
   restore(entry: RestoreEntry, options?: CallOptions): Promise<RestoreProgress>
   /** Ends the backfill of the member at this endpoint, for `skein member release`. @internal */
   release(endpoint: Address, id: bigint): Promise<void>
+  /** What this server has logged and not applied, for a rescue backup. @internal */
+  logTails(endpoint: Address): Promise<readonly LogTail[]>
   /** Defragments this server's database file. The server keeps serving meanwhile. */
   defragment(endpoint: Address, options?: CallOptions): Promise<void>
   /**
@@ -175,6 +180,10 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     async release(endpoint, id) {
       const message = MEMBER_ID_REQUEST.encode({ id })
       await host.callAt(endpoint, { path: RELEASE_PATH, message, writes: false, decode: () => ok({}) }, undefined)
+    },
+    async logTails(endpoint) {
+      const rpc = { path: LOG_TAILS_PATH, message: EMPTY, writes: false, decode: LOG_TAILS_RESPONSE.decode }
+      return (await host.callAt(endpoint, rpc, undefined)).tails
     },
     async defragment(endpoint, options) {
       const rpc = { path: `${PATH}/Defragment`, message: EMPTY, writes: false, decode: DEFRAGMENT_RESPONSE.decode }

@@ -5,7 +5,7 @@ import {
   ETCD_VERSION,
   etcdServices,
   guardedSpaces,
-  releaseHandler,
+  recoveryHandlers,
   scalePage,
   scalingHandlers,
   shardServices,
@@ -16,7 +16,7 @@ import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../clu
 import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
 import { createValueUsers, openServer, type Server, type ShardAuth } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
-import { EVENT_HISTORY_PATH, RELEASE_PATH } from '../protocol/wire/index.ts'
+import { EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
 import { addInfo, addPort, addScaling, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
@@ -173,7 +173,7 @@ export function startServer(
           ),
           ...scalingHandlers(server.scaling),
           ...objectStorage.unary,
-          [RELEASE_PATH, releaseHandler(server.memberId, guards.backfill.release)],
+          ...recoveryHandlers(server, guards.backfill.release),
         ]),
       ]),
       streaming: new Map([...services.streaming, ...objectStorage.services.streaming, ...objectStorage.streaming]),

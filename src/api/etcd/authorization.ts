@@ -21,6 +21,7 @@ import {
   HISTORY_PATH,
   IDENTIFY_PATH,
   PROVE_KEY_PATH,
+  LOG_TAILS_PATH,
   SCALING_PATHS,
   SERIALIZABLE_METADATA,
   SPACE_PATHS,
@@ -130,7 +131,7 @@ const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
 ])
 
 /** What a rescue backup reads beside snapshots. Like those, it is open to root as this server last knew it. */
-const RESCUE_PATHS: ReadonlySet<string> = new Set([SPACE_PATHS.users, OBJECT_BACKUP_PATHS.readBlob])
+const RESCUE_PATHS: ReadonlySet<string> = new Set([SPACE_PATHS.users, OBJECT_BACKUP_PATHS.readBlob, LOG_TAILS_PATH])
 
 /**
  * Authorizes RPCs that change spaces. They are not checked at apply time, so a linearizable read first picks up any

@@ -38,7 +38,13 @@ export const BACKUP_COMMAND: Command = noun({
       name: 'create',
       summary: 'back up a space, all spaces, or the whole cluster with its objects',
       usage: 'FILE | DIR --all-spaces | TARGET --all-spaces --files',
-      options: CREATE_OPTIONS,
+      options: {
+        ...CREATE_OPTIONS,
+        'from-directory': option(
+          'DIR',
+          'rescue a stopped server’s data directory, with its unapplied log entries; repeat it for each survivor (default: read the endpoints)',
+        ),
+      },
       details: [
         'Takes a consistent online snapshot from one server, with history, leases and every write acknowledged before. Without --space or --all-spaces, it backs up the default space.',
         'FILE appears only when it is complete, verified and durable.',

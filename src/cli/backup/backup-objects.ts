@@ -7,17 +7,18 @@ import {
   rescueSource,
   saveCluster,
   storedName,
-  withSurvivors,
   type BackupSource,
   type SaveReport,
 } from '../../ops/backup/index.ts'
 import { openTemporarySorter } from '../../ops/node/backup/index.ts'
-import { connectObjectBackup } from '../../client/index.ts'
+import { connectObjectBackup, type ObjectBackupCalls } from '../../client/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { withAdoptCommand } from './adopt.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import { withRescue } from './rescue.ts'
 import { isBucket, settingsOf } from './s3-settings.ts'
 import { sourceOptions } from './sources.ts'
 import { lockHolder, targetAt } from './targets.ts'
@@ -26,39 +27,53 @@ export async function saveWithObjects(parsed: Parsed, output: Output, location: 
   const openTarget = await targetAt(location, parsed, output)
   const s3 = isBucket(location) ? settingsOf(location, parsed) : undefined
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
-  return withClient(parsed, async (client, { world, endpoints, options }) => {
+  const readOptions = sourceOptions(parsed, output)
+  /** `cluster` records the time of a complete backup. */
+  const save = async (
+    world: World,
+    open: () => Promise<Omit<BackupSource, 'owner'>>,
+    cluster: ObjectBackupCalls | undefined,
+  ): Promise<number> => {
     const target = await openTarget(world)
-    const save = async (source: Omit<BackupSource, 'owner'>): Promise<SaveReport> => {
-      const backup = { ...source, ...lockHolder(output), ...inS3 }
-      return saveCluster({ world, target, openSorter: openTemporarySorter }, backup).catch((error: unknown) => {
+    const backup = { ...(await open()), ...lockHolder(output), ...inS3 }
+    const report = await saveCluster({ world, target, openSorter: openTemporarySorter }, backup).catch(
+      (error: unknown) => {
         throw withAdoptCommand(error, parsed, location)
-      })
-    }
-    const readOptions = sourceOptions(parsed, output)
-    const clientOptions = { ...options, endpoints: endpoints.addresses }
-    const objectCalls = connectObjectBackup(world, clientOptions)
+      },
+    )
+    printReport(output, report)
+    if (report.isInsideCluster)
+      output.progress(
+        `warning: ${location} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
+      )
+    if (report.lacksObjects !== undefined) return EXIT.withoutFiles
+    // A backup that lacks some object chunks or writes does not update the cluster's last-backup time.
+    if (report.lostChunks > 0 || report.manifest.staleSpaces !== undefined) return EXIT.withoutSome
+    // Failing to record the backup's time does not fail the backup.
+    const lacksInstant = report.manifest.instant?.isCommon === false
+    await cluster?.noteBackup({ lacksInstant }).catch(({ message }: Error) => {
+      output.progress(
+        `The cluster could not record the time of this backup, and may report the last one as old: ${message}`,
+      )
+    })
+    return EXIT.ok
+  }
+  if (readOptions.serializable)
+    return withRescue(
+      parsed,
+      output,
+      () => true,
+      async ({ world, survivors, isCurrent }) =>
+        save(world, async () => rescueSource(survivors, readOptions), isCurrent ? survivors[0].objects : undefined),
+    )
+  return withClient(parsed, async (client, { world, endpoints, options }) => {
+    const objectCalls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
     try {
-      const report = readOptions.serializable
-        ? await withSurvivors(world, clientOptions, async (survivors) =>
-            save(await rescueSource(survivors, readOptions)),
-          )
-        : await save({ ...(await clusterSource(client, readOptions)), files: objectCalls })
-      printReport(output, report)
-      if (report.isInsideCluster)
-        output.progress(
-          `warning: ${location} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
-        )
-      if (report.lacksObjects !== undefined) return EXIT.withoutFiles
-      // A backup that lacks some object chunks or writes does not update the cluster's last-backup time.
-      if (report.lostChunks > 0 || report.manifest.staleSpaces !== undefined) return EXIT.withoutSome
-      // Failing to record the backup's time does not fail the backup.
-      const lacksInstant = report.manifest.instant?.isCommon === false
-      await objectCalls.noteBackup({ lacksInstant }).catch(({ message }: Error) => {
-        output.progress(
-          `The cluster could not record the time of this backup, and may report the last one as old: ${message}`,
-        )
-      })
-      return EXIT.ok
+      return await save(
+        world,
+        async () => ({ ...(await clusterSource(client, readOptions)), files: objectCalls }),
+        objectCalls,
+      )
     } finally {
       objectCalls.close()
     }

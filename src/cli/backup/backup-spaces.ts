@@ -11,19 +11,20 @@ import {
   spaceNamesOf,
   stateOf,
   strandsObjects,
-  withSurvivors,
   type SpaceSource,
 } from '../../ops/backup/index.ts'
 import { SUFFIX } from '../../ops/node/backup-files/index.ts'
 import { rejectExisting, saveDirectory, saveFile, type VerifiedFile } from '../../ops/node/backup/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
+import { OBJECT_METADATA_SPACE, shardedSpaceNameOf } from '../../protocol/wire/index.ts'
 import { spaceName, withClient } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { cipherOf } from './encryption-key.ts'
 import { printEtcdSummary, printSummary } from './print-summary.ts'
+import { withRescue } from './rescue.ts'
 import { isForEtcd, sourceOptions } from './sources.ts'
 
 type Sources = ReadonlyMap<string, SpaceSource>
@@ -35,23 +36,27 @@ export async function saveToFiles(path: string, parsed: Parsed, output: Output):
   const isAll = parsed.flag('all-spaces')
   if (!isAll) rejectExisting(path, options)
   const name = spaceName(parsed)
-  return withClient(parsed, async (client, { world, endpoints, options: clientOptions }) => {
-    const saving = { world, client, path, output }
-    const saveOne = async (sources: Sources): Promise<number> => {
-      const source = sources.get(name ?? '') ?? stateOf(name === undefined ? client : client.space(name), readOptions)
-      return printSaved(output, path, await saveFile(source, path, options))
-    }
-    if (!isAll && name === undefined) return saveOne(new Map())
-    if (readOptions.serializable)
-      return withSurvivors(world, { ...clientOptions, endpoints: endpoints.addresses }, async (survivors) => {
-        const sources = await rescueSpaces(survivors, readOptions)
-        if (!isAll) return saveOne(sources)
-        const lacksObjects = await strandsObjects(survivors, readOptions)
-        if (lacksObjects) output.progress('warning: this backup lacks the objects. Add --files to save them too.')
-        return saveAll(saving, sources, { ...options, rescue: { lacksObjects } })
-      })
-    if (isAll) return saveAll(saving, sourcesOf(client, await listSpaces(client), readOptions), options)
-    return saveOne(sourcesOf(client, await client.spaces.list({ serializable: true }), readOptions))
+  const saveOne = async (client: Client, sources: Sources): Promise<number> => {
+    const source = sources.get(name ?? '') ?? stateOf(name === undefined ? client : client.space(name), readOptions)
+    return printSaved(output, path, await saveFile(source, path, options))
+  }
+  const isSaved = (space: string): boolean =>
+    isAll ? space !== OBJECT_METADATA_SPACE : [space, shardedSpaceNameOf(space)].includes(name ?? 'default')
+  if (readOptions.serializable)
+    return withRescue(parsed, output, isSaved, async ({ world, survivors }) => {
+      const [{ client }] = survivors
+      if (!isAll && name === undefined) return saveOne(client, new Map())
+      const sources = await rescueSpaces(survivors, readOptions)
+      if (!isAll) return saveOne(client, sources)
+      const lacksObjects = await strandsObjects(survivors, readOptions)
+      if (lacksObjects) output.progress('warning: this backup lacks the objects. Add --files to save them too.')
+      return saveAll({ world, client, path, output }, sources, { ...options, rescue: { lacksObjects } })
+    })
+  return withClient(parsed, async (client, { world }) => {
+    if (isAll)
+      return saveAll({ world, client, path, output }, sourcesOf(client, await listSpaces(client), readOptions), options)
+    if (name === undefined) return saveOne(client, new Map())
+    return saveOne(client, sourcesOf(client, await client.spaces.list({ serializable: true }), readOptions))
   })
 }
 

@@ -13,10 +13,12 @@ export function isForEtcd(parsed: Parsed): boolean {
   return format !== undefined
 }
 
+const isOffline = (parsed: Parsed): boolean => parsed.text('from-directory') !== undefined
+
 export const sourceOptions = (parsed: Parsed, output: Output): SourceOptions => ({
   checksums: nodeChecksums,
-  serializable: parsed.flag('serializable'),
+  serializable: parsed.flag('serializable') || isOffline(parsed),
   format: isForEtcd(parsed) ? 'etcd' : 'skein',
-  servers: async (client) => reachableAddresses(client, findEndpoints(parsed).addresses),
+  servers: async (client) => (isOffline(parsed) ? [] : reachableAddresses(client, findEndpoints(parsed).addresses)),
   warn: (message) => output.progress(`warning: ${message}`),
 })

@@ -2,7 +2,7 @@
 import { err, failure, ok, type MemberId, type Metric, type Result } from '../../platform/base/index.ts'
 import type { Tasks, Uptime } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
-import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
+import type { EventHistoryQuery, LogTail } from '../../protocol/wire/index.ts'
 import {
   createClosings,
   createDefaultApi,
@@ -52,6 +52,7 @@ import { type LoadBalancer, startLoadBalancer } from './load/load-balancer.ts'
 import { createLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
+import { readLogTails } from './log-tails.ts'
 import { objectUptime } from './uptimes.ts'
 import { startVoteRequest, type VoteRequest } from './vote-request.ts'
 
@@ -108,6 +109,7 @@ export interface Server {
   /** Whether this server joined a running cluster, rather than founding one. */
   readonly hasJoined: boolean
   readonly replicaView: () => ReplicaView
+  readonly readLogTails: (done: (tails: readonly LogTail[]) => void) => void
   readonly setVoteCondition: VoteRequest['setCondition']
   /** Whether a successor has taken, or is about to take, this member's votes or replicas for good. */
   readonly isReplaced: () => boolean
@@ -151,6 +153,7 @@ function lifeCycleOf(
   | 'replicaView'
   | 'setVoteCondition'
   | 'isReplaced'
+  | 'readLogTails'
 > {
   const { levels, directory } = context.member
   return {
@@ -162,6 +165,7 @@ function lifeCycleOf(
     homePeers: () => directory.homeServers().flatMap((id) => directory.addressOf(id) ?? []),
     hasJoined: context.member.identity.current.joined,
     replicaView: () => replicaView(context, spaces.servers(), voteRequest.hasCaughtUp),
+    readLogTails: (done) => readLogTails(context, done),
     setVoteCondition: voteRequest.setCondition,
     isReplaced: () => isSelfReplaced(context),
   }

@@ -3,13 +3,13 @@
  * survivor with its highest revision. The survivors' replicas of an available space converge by anti-entropy.
  */
 import type { SpaceInfo } from '../../client/index.ts'
-import { shardedSpacesIn } from './formats/index.ts'
+import { saveAvailableSpace, shardedSpacesIn } from './formats/index.ts'
 import { findObjectMetadata, rescueObjectCalls } from './rescue-objects.ts'
 import { rescueShards } from './rescue-shards.ts'
 import type { BackupSource } from './save.ts'
 import { ownerOf, serversMsOf, sourcesOf, stateOf, type SourceOptions } from './sources.ts'
 import type { SpaceSource } from './spaces.ts'
-import { ignoreRejection, newestFirst, type Survivors } from './survivors.ts'
+import { ignoreRejection, newestFirst, type Survivor, type Survivors } from './survivors.ts'
 
 /** The spaces and objects, for `saveCluster`. */
 export async function rescueSource(survivors: Survivors, options: SourceOptions): Promise<Omit<BackupSource, 'owner'>> {
@@ -34,7 +34,9 @@ export async function rescueSpaces(
 
   async function* chunksOf(name: string, usual: SpaceSource): AsyncGenerator<Uint8Array> {
     const shards = sharded.get(name)
-    if (strong.has(name)) yield* newestReplica(survivors, name, options)
+    const available = spaces.find((space) => space.name === name && space.kind === 'available')
+    if (available !== undefined) yield* availableReplica(holderOf(survivors, available), available, options)
+    else if (strong.has(name)) yield* newestReplica(survivors, name, options)
     else if (shards === undefined || (await hasQuorums(survivors, shards))) yield* usual.chunks()
     else yield* rescueShards(survivors, { name, shards }, options)
   }
@@ -42,6 +44,21 @@ export async function rescueSpaces(
   for (const [name, usual] of sourcesOf(client, spaces, options))
     sources.set(name, { ...usual, chunks: () => chunksOf(name, usual) })
   return sources
+}
+
+/** Survivors may not reach each other, so one without a replica cannot forward the call. */
+const holderOf = (survivors: Survivors, { copies }: SpaceInfo): Survivor =>
+  survivors.find((one) => copies.some(({ memberId, state }) => memberId === one.memberId && state !== 'joining')) ??
+  survivors[0]
+
+async function* availableReplica(
+  { client }: Survivor,
+  space: SpaceInfo,
+  { checksums }: SourceOptions,
+): AsyncGenerator<Uint8Array> {
+  // The backup's watch would wait for ever for a replica, whereas a read fails.
+  await client.space(space.name, { kind: 'available' }).counter('probe').get()
+  yield* saveAvailableSpace(checksums, client, space)
 }
 
 async function* newestReplica(survivors: Survivors, name: string, options: SourceOptions): AsyncGenerator<Uint8Array> {

@@ -4,8 +4,14 @@ import type { Client, ClientOptions, ObjectBackupCalls } from '../../client/inde
 import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { SERIALIZABLE_METADATA } from '../../protocol/wire/index.ts'
+import { awaitRecovery } from './unapplied.ts'
 
-export type Survivor = { readonly client: Client; readonly objects: ObjectBackupCalls }
+export type Survivor = {
+  readonly address: string
+  readonly memberId: bigint | undefined
+  readonly client: Client
+  readonly objects: ObjectBackupCalls
+}
 /** The first has the newest state of `default`. */
 export type Survivors = readonly [Survivor, ...Survivor[]]
 
@@ -22,8 +28,9 @@ export async function withSurvivors<T>(
   })
   try {
     const survivors = await newestFirst(servers, async (server) => {
+      await awaitRecovery(world, server)
       const { raftAppliedIndex, header } = await server.client.status(server.address)
-      return { ...server, position: raftAppliedIndex, clusterId: header?.clusterId }
+      return { ...server, position: raftAppliedIndex, clusterId: header?.clusterId, memberId: header?.memberId }
     })
     if (survivors.some(({ clusterId }) => clusterId !== survivors[0].clusterId))
       refuse('wrong-cluster', 'cannot back up: the endpoints belong to different clusters', 'Name only the survivors.')

@@ -51,6 +51,7 @@ export type {
   TlsOptions,
   Validity,
 } from './network.ts'
+export { createPrivateNetwork } from './private-network.ts'
 export type { PasswordHashes } from './passwords.ts'
 export { type ProbeName, PROBES } from './probe.ts'
 export type { Random } from './random.ts'

@@ -15,6 +15,7 @@ import { HISTORY_PATH } from './key-history-service.ts'
 import { PROVE_KEY_PATH } from './cluster-key-proof.ts'
 import { GET_KEY_PATH } from './peer-service.ts'
 import { RESTORE_PATH } from './restore.ts'
+import { LOG_TAILS_PATH } from './log-tails.ts'
 import { SCALING_PATHS } from './scaling-service.ts'
 import { DESCRIBE_PATH } from './session-handshake.ts'
 import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH, RELEASE_PATH, SET_VOTERS_PATH } from './store-service.ts'
@@ -52,6 +53,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     PROVE_KEY_PATH,
     GET_KEY_PATH,
     HISTORY_PATH,
+    LOG_TAILS_PATH,
     AWAIT_JOB_PATH,
     AVAILABLE_PATHS.read,
     AVAILABLE_PATHS.watch,

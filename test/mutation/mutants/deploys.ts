@@ -55,4 +55,91 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: RISK, text: '!isShort && !hasFormerVoter', replacement: '!isShort || hasFormerVoter' }],
     test: { file: RISK_TEST, name: 'a repair lasts from before its plan until the former voter is removed' },
   },
+  {
+    name: 'newcomer-votes-first',
+    bug: 'a new server votes before it has copied, so an undone growth loses the quorum',
+    edits: [
+      {
+        file: 'src/server/condition.ts',
+        text: 'server.setVoteCondition(backfill.hasCopied)',
+        replacement: 'server.setVoteCondition(() => true)',
+      },
+    ],
+    test: { file: SCENARIO, name: 'an undone growth leaves the first instance serving, and can resume' },
+  },
+  {
+    name: 'newcomer-votes-in-spaces',
+    bug: 'a new server votes in spaces while it still copies objects',
+    edits: [
+      {
+        file: 'src/cluster/spaces/group-options.ts',
+        text: 'server === undefined || newcomersOf({ member, home }).has(server)',
+        replacement: 'server === undefined && newcomersOf({ member, home }).size > 0',
+      },
+    ],
+    test: { file: SCENARIO, name: 'an undone growth leaves the first instance serving, and can resume' },
+  },
+  {
+    name: 'newcomers-acknowledge-objects',
+    bug: 'an object is acknowledged by two servers that may both be discarded',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'lasting.length > 0 &&',
+        replacement: 'lasting.length < 0 &&',
+      },
+    ],
+    test: { file: GUARDS, name: 'an object is not acknowledged by newcomers alone' },
+  },
+  {
+    name: 'replaced-member-is-ready',
+    bug: 'an instance whose move was undone is ready without a vote',
+    edits: [
+      {
+        file: 'src/server/condition.ts',
+        text: 'server.isReplaced() ?',
+        replacement: 'server.isReplaced() && !server.isReplaced() ?',
+      },
+    ],
+    test: { file: SCENARIO, name: 'an instance whose move is undone is not ready without a vote' },
+  },
+  {
+    name: 'ready-beside-absent-member',
+    bug: 'an instance under a new name is ready while its predecessor counts against every quorum',
+    edits: [
+      {
+        file: 'src/cluster/placement/risk.ts',
+        text: 'up === holders.length ||',
+        replacement: 'up <= holders.length ||',
+      },
+    ],
+    test: { file: SCENARIO, name: 'an instance under another name is not ready while the old member counts' },
+  },
+  {
+    name: 'stuck-backfill-is-released',
+    bug: 'a server whose disk is too small becomes ready, and the platform discards its sources',
+    edits: [
+      {
+        file: 'src/server/backfill-state.ts',
+        text: "isReleased = phase === 'sourceless'",
+        replacement: "isReleased = phase !== 'copying'",
+      },
+    ],
+    test: { file: SCENARIO, name: 'a move to a smaller disk is stuck until the disk grows' },
+  },
+  {
+    name: 'rescue-replays-longest-log',
+    bug: 'a rescue replays the entries of a deposed leader',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/replay.ts',
+        text: 'lastTermOf(b) - lastTermOf(a) || b.lastIndex',
+        replacement: 'b.lastIndex',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/replay.test.ts',
+      name: 'a replay follows the log with the highest last term, then index',
+    },
+  },
 ]

@@ -7,6 +7,7 @@
 export { createCipher } from './cipher.ts'
 export type { FileCipher } from './cipher.ts'
 export type { StorageOptions } from './directory-target.ts'
+export { blameOriginal, withDirectoryCopies, type DirectoryCopy } from './directory-copies.ts'
 export { openDirectory } from './directory-target.ts'
 export { openTemporarySorter } from './disk-sorter.ts'
 export { keysOfDirectory } from './encrypted-files.ts'
