@@ -55,6 +55,8 @@ type BackfillContext = {
   /** Whether this server knows the current members and spaces, and can receive replicas. */
   readonly isCurrent: () => boolean
   readonly risks: () => readonly Pending[]
+  readonly hasVote: () => boolean
+  readonly announce: (isRunning: boolean) => void
   readonly downNames: () => readonly string[]
   readonly pollJoining: (done: () => void) => void
   readonly warn: (message: string) => void
@@ -101,19 +103,29 @@ export function startBackfill(context: BackfillContext): Backfill {
     for (const remedy of remediesFor(state.pending)) context.warn(`this server is ready, but ${remedy}`)
   }
 
+  // A server that only restarts, or has nothing to wait for, must not disturb placement.
+  const isNew = !context.hasVote()
+  const announce = (): void => context.announce(state.type === 'holding' || (state.type === 'starting' && isNew))
+  const finish = (): void => {
+    state = { type: 'finished' }
+    announce()
+    task.end()
+  }
+
   const step = (ended: StepDone): void => {
     advance()
+    announce()
     if (state.type !== 'finished') return context.pollJoining(() => ended(ok()))
     diagnostics.log('info', 'backfilled')
     return saver.request((saved) => ended(saved, UNTIL_WOKEN))
   }
 
   const task = context.tasks.begin({ name: 'backfill', everyMs: EVERY_MS, step })
+  announce()
   // A file that cannot be read only costs another check.
   disk.readWhole(path, MAX_FILE_BYTES, (read) => {
     if (!read.ok || !equalBytes(read.value, content)) return
-    state = { type: 'finished' }
-    task.end()
+    finish()
   })
 
   return {
@@ -129,8 +141,7 @@ export function startBackfill(context: BackfillContext): Backfill {
       saver.request((saved) => {
         if (!saved.ok) return done(saved)
         if (problem !== undefined) diagnostics.log('warn', 'backfill-released', { message: problem })
-        state = { type: 'finished' }
-        task.end()
+        finish()
         return done(saved)
       })
     },

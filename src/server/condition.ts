@@ -51,6 +51,8 @@ export function startGuards(
     name,
     isCurrent: () => requests.problem('data') === undefined && canReceive(),
     risks: () => risks.withoutReplaced(),
+    hasVote: () => requests.problem('vote') === undefined,
+    announce: server.announceBackfill,
     downNames: () => server.replicaView().downNames(),
     pollJoining: (done) => blobs.pollJoining(done),
     warn,

@@ -124,6 +124,7 @@ describe('the chart', { skip: missing('helm') }, () => {
     const set = find(manifests, 'StatefulSet', 'db-skein')
     const peers = find(manifests, 'Service', 'db-skein-peers')
     const budget = find(manifests, 'PodDisruptionBudget', 'db-skein')
+    assert.equal(at(budget, 'spec.unhealthyPodEvictionPolicy'), 'IfHealthyBudget', 'an unready pod may vote')
     assert.equal(at(set, 'spec.podManagementPolicy'), 'Parallel')
     assert.deepEqual([at(peers, 'spec.clusterIP'), at(peers, 'spec.publishNotReadyAddresses')], ['None', true])
     assert.equal(at(set, 'spec.serviceName'), 'db-skein-peers')

@@ -6,7 +6,10 @@ import type { PeerFrame, ServerSite } from '../../protocol/wire/index.ts'
 
 /** Callbacks for a member's events. None is called before `createMember` has returned. */
 export interface MemberListener {
-  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' | 'reports' | 'report' }>): void
+  onFrame(
+    from: MemberId,
+    frame: Extract<PeerFrame, { type: 'spaces' | 'causal' | 'reports' | 'report' | 'backfill' }>,
+  ): void
   onUp(peer: MemberId, lane: Lane): void
   onDown(peer: MemberId, lane: Lane): void
   /** The bulk connection to this peer is writable again. */

@@ -201,6 +201,7 @@ const mayTakeLoad = ({ site, report }: ReportingServer): boolean =>
   !site.isFull &&
   site.isIsolated !== true &&
   site.admits === undefined &&
+  site.isBackfilling !== true &&
   !report.isMachineFull &&
   report.waitMs <= WAITING_MS
 

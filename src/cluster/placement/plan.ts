@@ -9,6 +9,7 @@ import {
   compareIds,
   failureDomainOverlap,
   canHostReplica,
+  isEstablished,
   isZoneOpen,
   leastOverlap,
   siteOf,
@@ -77,8 +78,6 @@ const MAX_FULL_DISK_MOVES = 4
 const HEADROOM_FACTOR = 16
 
 const isUsable = ({ awayMs, isDrained }: PlacementServer): boolean => awayMs === 0 && !isDrained
-
-const isEstablished = ({ admits }: PlacementServer): boolean => admits === undefined
 
 const withoutNewcomers = (context: PlacementContext): PlacementContext =>
   context.sites.every(isEstablished) ? context : { ...context, sites: context.sites.filter(isEstablished) }
@@ -157,12 +156,12 @@ export function planMoves(context: PlacementContext, limit: number): readonly Pl
     if (plans.size === limit) break
     if (!context.isLed(space)) continue
     const holders = sitesOf(context.sites, space.copies)
-    const isSettled = space.copies.every(({ state }) => state === 'stays') && holders.every(isEstablished)
+    const isSettled = space.copies.every(({ state }) => state === 'stays')
     const isFullyReplicated =
       holders.length === space.wanted && holders.length === space.copies.length && holders.every(isUsable)
     const copies = isSettled && isFullyReplicated ? undefined : planRepair(space, context, loads, gate)
     if (copies !== undefined) add({ space, copies })
-    else if (isSettled) settled.push({ space, holders })
+    else if (isSettled && holders.every(isEstablished)) settled.push({ space, holders })
   }
   // An optional move must not make data depend on a server that may be discarded.
   const established = withoutNewcomers(context)

@@ -28,7 +28,9 @@ export type PlacementServer = {
   readonly isFull: boolean
   /** Only its partners reach it. It keeps its replicas, but would not learn of a new one. */
   readonly isIsolated?: boolean
-  /** Set while a platform may still discard the server. `repairs`: it takes missing replicas, but founds no space. */
+  /** It has joined and is not ready yet, so a platform may still discard it. */
+  readonly isBackfilling?: boolean
+  /** Set until the newcomers vote. `repairs`: it takes missing replicas, but founds no space. */
   readonly admits?: 'repairs' | 'nothing' | undefined
   /**
    * The server's failure domains. Empty if not configured; servers with an empty name do not count as sharing a domain.
@@ -39,6 +41,10 @@ export type PlacementServer = {
 
 /** A server and its address, if it has announced one. */
 export type AddressedServer = PlacementServer & { readonly address: Address | undefined }
+
+/** Whether the server may be the target of a move that repairs nothing. */
+export const isEstablished = ({ admits, isBackfilling }: PlacementServer): boolean =>
+  admits === undefined && isBackfilling !== true
 
 const MACHINE_WEIGHT = MAX_LISTED_REPLICAS + 1
 /** An unusable server is worse than any sharing of failure domains. */
@@ -85,13 +91,17 @@ export function createPlacer(
   )
   return (wanted) => {
     const chosen: typeof candidates = []
+    const quorum = Math.floor(wanted / 2) + 1
     while (chosen.length < wanted) {
       const others = chosen.map(({ site }) => site)
       const workOf = partnerCost(others, (server) => counts.get(server)?.lists ?? [])
       let best: (typeof candidates)[number] | undefined
       let [bestCost, bestWork] = [Infinity, Infinity]
       for (const candidate of candidates) {
-        const cost = penalty(candidate.site) * PENALTY_WEIGHT + failureDomainOverlap(candidate.site, others)
+        const isRisky = candidate.site.isBackfilling === true && chosen.length < quorum
+        const cost =
+          (2 * penalty(candidate.site) + Number(isRisky)) * PENALTY_WEIGHT +
+          failureDomainOverlap(candidate.site, others)
         if (cost > bestCost || (cost === bestCost && candidate.replicas >= bestWork) || chosen.includes(candidate))
           continue
         const work = workOf(candidate.site.server, candidate.replicas)

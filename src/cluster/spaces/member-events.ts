@@ -5,6 +5,7 @@
 import { LEVELS, type MemberId } from '../../platform/base/index.ts'
 import type { ServedReplica, ServerMark } from '../../protocol/wire/index.ts'
 import { createAvailableReplicas } from './available-replicas.ts'
+import { trackBackfills, type BackfillingServers } from './backfilling-servers.ts'
 import { hasPartialView, HOME_GROUP, type MemberListener, type MemberState } from '../member/index.ts'
 import { createReplicaLocations } from './replica-locations.ts'
 import { createReports, type ReportCollector } from './reports.ts'
@@ -28,6 +29,7 @@ export type BlobLocations = Pick<MemberListener, 'hasBlobs' | 'mayHaveBlobs' | '
 export type SpaceListener = MemberListener &
   Pick<SpacesContext, 'served' | 'available'> & {
     readonly reports: ReportCollector
+    readonly backfills: BackfillingServers
     begin(components: ListenerComponents): void
     /** Registers the functions that tell which servers store blobs. */
     setBlobLocations(blobLocations: BlobLocations): void
@@ -64,6 +66,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     isAllowed: () => identity.current.level >= LEVELS.spaces,
     send: (to, frame) => transport.send(to, frame),
   })
+  const backfills = trackBackfills(member)
   const reports = createReports(member, served)
   const available = createAvailableReplicas({
     ...member,
@@ -83,6 +86,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     served,
     available,
     reports,
+    backfills,
     isReportedUp(server) {
       const role = directory.roleOf(server)
       if (!hasPartialView(member)) return role === 'data' && reports.reachOf(server) !== 'none'
@@ -92,11 +96,13 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     setBlobLocations: (locations) => void (blobLocations = locations),
     onFrame(from, frame) {
       if (frame.type === 'causal') available.onFrame(from, frame)
+      else if (frame.type === 'backfill') backfills.onAnnouncement(from, frame.isRunning)
       else reports.onFrame(from, frame)
     },
     onUp(peer, lane) {
       if (lane === 'bulk') return available.onUp(peer)
       served.onUp(peer)
+      backfills.onUp(peer)
       return reports.onUp(peer)
     },
     onDown(peer, lane) {

@@ -18,6 +18,7 @@ import { encodeSpaceChange, type SpaceChange, type SpaceRecord } from '../../pro
 import { UNTIL_WOKEN, type StepDone } from '../../platform/tasks/index.ts'
 import { createPeerDowntime, type PeerDowntime } from './peer-downtime.ts'
 import { homeUptime, objectUptime } from './uptimes.ts'
+import type { BackfillingServers } from './backfilling-servers.ts'
 import { newcomersOf } from './vote-request.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, CountGate, PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
@@ -88,6 +89,7 @@ function newcomerRules(context: Pick<SpacesContext, 'member' | 'home'>, downtime
 export function createReplicaRebalancer(
   { member, home, served, reports }: SpacesContext,
   currentGate: () => CountGate | undefined,
+  backfills: Pick<BackfillingServers, 'has'>,
 ): ReplicaRebalancer {
   const { world, settings, directory, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
@@ -128,6 +130,7 @@ export function createReplicaRebalancer(
       .map(({ id, role, leaves, isEmptied }) => ({
         server: id,
         admits: admits(id, role),
+        isBackfilling: backfills.has(id),
         awayMs: downtime.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves || isAbandoned(id),
         isSurplus: surplus.has(id) && !leaves,

@@ -110,6 +110,7 @@ export interface Server {
   readonly hasJoined: boolean
   readonly replicaView: () => ReplicaView
   readonly readLogTails: (done: (tails: readonly LogTail[]) => void) => void
+  readonly announceBackfill: SpaceListener['backfills']['announce']
   readonly setVoteCondition: VoteRequest['setCondition']
   /** Whether a successor has taken, or is about to take, this member's votes or replicas for good. */
   readonly isReplaced: () => boolean
@@ -188,7 +189,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     statsTracker,
     onEnd: (requests) => onReplicaClosed(requests),
   })
-  const rebalancer = createReplicaRebalancer(context, () => balancer.gate())
+  const rebalancer = createReplicaRebalancer(context, () => balancer.gate(), listener.backfills)
   const availableMoves = moveAvailableReplicas(context)
   const spaces = createSpaces(context, reconciler, rebalancer, api.requests.users)
   const meter = createLoadMeter(context)
@@ -250,6 +251,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     dailyDowntime: member.dailyDowntime,
     jobCounts: member.jobCounts,
     onReplicaClosed: (callback) => void (onReplicaClosed = callback),
+    announceBackfill: listener.backfills.announce,
     setBlobLocations: listener.setBlobLocations,
     setPeerCalls: (calls) => void Object.assign(context, calls),
     closings: createClosings(member, home),

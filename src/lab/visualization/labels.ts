@@ -158,6 +158,8 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: 'clocks of the voters' }
     case 'report':
       return { topic: 'other', text: 'report' }
+    case 'backfill':
+      return { topic: 'other', text: frame.isRunning ? 'is still copying' : 'has finished copying' }
     case 'reports':
       return { topic: 'other', text: `reports on ${frame.reports.length} servers` }
     case 'stopping':

@@ -89,3 +89,9 @@ test('the placement group encoding matches earlier releases', () => {
   assert.equal(toHex(written), '0a18080310041a076a6f696e696e672207637265617465642801')
   assert.deepEqual(decodePlacementGroup(written), { ok: true, value: { copies: [copy] } })
 })
+
+test('newcomers neither suffice for a blob, nor does it need them', () => {
+  const check = (...having: readonly bigint[]): boolean =>
+    isDurable(record('stays', 'stays', 'stays'), idsOf(...having), () => idsOf(...having), idsOf(2n, 3n))
+  assert.deepEqual([check(2n, 3n), check(1n, 3n), check(1n)], [false, true, true])
+})

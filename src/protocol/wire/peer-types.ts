@@ -174,6 +174,8 @@ export type PeerFrame =
   | { readonly type: 'addresses'; readonly servers: readonly ServerAddress[] }
   /** A cluster feature level that some member has applied. Needs the feature level `dataServers`. */
   | { readonly type: 'level'; readonly level: number }
+  /** Whether the sender has joined and is not ready yet. Only for peers that support the feature level `newcomers`. */
+  | { readonly type: 'backfill'; readonly isRunning: boolean }
   /**
    * The sender's version vector of the event history: per incarnation, the last event without gaps. It keeps no events
    * older than `sinceMs`. This frame and `pastEvents` require the feature level `events`.

@@ -78,6 +78,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'clock':
     case 'pastKnown':
     case 'pastEvents':
+    case 'backfill':
     case 'reports':
     case 'report':
     case 'clocks':

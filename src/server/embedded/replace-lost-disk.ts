@@ -4,6 +4,7 @@ import {
   advertisedBy,
   discardBlankDirectory,
   peerTlsOf,
+  readIdentity,
   rootToken,
   type ServerOptions,
 } from '../../cluster/member/index.ts'
@@ -35,10 +36,19 @@ export async function prepareReplacement(
   const tls = peerTlsOf(options)
   const url = `${tls === undefined ? 'http' : 'https'}://${address}`
   const announce = async (wait: Wait): Promise<void> => {
+    const rejected = await new Promise<bigint | undefined>((done) =>
+      readIdentity(wait.world, dataDirectory, (read) =>
+        done(read.ok && read.value?.joined === true ? read.value.member : undefined),
+      ),
+    )
+    const replace = async (client: Client): Promise<void> => {
+      const isNameFree = rejected !== undefined && (await removeUnstarted(client, rejected, name))
+      if (!isNameFree) await replaceNamesake(client, name, url)
+    }
     for (;;) {
       const access = { peers, tls, rootToken: rootToken(wait.world, clusterKey) }
       try {
-        return await asRoot(wait.world, access, async (client) => replaceNamesake(client, name, url))
+        return await asRoot(wait.world, access, replace)
       } catch (error) {
         if (!(error instanceof SkeinError) || !(isTransient(error) || error.code === 'config-change-refused'))
           throw error
@@ -56,6 +66,19 @@ export async function prepareReplacement(
     throw new SkeinError({ ...failure('wrong-instance', `${name} has lost its disk, and ${error.message}`), hint })
   })
   return { ...rest, advertise: address, join: peers }
+}
+
+/**
+ * Removes the member that this server has claimed, if an earlier server had claimed it too, and was discarded before it
+ * published its name. The peers have pinned that one's instance id. Resolves with whether this server can simply join.
+ */
+async function removeUnstarted(client: Client, id: bigint, name: string): Promise<boolean> {
+  const { members } = await client.memberList({ linearizable: true })
+  const claimed = members.find((member) => member.id === id)
+  if (claimed?.joining !== true || claimed.unstarted !== true) return false
+  await checkUnreachable(client, claimed)
+  await client.memberRemove(id)
+  return members.every((member) => member.name !== name || member.leaves === true)
 }
 
 /** Does nothing if the former member is gone and its replacement is announced, as after an interrupted attempt. */

@@ -89,7 +89,10 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
         replacement: 'lasting.length < 0 &&',
       },
     ],
-    test: { file: GUARDS, name: 'an object is not acknowledged by newcomers alone' },
+    test: {
+      file: 'src/objects/placement-groups/records.test.ts',
+      name: 'newcomers neither suffice for a blob, nor does it need them',
+    },
   },
   {
     name: 'replaced-member-is-ready',
@@ -141,5 +144,13 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
       file: 'src/cluster/member/storage/replay.test.ts',
       name: 'a replay follows the log with the highest last term, then index',
     },
+  },
+  {
+    name: 'only-replica-on-unready-server',
+    bug: 'a space with one replica is placed on a replacement that may be discarded',
+    edits: [
+      { file: 'src/cluster/spaces/backfilling-servers.ts', text: 'if (isSupported)', replacement: 'if (!isSupported)' },
+    ],
+    test: { file: GUARDS, name: 'a replacement that still copies gets no space that could not spare it' },
   },
 ]

@@ -157,15 +157,43 @@ deployed('more spaces than may move at once reach the newcomers before they vote
   assert.equal(await platform.isAnyReadyWithin(joiners, 55_000), true)
 })
 
-deployed('an object is not acknowledged by newcomers alone', 1, async (rig) => {
+deployed('a replacement that still copies gets no space that could not spare it', 3, async (rig) => {
   const { platform, instance } = rig
-  const resumes = platform.addSlots(3).map((name) => stallBlobs(platform.start(name)))
-  for (const name of ['S2', 'S3']) await rig.untilReason(name, ONLY_OBJECTS)
-  // They can neither copy the old objects, nor can the first instance store a new one.
-  instance('S1').machine.disk.fault = (_operation, path) => (path.includes('/files/') ? 'disk-failed' : undefined)
-  for (const resume of resumes) resume()
-  await assert.rejects(rig.ledger.write(rig.client, 'large', 3))
+  const resume = stallBlobs(rig.replace('S3'))
+  await rig.untilReason('S3', ONLY_OBJECTS)
+  const client = platform.connect([instance('S1')])
+  for (let number = 0; number < 6; number++)
+    await client.spaces.create(`small-${number}`, { replicas: 1 + (number % 2) })
+  const hosted = async (): Promise<number> =>
+    (await client.spaces.list()).filter(
+      ({ name, copies }) => name.startsWith('small') && copies.some((one) => one.name === 'S3'),
+    ).length
+  await platform.simulation.sleep(10_000)
+  assert.equal(await hosted(), 0)
+  resume()
+  await platform.poll(async () => ((await hosted()) > 0 ? undefined : 'nothing is rebalanced'))
 })
+
+for (const servers of [1, 3])
+  deployed(
+    `a joiner of ${servers} that is discarded while it copies default can start again, empty`,
+    servers,
+    async (rig) => {
+      const { platform, instance } = rig
+      const client = platform.connect([instance('S1')])
+      for (let number = 0; number < 30; number++) await client.put(`key-${number}`, 'x'.repeat(20_000))
+      if (servers > 1) instance('S2').kill()
+      const machine = platform.newMachine(true)
+      platform.slots.set('S2', machine)
+      platform.start('S2')
+      await platform.poll(async () => (instance('S2').server() === undefined ? 'S2 has not joined' : undefined))
+      await platform.simulation.sleep(2_000)
+      assert.ok((await client.memberList()).members.some(({ unstarted }) => unstarted))
+      rig.replace('S2')
+      await client.put('meanwhile', '')
+      await platform.awaitAllReady()
+    },
+  )
 
 deployed('a growth succeeds after two that were discarded with their disks', 1, async (rig) => {
   const { platform, instance } = rig
