@@ -172,6 +172,11 @@ function lifeCycleOf(
   }
 }
 
+const homeServersOf = (member: SpacesContext['member']): readonly Address[] | undefined =>
+  member.homeReplica() === undefined
+    ? member.dataServer?.sources().flatMap((id) => member.directory.addressOf(id) ?? [])
+    : undefined
+
 const NOT_STARTED: PeerCalls = {
   callShard: (_request, done) => done(err(failure('unreachable', 'this server is starting'))),
   refreshPeer() {},
@@ -230,10 +235,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     memberId: member.self,
     keys: member.keys,
     requests: api.requests,
-    homeServers: () =>
-      member.homeReplica() === undefined
-        ? member.dataServer?.sources().flatMap((id) => member.directory.addressOf(id) ?? [])
-        : undefined,
+    homeServers: () => homeServersOf(member),
     spaces,
     scaling: createScaling(member, home),
     relayed: member.traffic.relayed,
