@@ -1,5 +1,8 @@
 // Next.js's standalone output and Nitro ship only the files that a static tracer finds. Skein and its native packages
 // locate some at run time, so the package's main entry point names them in code that never runs.
+//
+// A bundler would fail on the addons. Bundlers set the condition `module` and tracers do not, so `#traced-files` in
+// package.json gives a bundler an empty file.
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -8,7 +11,7 @@ const THREADS = ['./server-thread.js', './password-thread.js']
 /** Only the packages of the build's platform are installed. */
 function nativeFiles(root) {
   const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'node_modules', 'lmdb', 'package.json'), 'utf8'))
-  const builds = ['node.napi.node', 'node.napi.glibc.node', 'node.napi.musl.node', 'node.napi.armv7.glibc.node']
+  const builds = ['node.napi.node', 'node.napi.glibc.node', 'node.napi.musl.node']
   const packages = Object.keys(optionalDependencies).filter((name) => !name.includes('win32'))
   return ['@node-rs/crc32', ...packages.flatMap((name) => [name, ...builds.map((file) => `${name}/${file}`)])]
 }
@@ -23,8 +26,11 @@ export function declareTracedFiles(root) {
     ...pages.map((path) => `readFileSync(join(__dirname, '${path}'))`),
   ]
   writeFileSync(join(lib, 'traced-files.cjs'), `${lines.join('\n')}\n`)
-  appendFileSync(
-    join(lib, 'index.js'),
-    `import { createRequire } from 'module'\nconst require = createRequire(import.meta.url)\nfunction tracedFiles() { require('./traced-files.cjs') }\n`,
-  )
+  writeFileSync(join(lib, 'empty.cjs'), '')
+  // Not `import()`, which esbuild follows even in dead code, and with conditions of the application's choice.
+  const reference = [
+    "import { createRequire } from 'module'",
+    "function tracedFiles() { const require = createRequire(import.meta.url); require('#traced-files') }",
+  ]
+  appendFileSync(join(lib, 'index.js'), `${reference.join('\n')}\n`)
 }
