@@ -182,7 +182,8 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
     (await skein(['backup', join(directory.path, 'none', 'b'), ...asked.slice(2), '--serializable'])).stderr,
     /no such directory/,
   )
-  assert.equal((await skein([...asked, '--serializable'])).code, 0)
+  const saved = await skein([...asked, '--serializable'])
+  assert.equal(saved.code, 0, saved.stderr)
   assert.ok(existsSync(file))
 
   // An existing file is not replaced, because it may be the last backup that there is.

@@ -18,8 +18,9 @@ export async function withDirectories<T>(
   timeoutMs: number,
   use: (survivors: Survivors) => Promise<T>,
 ): Promise<T> {
-  const network = createPrivateNetwork(host.endOfTurn)
-  const nowhere = createPrivateNetwork(host.endOfTurn)
+  const later = (callback: () => void): void => host.endOfTurn(callback)
+  const network = createPrivateNetwork(later)
+  const nowhere = createPrivateNetwork(later)
   const isolated: World = { ...host, network: { ...network, dial: (...call) => nowhere.dial(...call) } }
   const clusterKey = host.random.bytes(32)
   const servers = new Map<DirectoryCopy, RunningServer>()

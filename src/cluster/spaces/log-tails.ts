@@ -1,6 +1,12 @@
 /** Finds the writes that the local replicas have logged and not applied. Without a quorum they never will. */
 import { logIndex, whenAll, type GroupId } from '../../platform/base/index.ts'
-import { decodeCommand, type CommandKind, type LogTail } from '../../protocol/wire/index.ts'
+import {
+  decodeCommand,
+  decodeSpaceChange,
+  type CommandKind,
+  type LogTail,
+  type SpaceChange,
+} from '../../protocol/wire/index.ts'
 import { spacesOn } from '../../replication/replica/index.ts'
 import type { LogEntry } from '../../storage/wal/index.ts'
 import { HOME_GROUP } from '../member/index.ts'
@@ -14,13 +20,18 @@ const HOUSEKEEPING: ReadonlySet<CommandKind> = new Set<CommandKind>([
   'uptime',
   'autoCompact',
   'leaseCheckpoints',
+  'leaseExpiry',
   'member',
 ])
+const CATALOGUE_HOUSEKEEPING: readonly SpaceChange['type'][] = ['identify', 'fenced', 'prefer', 'mark']
 
 function mayBeWrite({ type, data }: LogEntry): boolean {
   if (type === 'config' || data.length === 0) return false
   const command = decodeCommand(data)
-  return !command.ok || !HOUSEKEEPING.has(command.value.kind)
+  if (!command.ok) return true
+  if (command.value.kind !== 'space') return !HOUSEKEEPING.has(command.value.kind)
+  const change = decodeSpaceChange(command.value.body)
+  return !change.ok || !CATALOGUE_HOUSEKEEPING.includes(change.value.type)
 }
 
 export function readLogTails({ member, home }: SpacesContext, done: (tails: readonly LogTail[]) => void): void {

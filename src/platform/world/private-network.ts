@@ -26,6 +26,7 @@ export function createPrivateNetwork(later: Later): Network {
         const near = new PipeEnd(later, DIALLER, address)
         near.peer.handlers = accept(near.peer)
         near.handlers = opened(ok(near))
+        return undefined
       }),
   }
 }
