@@ -13,4 +13,12 @@
 export { openMemoryEngine } from './memory.ts'
 export { type EngineKind, openEngine } from './open.ts'
 export { OrderedMap } from './ordered-map.ts'
-export type { Engine, EngineCursor, EngineReader, EngineRestore, EngineSnapshot, EngineWriter } from './types.ts'
+export type {
+  Engine,
+  EngineCursor,
+  EngineReader,
+  EngineRestore,
+  EngineSnapshot,
+  EngineWriter,
+  ScanOptions,
+} from './types.ts'

@@ -8,11 +8,10 @@
  */
 import { compareBytes, fromLatin1, latin1, type SpaceId } from '../../platform/base/index.ts'
 import { SORT_ORDER, SORT_TARGET, type RangeRequest } from '../../protocol/etcd/index.ts'
-import type { EngineReader } from '../engine/index.ts'
 import { revisionKey, type Interval } from './key-layout.ts'
 import { isWaiterOf, type RangeCollector } from './range.ts'
 import { storedKey, storedLayout } from './version-encoding.ts'
-import { liveVersion, versionInterval, visitLive } from './versions.ts'
+import { liveVersion, versionInterval, visitLive, type VersionSource } from './versions.ts'
 import { isUnbounded } from './watch-group.ts'
 
 /** An index that took fewer records to build is not kept: its range is cheap to scan. */
@@ -29,7 +28,7 @@ const NEEDED_KEYS = 2
 
 type Budget = { left: number }
 type IndexedKey = { readonly key: string; readonly createRevision: number; readonly isWaiter: boolean }
-type IndexedSpace = { readonly reader: EngineReader; readonly space: SpaceId }
+type IndexedSpace = VersionSource & { readonly space: SpaceId }
 
 /** `pairs` are in key order and include all that the response needs. `count` is the number of keys in the range. */
 type Candidates = { readonly pairs: readonly Uint8Array[]; readonly count: number }
@@ -49,8 +48,8 @@ export class CreationIndexes {
   readonly #indexes = new Map<string, { readonly index: RangeIndex; readonly sizeBytes: number }>()
   #sizeBytes = 0
 
-  constructor(reader: EngineReader, space: SpaceId, compactedRevision: () => number) {
-    this.#source = { reader, space }
+  constructor(source: IndexedSpace, compactedRevision: () => number) {
+    this.#source = source
     this.#compactedRevision = compactedRevision
   }
 
@@ -166,7 +165,7 @@ class RangeIndex {
 
   #build(unread: Interval, budget: Budget): void {
     const leftBefore = budget.left
-    const rest = visitLive(this.#source.reader, unread, this.#revision, budget, (stored) => {
+    const rest = visitLive(this.#source, unread, this.#revision, budget, (stored) => {
       this.#add(stored)
       return true
     })

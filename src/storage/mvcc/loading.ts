@@ -77,6 +77,7 @@ export function createLoading(state: StoreState): Loading {
       state.addedBytes += key.length + value.length
       const kind = recordKindOf(key)
       if (kind !== 'version') return { keys: 0, leases: kind === 'lease' ? 1 : 0 }
+      state.deadIntervals.reset(storedMain(value))
       const isNewest = isNewestKey(key)
       const userKey = userKeyOf(isNewest ? key : newestOfSuperseded(key))
       writer.put(revisionKey(space, storedMain(value), storedSub(value)), revisionValue(userKey, isTombstone(value)))

@@ -12,7 +12,14 @@ import type { RangeCountCache } from './range-count-cache.ts'
 import { pointResponse, createCollector } from './range.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { storedKey } from './version-encoding.ts'
-import { countLive, liveVersion, versionInterval, visitLive, visitLiveInReverse } from './versions.ts'
+import {
+  countLive,
+  liveVersion,
+  versionInterval,
+  visitLive,
+  visitLiveInReverse,
+  type VersionSource,
+} from './versions.ts'
 
 /** How many times compaction may restart a read of the latest revision before the read fails. */
 export const MAX_RESTARTS = 3
@@ -35,8 +42,7 @@ export interface RangeCursor {
 /** A live view of the store's current and compacted revisions. */
 export type RevisionView = { readonly revision: number; readonly compactedRevision: number }
 
-type ReadSpace = {
-  readonly reader: EngineReader
+type ReadSpace = VersionSource & {
   readonly space: SpaceId
   readonly creationIndexes?: CreationIndexes
 }
@@ -48,12 +54,13 @@ function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
 
 /** `body` receives the key-value pairs, if given. The request must then name a revision, so that it never restarts. */
 export function openRange(
-  { reader, space, creationIndexes }: ReadSpace,
+  source: ReadSpace,
   store: RevisionView,
   request: RangeRequest,
   counts: RangeCountCache,
   body?: RangeBody,
 ): RangeCursor {
+  const { reader, space, creationIndexes } = source
   // Fast path: most reads are for a single key, which takes one lookup.
   if (request.rangeEnd.length === 0) return new PointCursor(reader, space, store, request)
   let revision = store.revision
@@ -89,7 +96,7 @@ export function openRange(
   const collect = ({ start, end }: Interval, budget: { left: number }): Interval | undefined => {
     let last: Uint8Array | undefined
     const visit = isReverse ? visitLiveInReverse : visitLive
-    const rest = visit(reader, { start, end }, main, budget, (stored) => {
+    const rest = visit(source, { start, end }, main, budget, (stored) => {
       if (!collector.add(stored)) return false
       last = stored
       if (++taken === request.limit && isInKeyOrder(request)) nextPage = concatBytes([storedKey(stored), ZERO])
@@ -108,7 +115,7 @@ export function openRange(
       remember()
       return undefined
     }
-    const counted = countLive(reader, { start, end }, main, budget)
+    const counted = countLive(source, { start, end }, main, budget)
     collector.addCount(counted.count)
     if (counted.rest !== undefined) return { start: counted.rest, end }
     remember()

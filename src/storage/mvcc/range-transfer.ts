@@ -181,6 +181,7 @@ function ingestPair(state: StoreState, { key, stored }: SplitPair, writer: Engin
     writer.remove(record)
   }
   writer.put(record, stored)
+  state.deadIntervals.reset(main)
   writer.put(revisionKey(space, main, sub), revisionValue(key, isTombstone(stored)))
   const isKey = (stored: Uint8Array | undefined): number => (stored === undefined || isTombstone(stored) ? 0 : 1)
   if (state.keyCount !== undefined) state.keyCount += isKey(stored) - isKey(before)

@@ -10,6 +10,7 @@
 import { EMPTY, invariant, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { CreationIndexes } from './creation-index.ts'
+import type { DeadIntervals } from './dead-intervals.ts'
 import {
   attachedKey,
   newestKey,
@@ -30,6 +31,7 @@ export type StoreContext = {
   readonly space: SpaceId
   readonly queues: QueueIndex
   readonly creationIndexes: CreationIndexes
+  readonly deadIntervals: DeadIntervals
 }
 
 /** The main revision of the unfinished write, or undefined if there is none. */
@@ -67,7 +69,7 @@ export function rollBack(parts: StoreContext, main: number, slice: Slice): boole
 }
 
 function rollBackChange(
-  { reader, space, queues }: StoreContext,
+  { reader, space, queues, deadIntervals }: StoreContext,
   writer: EngineWriter,
   { key, main, sub }: { readonly key: Uint8Array; readonly main: number; readonly sub: number },
 ): void {
@@ -85,6 +87,7 @@ function rollBackChange(
   if (before !== undefined) {
     writer.remove(supersededKey(record, storedMain(before), storedSub(before)))
     writer.put(record, before)
+    deadIntervals.onCreated(record)
   }
   queues.follow(writer, key, newest, before)
 }

@@ -42,7 +42,10 @@ export interface SlicedRange extends RangeCursor {
   close(): void
 }
 
-type RangeSource = Pick<StoreState, 'reader' | 'space' | 'revision' | 'compactedRevision' | 'compaction'>
+type RangeSource = Pick<
+  StoreState,
+  'reader' | 'deadIntervals' | 'space' | 'revision' | 'compactedRevision' | 'compaction'
+>
 
 /** The revisions that open sliced ranges read. */
 export type Pins = Map<object, number>

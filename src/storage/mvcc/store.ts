@@ -8,6 +8,7 @@ import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
 import { applySlice, type ApplyResponse, type MvccOperation, type StoreOptions, type StoreState } from './apply.ts'
 import { readCompaction } from './compaction.ts'
 import { CreationIndexes } from './creation-index.ts'
+import { DeadIntervals } from './dead-intervals.ts'
 import { openEtcdHash } from './etcd-hash.ts'
 import { openHash, type Checksum, type HashCursor, type HashScope } from './hash.ts'
 import { createRangeTransfer, type TransferRange, type RangeTransfer } from './range-transfer.ts'
@@ -122,6 +123,7 @@ export interface MvccStore {
   /** Loads the records of a backup into this store. */
   readonly loading: Loading
   readonly leases: Leases
+  readonly deadIntervals: DeadIntervals
   /** When revisions were made, and by whom. */
   readonly notes: Pick<RevisionMetadata, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
   /** The index of unclaimed and delayed queue jobs. */
@@ -142,6 +144,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   // deletion.
   const stored = Math.max(1, newestRevision(engine, space, leftover), compaction.compacted)
   const newest = options.isLoading === true ? 1 : stored
+  const deadIntervals = new DeadIntervals(engine, stored, options.cacheBytes)
   const state: StoreState = {
     reader: engine,
     space,
@@ -149,7 +152,8 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     leases: openLeases(engine, space),
     notes: openRevisionMetadata(engine, space),
     queues: new QueueIndex(engine, space, options),
-    creationIndexes: new CreationIndexes(engine, space, () => state.compactedRevision),
+    deadIntervals,
+    creationIndexes: new CreationIndexes({ reader: engine, space, deadIntervals }, () => state.compactedRevision),
     revision: newest,
     compactedRevision: compaction.compacted,
     compaction,
@@ -216,6 +220,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     sampleWrites: (after, count, fraction) => sampleWrites(state, after, count, fraction),
     handover,
     loading: createLoading(state),
+    deadIntervals,
     leases,
     notes,
     queues,
@@ -236,6 +241,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
       if (state.compaction.finished < state.compactedRevision) {
         state.compaction = oldVersions.slice(state.compaction, maxRecords, writer)
         state.supersededBytes.onCollected(state.compaction.finished)
+        if (state.compaction.finished === state.compaction.target) deadIntervals.onCollected(state.compaction.finished)
         return state.compaction.finished >= state.compactedRevision && !handover.hasDiscarded()
       }
       const isDone = handover.removeDiscarded(maxRecords, writer)

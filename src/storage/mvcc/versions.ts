@@ -2,8 +2,9 @@
  * Finds the version that each key has at a revision. Only this file walks through the records of versions, and it
  * closes every cursor before it returns.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
+import { compareBytes, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineCursor, EngineReader } from '../engine/index.ts'
+import { TombstoneRun, type DeadIntervals } from './dead-intervals.ts'
 import {
   isNewestKey,
   isSuperseded,
@@ -18,6 +19,9 @@ import {
 } from './key-layout.ts'
 import type { Interval } from './key-layout.ts'
 import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.ts'
+
+/** What a range reads. An engine snapshot has no dead intervals. */
+export type VersionSource = { readonly reader: EngineReader; readonly deadIntervals?: DeadIntervals | undefined }
 
 /** Old versions to step over before seeking past the rest. A seek costs about as much as a few steps. */
 const STEPS_BEFORE_SEEK = 4
@@ -82,24 +86,26 @@ export function supersededAt(reader: EngineReader, newest: Uint8Array, main: num
  * false. The interval must not begin among one key's versions.
  */
 export function visitLive(
-  reader: EngineReader,
+  { reader, deadIntervals }: VersionSource,
   interval: Interval,
   main: number,
   steps: { left: number },
   visit: (stored: Uint8Array) => boolean,
 ): Uint8Array | undefined {
-  return visitWith(reader.scan(interval.start, interval.end), main, steps, visit)
+  return visitWith(reader.scan(interval.start, interval.end), deadIntervals, main, steps, visit)
 }
 
 /** Like `visitLive`, from the last key to the first. Returns the exclusive end of what is left of the interval. */
 export function visitLiveInReverse(
-  reader: EngineReader,
+  { reader, deadIntervals }: VersionSource,
   interval: Interval,
   main: number,
   steps: { left: number },
   visit: (stored: Uint8Array) => boolean,
 ): Uint8Array | undefined {
   const cursor = reader.scan(interval.start, interval.end, { reverse: true })
+  const tombstones = deadIntervals && new TombstoneRun(deadIntervals, main)
+  let isFirst = true
   let rest: Uint8Array | undefined
   let found = cursor.next()
   while (found && rest === undefined) {
@@ -109,35 +115,52 @@ export function visitLiveInReverse(
       continue
     }
     const { key: newest, value } = cursor
+    const dead = tombstones?.pass(newest, value)
+    if (isFirst) tombstones?.extendTo(interval.end)
+    isFirst = false
     const stored = storedMain(value) > main ? supersededAt(reader, newest, main) : value
     steps.left -= stepsOf(stored ?? value)
     if (stored !== undefined && !isTombstone(stored) && !visit(stored)) break
-    if (steps.left <= 0) rest = newest
-    else found = cursor.next()
+    if (dead !== undefined && compareBytes(dead.start, interval.start) <= 0) break
+    if (steps.left <= 0) rest = dead?.start ?? newest
+    else found = dead === undefined ? cursor.next() : seekBefore(cursor, dead.start)
   }
+  tombstones?.end()
   cursor.close()
   return rest
+}
+
+function seekBefore(reverseCursor: EngineCursor, key: Uint8Array): boolean {
+  return reverseCursor.seek(key) && (compareBytes(reverseCursor.key, key) < 0 || reverseCursor.next())
 }
 
 /** Visits each key's version at revision `main` like `visitLive`, but on a given cursor, which it closes. */
 function visitWith(
   cursor: EngineCursor,
+  deadIntervals: DeadIntervals | undefined,
   main: number,
   steps: { left: number },
   visit: (stored: Uint8Array) => boolean,
 ): Uint8Array | undefined {
+  const tombstones = deadIntervals && new TombstoneRun(deadIntervals, main)
   let found = cursor.next()
   let isFirst = true
   let rest: Uint8Array | undefined
   while (found) {
     const newest = cursor.key
     if (steps.left <= 0 && !isFirst) {
+      tombstones?.extendTo(newest)
       rest = newest
       break
     }
     isFirst = false
     let stored: Uint8Array | undefined = cursor.value
     steps.left -= stepsOf(stored)
+    const dead = tombstones?.pass(newest, stored)
+    if (dead !== undefined) {
+      found = cursor.seek(dead.end)
+      continue
+    }
     if (storedMain(stored) > main) {
       found = cursor.seek(supersededFrom(newest, main))
       if (!found) break
@@ -152,6 +175,7 @@ function visitWith(
     } while (found && isSuperseded(cursor.key, newest))
     steps.left -= passed - 1
   }
+  tombstones?.end()
   cursor.close()
   return rest
 }
@@ -178,7 +202,7 @@ export function versionAt(
  * `steps` is used up; `rest` is the engine key to resume from.
  */
 export function countLive(
-  reader: EngineReader,
+  { reader, deadIntervals }: VersionSource,
   interval: Interval,
   main: number,
   steps: { left: number },
@@ -188,6 +212,6 @@ export function countLive(
     count++
     return true
   }
-  const rest = visitWith(reader.scan(interval.start, interval.end, HEADS), main, steps, add)
+  const rest = visitWith(reader.scan(interval.start, interval.end, HEADS), deadIntervals, main, steps, add)
   return { count, rest }
 }

@@ -307,6 +307,8 @@ export class Write {
     }
     if (lease === undefined) this.#keysAdded--
     else if (before === undefined || isTombstone(before)) this.#keysAdded++
+    if (lease === undefined) this.#parts.deadIntervals.onDeleted(record, main)
+    else if (before === undefined || isTombstone(before)) this.#parts.deadIntervals.onCreated(record)
     const index = revisionKey(this.#space, main, this.#count++)
     this.#changes?.push({ main, key, stored, before })
     moveLease(writer, this.#space, key, before === undefined ? 0n : storedLease(before), lease ?? 0n)
@@ -352,7 +354,7 @@ export class Write {
       // Only visible keys count towards the write's read limit. The number of old versions between them differs across
       // replicas, and the result must not.
       const visitCounted = (stored: Uint8Array): boolean => ++this.#pairs <= this.#maxPairs && visit(stored)
-      const rest = visitLive(this.#reader, { start, end }, main, this.#slice(), visitCounted)
+      const rest = visitLive(this.#parts, { start, end }, main, this.#slice(), visitCounted)
       each?.()
       if (this.#pairs > this.#maxPairs) return this.#excess()
       if (rest === undefined) return undefined

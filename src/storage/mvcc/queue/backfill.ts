@@ -43,7 +43,7 @@ export function* backfillRange(
   let last: Uint8Array | undefined
   let left = maxKeys
   for (;;) {
-    const rest = visitLive(reader, { start, end }, revision, slice(), (stored) => {
+    const rest = visitLive({ reader }, { start, end }, revision, slice(), (stored) => {
       const key = storedKey(stored)
       onKey(key, stored)
       slice().left -= CHANGE_STEPS

@@ -10,7 +10,7 @@ import { TIME_DIGITS, type IndexedQueue } from './indexed-queue.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { RevisionMetadata } from '../revision-metadata.ts'
 import { storedKey, storedLease, storedValue } from '../version-encoding.ts'
-import { versionInterval, visitLive } from '../versions.ts'
+import { versionInterval, visitLive, type VersionSource } from '../versions.ts'
 
 export type QueueMetrics = {
   readonly name: string
@@ -25,6 +25,9 @@ export type QueueMetrics = {
   /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
 }
+
+type MeasuredStore = Pick<VersionSource, 'deadIntervals'> & { readonly revision: number }
+type Source = VersionSource & { readonly space: SpaceId; readonly revision: number }
 
 /** Maximum queues reported, and maximum repeating jobs across all queues. */
 const MAX_QUEUES = 100
@@ -50,17 +53,12 @@ const WORKERS = { from: 'workers/', to: 'workers0' } as const
 export function readQueueMetrics(
   reader: EngineReader,
   space: SpaceId,
-  { notes, revision }: { readonly notes: Pick<RevisionMetadata, 'timeOf'>; readonly revision: number },
+  { notes, revision, deadIntervals }: MeasuredStore & { readonly notes: Pick<RevisionMetadata, 'timeOf'> },
   nowMs: number,
 ): readonly QueueMetrics[] {
+  const source = { reader, space, revision, deadIntervals }
   const index = new QueueIndex(reader, space)
-  const prefixes: Uint8Array[] = []
-  const cursor = reader.scan(queueKey(space, new Uint8Array(0)), queuesEnd(space), { keysOnly: true })
-  while (prefixes.length < MAX_QUEUES && cursor.next()) {
-    const prefix = queuePrefix(cursor.key)
-    if (prefix.length > 0) prefixes.push(prefix)
-  }
-  cursor.close()
+  const prefixes = reportedQueues(source, index)
   const budget = { left: MAX_SCAN_STEPS }
   let ticksLeft = MAX_TICKS
   return prefixes.map((prefix) => {
@@ -68,7 +66,7 @@ export function readQueueMetrics(
     for (const range of NEXT_TICKS) {
       if (budget.left <= 0) break
       const from = concatBytes([prefix, range.from])
-      visitLive(reader, versionInterval(space, from, concatBytes([prefix, range.to])), revision, budget, (stored) => {
+      visitLive(source, versionInterval(space, from, concatBytes([prefix, range.to])), revision, budget, (stored) => {
         const name = text(storedKey(stored).subarray(from.length))
         const dueMs = range.dueMsOf(storedValue(stored))
         // A name is a label, and so must not come twice.
@@ -80,13 +78,23 @@ export function readQueueMetrics(
     const waitsSinceMs = next === undefined ? undefined : (notes.timeOf(next)?.timeMs ?? nowMs)
     const queue = index.find(prefix.subarray(0, -1))
     const groups = queue?.isControlled === true ? index.groups.totals(queue).groups : 0
-    const hungHandlers = countHungHandlers(reader, space, revision, prefix)
+    const hungHandlers = countHungHandlers(source, prefix)
     const firstMs = Math.min(waitsSinceMs ?? Infinity, firstDueMs(index, queue), ...ticks.map(({ dueMs }) => dueMs))
-    const isUnattended =
-      firstMs <= nowMs && !index.settings({ prefix }).isPaused && !hasWorker({ reader, space, revision }, index, queue)
+    const isUnattended = firstMs <= nowMs && !index.settings({ prefix }).isPaused && !hasWorker(source, index, queue)
     const unattendedSinceMs = isUnattended ? firstMs : undefined
     return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, unattendedSinceMs, ticks }
   })
+}
+
+function reportedQueues({ reader, space }: Source, _index: QueueIndex): readonly Uint8Array[] {
+  const prefixes: Uint8Array[] = []
+  const cursor = reader.scan(queueKey(space, new Uint8Array(0)), queuesEnd(space), { keysOnly: true })
+  while (prefixes.length < MAX_QUEUES && cursor.next()) {
+    const prefix = queuePrefix(cursor.key)
+    if (prefix.length > 0) prefixes.push(prefix)
+  }
+  cursor.close()
+  return prefixes
 }
 
 /** The size of each dead-letter queue that is not empty, by its queue's name. */
@@ -109,19 +117,16 @@ function firstDueMs(index: QueueIndex, queue: IndexedQueue | undefined): number 
 }
 
 /** Whether a worker waits or has a job. True also if that would cost too much to find out. */
-function hasWorker(
-  { reader, space, revision }: { readonly reader: EngineReader; readonly space: SpaceId; readonly revision: number },
-  index: QueueIndex,
-  queue: IndexedQueue | undefined,
-): boolean {
+function hasWorker(source: Source, index: QueueIndex, queue: IndexedQueue | undefined): boolean {
   if (queue === undefined) return true
+  const { space, revision } = source
   let isFound = false
   const onKey = (): boolean => !(isFound = true)
   const budget = { left: MAX_SCAN_STEPS }
   const visit = (section: string, onStored: Parameters<typeof visitLive>[4]): void => {
     const [from, to] = [utf8(`${section}/`), utf8(`${section}0`)]
     const interval = versionInterval(space, concatBytes([queue.prefix, from]), concatBytes([queue.prefix, to]))
-    visitLive(reader, interval, revision, budget, onStored)
+    visitLive(source, interval, revision, budget, onStored)
   }
   // A rate-limited BullMQ worker has no claim. BullMQ gives the names of event listeners this suffix.
   visit('bullmq/clients', (stored) => text(storedValue(stored)).endsWith(':qe') || onKey())
@@ -135,10 +140,11 @@ function hasWorker(
 }
 
 /** Adds up what workers publish as `hung/LEASE` (client/queue/worker/hung-handlers.ts). */
-function countHungHandlers(reader: EngineReader, space: SpaceId, revision: number, prefix: Uint8Array): number {
+function countHungHandlers(source: Source, prefix: Uint8Array): number {
+  const { space, revision } = source
   const [from, to] = [concatBytes([prefix, utf8('hung/')]), concatBytes([prefix, utf8('hung0')])]
   let count = 0
-  visitLive(reader, versionInterval(space, from, to), revision, { left: MAX_SCAN_STEPS }, (stored) => {
+  visitLive(source, versionInterval(space, from, to), revision, { left: MAX_SCAN_STEPS }, (stored) => {
     const isOfWorker = text(storedKey(stored).subarray(from.length)) === leaseName(storedLease(stored))
     const hung = isOfWorker ? jsonObjectIn(storedValue(stored))?.['hung'] : undefined
     if (typeof hung === 'number' && Number.isSafeInteger(hung) && hung > 0) count += hung
@@ -151,11 +157,11 @@ function countHungHandlers(reader: EngineReader, space: SpaceId, revision: numbe
 export function countWorkers(
   reader: EngineReader,
   space: SpaceId,
-  { revision }: { readonly revision: number },
+  { revision, deadIntervals }: MeasuredStore,
   queue: string,
 ): number {
   let count = 0
   const interval = versionInterval(space, utf8(`${queue}/${WORKERS.from}`), utf8(`${queue}/${WORKERS.to}`))
-  visitLive(reader, interval, revision, { left: MAX_SCAN_STEPS }, () => ++count > 0)
+  visitLive({ reader, deadIntervals }, interval, revision, { left: MAX_SCAN_STEPS }, () => ++count > 0)
   return count
 }
