@@ -1,6 +1,6 @@
 /**
- * Shared leases for keys with a TTL. Keys put within a tenth of the TTL share one lease, so such a put costs about as
- * much as a plain one. A key outlives its TTL by up to a tenth plus one second.
+ * Shared leases for keys with a TTL. Keys that expire at about the same time share one lease, so such a put costs about
+ * as much as a plain one. A key outlives its TTL by up to a tenth plus one second.
  */
 import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { Lease, LeaseCalls } from '../lease-types.ts'
@@ -29,7 +29,8 @@ export interface TtlLeases {
   withLeases<T>(ttls: readonly number[], put: (byTtl: ReadonlyMap<number, Lease>) => Promise<T>): Promise<T>
 }
 
-const MAX_DISTINCT_TTLS = 100
+/** Leases have 32 lengths for each power of two, and so fewer than 900 in all. Rounding takes at most 3 % off. */
+const SIGNIFICANT_BITS = 6
 
 /** Throws `invalid-request` unless a key can have this TTL. */
 export function checkTtl(ttlSeconds: number): void {
@@ -44,24 +45,33 @@ export function leaseSecondsFor(ttlSeconds: number): number {
   return Math.floor(ttlSeconds + ttlSeconds / 10) + 1
 }
 
+/** Rounds down, so that TTLs that are computed from a deadline or with jitter share their leases. */
+function roundedLeaseSeconds(ttlSeconds: number): number {
+  const longest = leaseSecondsFor(ttlSeconds)
+  const step = 2 ** Math.max(0, 32 - Math.clz32(longest) - SIGNIFICANT_BITS)
+  return longest - (longest % step)
+}
+
 export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases {
+  /** The newest lease of each length. */
   const leases = new Map<number, Promise<Lease>>()
   const coversTtl = (lease: Lease, ttlSeconds: number): boolean => lease.remainingMs() >= ttlSeconds * 1_000
 
-  const grant = (ttlSeconds: number): Promise<Lease> => {
-    const granting = grantLease(leaseSecondsFor(ttlSeconds), { keepAlive: false })
-    if (leases.size >= MAX_DISTINCT_TTLS) leases.clear()
-    leases.set(ttlSeconds, granting)
-    granting.catch(() => leases.delete(ttlSeconds))
+  const grant = (leaseSeconds: number): Promise<Lease> => {
+    const granting = grantLease(leaseSeconds, { keepAlive: false })
+    leases.set(leaseSeconds, granting)
+    granting.catch(() => leases.delete(leaseSeconds))
     return granting
   }
   const leaseFor = async (ttlSeconds: number): Promise<Lease> => {
     checkTtl(ttlSeconds)
-    const cached = await (leases.get(ttlSeconds) ?? grant(ttlSeconds))
-    // Use the shared lease if it has enough time left. If not, a concurrent call may already have granted a new one.
-    if (coversTtl(cached, ttlSeconds)) return cached
-    const latest = await leases.get(ttlSeconds)
-    return latest !== undefined && coversTtl(latest, ttlSeconds) ? latest : grant(ttlSeconds)
+    const leaseSeconds = roundedLeaseSeconds(ttlSeconds)
+    const cached = leases.get(leaseSeconds) ?? grant(leaseSeconds)
+    const lease = await cached
+    if (coversTtl(lease, ttlSeconds)) return lease
+    // A grant that a concurrent call has begun since this call did is as good as its own.
+    const latest = leases.get(leaseSeconds)
+    return latest !== undefined && latest !== cached ? latest : grant(leaseSeconds)
   }
   const withLeases: TtlLeases['withLeases'] = async (ttls, put) => {
     const obtain = async (): Promise<ReadonlyMap<number, Lease>> =>
@@ -71,7 +81,7 @@ export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases
       return await put(byTtl)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'lease-not-found') throw error
-      for (const ttlSeconds of ttls) leases.delete(ttlSeconds)
+      for (const ttlSeconds of ttls) leases.delete(roundedLeaseSeconds(ttlSeconds))
       return put(await obtain())
     }
   }
