@@ -132,7 +132,9 @@ async function saveFile(client: ObjectClient, text: string, destination: string,
   failed.catch(() => {})
   try {
     const sizeBytes = await receive(client, text, async (chunk) => {
-      if (!file.write(chunk)) await Promise.race([once(file, 'drain'), failed])
+      // `once` rejects on a later error. A race with `failed` would stay in memory for each chunk.
+      if (file.errored !== null) throw file.errored
+      if (!file.write(chunk)) await once(file, 'drain')
     })
     await Promise.race([new Promise<void>((done) => void file.end(done)), failed])
     await rename(partialPath, path)

@@ -15,6 +15,22 @@ type Tail = {
   readonly watch: Watch
   readonly batches: AsyncIterator<WatchBatch>
   next?: Promise<IteratorResult<WatchBatch>> | undefined
+  /** Whether `next` has settled. */
+  isReady?: boolean
+  /** Ends the pause of the current read. */
+  wake?: () => void
+}
+
+/** Subscribes once. A `Promise.race` in each read would stay in memory for as long as the queue is quiet. */
+function nextBatch(tail: Tail): Promise<IteratorResult<WatchBatch>> {
+  const onSettled = (): void => {
+    tail.isReady = true
+    tail.wake?.()
+  }
+  const next = tail.batches.next()
+  tail.isReady = false
+  void next.then(onSettled, onSettled)
+  return next
 }
 
 export class EventReader {
@@ -61,10 +77,11 @@ export class EventReader {
     const tail = this.#tail
     const over = new AbortController()
     try {
-      tail.next ??= tail.batches.next()
-      const timeout = timeoutMs > 0 ? [session.pause(timeoutMs, over.signal)] : []
-      const result = await Promise.race([tail.next, ...timeout])
-      if (result === undefined) return []
+      const next = (tail.next ??= nextBatch(tail))
+      tail.wake = () => over.abort()
+      if (timeoutMs > 0 && tail.isReady !== true) await session.pause(timeoutMs, over.signal)
+      if (timeoutMs > 0 && tail.isReady !== true && !session.internals.closed.aborted) return []
+      const result = await next
       tail.next = undefined
       if (result.done !== true) return this.#entriesOf(result.value, position)
       if (!this.#closed.signal.aborted) refuse('cancelled', 'the Skein client of these queue events is closed')
@@ -80,8 +97,6 @@ export class EventReader {
       // As with a trimmed stream, the reader continues with the oldest event that is left.
       this.#position = { revision: Number((error as SkeinError).details?.['compactRevision']), index: -1 }
       return []
-    } finally {
-      over.abort()
     }
   }
 

@@ -65,6 +65,9 @@ export async function forEach<T>(
   const isFull = (): boolean => load >= concurrency
   let problem: { readonly error: unknown } | undefined
   const running = new Set<Promise<void>>()
+  let onFinished: (() => void) | undefined
+  // A slow action would retain a `Promise.race` for each item that overtakes it.
+  const nextFinished = async (): Promise<void> => new Promise((resolve) => (onFinished = resolve))
   try {
     for await (const item of items) {
       if (problem !== undefined) break
@@ -77,9 +80,10 @@ export async function forEach<T>(
         .finally(() => {
           running.delete(run)
           load -= weight
+          onFinished?.()
         })
       running.add(run)
-      while (isFull()) await Promise.race(running)
+      while (isFull()) await nextFinished()
     }
   } catch (error) {
     problem ??= { error }
