@@ -58,6 +58,7 @@ export function translate(words: readonly string[], variables: EtcdVariables): T
       ...word('auto-compaction-mode', values.get('auto-compaction-mode')),
       ...word('auto-compaction-retention', retentionOf(values)),
       ...quotaWords(values),
+      ...(values.get('auto-disarm') === 'true' ? ['--auto-disarm'] : []),
       ...word('watch-progress-notify-interval', progressIntervalOf(values)),
     ],
     access: {

@@ -78,6 +78,7 @@ export const ETCD_OPTIONS: OptionSpecs = {
     'FILE',
     'not a flag of etcd: a second cluster key during a rotation (default: none)',
   ),
+  'auto-disarm': flag('not a flag of etcd: disarm the NOSPACE alarm below seven eighths of the quota'),
   'heartbeat-interval': option('MS', `Raft heartbeat interval (default ${SERVER_DEFAULTS.heartbeatIntervalMs})`),
   'election-timeout': option('MS', `Raft election timeout (default ${SERVER_DEFAULTS.electionTimeoutMs})`),
 }

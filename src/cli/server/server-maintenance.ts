@@ -3,7 +3,7 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
 import { durationMs, durationOrCountMs, durationText, HOUR_MS } from '../duration.ts'
 import { usage } from '../exit.ts'
-import { duration, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { duration, flag, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import { DEFAULT_VOTERS, SERVER_DEFAULTS } from '../../platform/base/index.ts'
 
 /** The shortest interval of progress notifications, as in etcd. */
@@ -17,6 +17,11 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
   'object-quota-bytes': option(
     'BYTES',
     'storage quota of the object metadata, which includes small objects; -1 disables it (default: --quota-bytes)',
+  ),
+  'auto-disarm': flag('disarm the NOSPACE alarm once a space is below seven eighths of its quota'),
+  'memory-bytes': option(
+    'BYTES',
+    'memory from which write buffers and caches are sized, at least 128 MiB (default: that of the container or machine)',
   ),
   'auto-compaction-mode': option(
     'MODE',
@@ -60,6 +65,8 @@ type Maintenance = Pick<
   ServerOptions,
   | 'quotaBytes'
   | 'objectQuotaBytes'
+  | 'autoDisarm'
+  | 'memoryBytes'
   | 'autoCompaction'
   | 'corruptCheckMs'
   | 'replaceAfterMs'
@@ -73,6 +80,7 @@ type Maintenance = Pick<
 export function maintenanceOf(parsed: Parsed): Maintenance {
   const quotaBytes = parsed.number('quota-bytes', -1, Number.MAX_SAFE_INTEGER)
   const objectQuotaBytes = parsed.number('object-quota-bytes', -1, Number.MAX_SAFE_INTEGER)
+  const memoryBytes = parsed.number('memory-bytes', 2 ** 27, Number.MAX_SAFE_INTEGER)
   const autoCompaction = autoCompactionOf(parsed)
   const interval = parsed.text('corrupt-check-interval') ?? '0'
   const corruptCheckMs = durationOrCountMs(interval, HOUR_MS)
@@ -91,6 +99,8 @@ export function maintenanceOf(parsed: Parsed): Maintenance {
     ...(corruptCheckMs > 0 && { corruptCheckMs }),
     ...(quotaBytes !== undefined && { quotaBytes }),
     ...(objectQuotaBytes !== undefined && { objectQuotaBytes }),
+    ...(parsed.flag('auto-disarm') && { autoDisarm: true }),
+    ...(memoryBytes !== undefined && { memoryBytes }),
     ...(autoCompaction !== undefined && { autoCompaction }),
     ...watchProgressOf(parsed.text('watch-progress-notify-interval')),
   }

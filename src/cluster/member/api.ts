@@ -28,6 +28,7 @@ import { measureServer, serverMetrics } from './metrics.ts'
 import { createShardQuota } from './storage/shard-quota.ts'
 import { createQuota, freesOf, type Quota, quotaOf, quotaOptionOf } from './storage/quota.ts'
 import { forecastQuota, type QuotaForecastHost } from './storage/quota-forecast.ts'
+import { QuotaMonitor } from './storage/quota-monitor.ts'
 import { createReadiness } from './members/readiness.ts'
 import type { Requests } from './requests.ts'
 import { createSessionCheck } from './requests/session-check.ts'
@@ -64,7 +65,8 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const stored = trackStoredBytes(member, copy)
   const ownSize = (): SpaceSize | undefined => (home.spaces().length === 0 ? undefined : stored)
   const autoCompaction = startAutoCompaction(member, copy, ownSize)
-  const quota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
+  const ownQuota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
+  const quota = withStorageGuard(member, copy, ownQuota, ownSize, autoCompaction)
   const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
@@ -239,6 +241,45 @@ function trackStoredBytes(
   })
 }
 
+/** Adds the limit of the disk to a space's quota, and has both monitored. */
+function withStorageGuard(
+  member: MemberState,
+  served: ServedSpace,
+  quota: Quota,
+  ownSize: () => SpaceSize | undefined,
+  { history: compactor, compact }: RunningCompaction,
+): Quota {
+  const { storageGuard } = member
+  const { name, space, replica, sizeBytes } = served
+  const { limitBytes } = quota
+  const monitor = new QuotaMonitor(member, served, {
+    limitBytes,
+    compactor,
+    usedBytes: () => (ownSize() === undefined ? usedBytesOf(member) : (sizeBytes() ?? 0)),
+    measure(withinBytes, done) {
+      const own = ownSize()
+      return own === undefined ? done(usedBytesOf(member)) : own.measure(withinBytes, 0, done)
+    },
+  })
+  const compactable = compactor && { name, space, replica, compact }
+  const stopGuarding = storageGuard.add({ compactable, checkQuota: () => monitor.check() })
+  return {
+    limitBytes,
+    admit(costBytes, done, write) {
+      const onChecked = (refusal: Failure | undefined): void => {
+        if (refusal === undefined) return storageGuard.admit(write?.frees === undefined ? costBytes : 0, done)
+        monitor.warnOfAlarms()
+        return done(refusal)
+      }
+      quota.admit(costBytes, onChecked, write)
+    },
+    close() {
+      stopGuarding()
+      quota.close()
+    },
+  }
+}
+
 function openQuota(
   { world, options, settings, storage, self }: MemberState,
   { name, replica, hasFullPartitionKey }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullPartitionKey'>,
@@ -269,6 +310,7 @@ function openQuota(
   const quota = createQuota(quotaOptionOf(options, name), {
     self,
     reservesForDeletes: name === OBJECT_METADATA_SPACE,
+    ignoresFreePages: settings.autoDisarm,
     sizeBytes,
     usedBytes: () => usedBytesOf({ settings, storage }),
     fileBytes: () => storage.engine.stats().diskBytes - uncountedBytesOf(settings),
@@ -304,12 +346,17 @@ const MAX_OBJECT_METADATA_CHANGES = 50_000
 /** Only requests in progress read old revisions of object metadata. */
 const MIN_OBJECT_METADATA_RETENTION_MS = 60_000
 
+type RunningCompaction = Pick<CompactorHost, 'compact'> & {
+  readonly history: QuotaCompactor | undefined
+  readonly stop: () => void
+}
+
 /** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
 function startAutoCompaction(
   { world, options, settings, storage, levels }: MemberState,
   { name, replica, sizeBytes, hasFullPartitionKey }: ServedSpace,
   ownSize: () => SpaceSize | undefined,
-): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
+): RunningCompaction {
   const isShard = hasFullPartitionKey !== undefined
   const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   const host: CompactorHost = {
@@ -333,6 +380,7 @@ function startAutoCompaction(
   if (autoCompaction !== undefined && name !== OBJECT_METADATA_SPACE)
     return {
       history: undefined,
+      compact: host.compact,
       stop: keepsAll(autoCompaction) ? () => undefined : startCompactor(world, autoCompaction, host),
     }
   const history = createQuotaCompactor(world, {
@@ -360,7 +408,7 @@ function startAutoCompaction(
     const retentionMs = Math.max(autoCompaction.retentionMs, MIN_OBJECT_METADATA_RETENTION_MS)
     stops.push(startCompactor(world, { mode: 'periodic', retentionMs }, host))
   }
-  return { history, stop: () => stops.forEach((stop) => stop()) }
+  return { history, compact: host.compact, stop: () => stops.forEach((stop) => stop()) }
 }
 
 /** As in etcd, a retention of 0 keeps all history. */

@@ -33,6 +33,7 @@ import { createGracefulShutdown } from './groups/graceful-shutdown.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
 import { createEtcdGuard } from './storage/etcd-guard.ts'
+import { StorageGuard } from './storage/storage-guard.ts'
 import type { OnSaved } from './history/rows-file.ts'
 
 export type StoredMember = { readonly identity: Identity; readonly lineage: StoredLineage }
@@ -126,6 +127,7 @@ type InitialState = Pick<
   MemberState,
   | 'startedMs'
   | 'traffic'
+  | 'storageGuard'
   | 'logAllowances'
   | 'rejectedHandshakes'
   | 'rejectedPeers'
@@ -136,13 +138,14 @@ type InitialState = Pick<
 >
 
 const initialState = (
-  { world, options }: MemberContext,
+  { world, options, storage, onEvent }: MemberContext,
   { perMember }: MemberState['directory'],
   tasks: MemberState['tasks'],
 ): InitialState => ({
   guardAgainstEtcd: options.listeners && createEtcdGuard(world, tasks, options.dataDirectory),
   startedMs: world.clock.monotonicMs(),
   traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
+  storageGuard: new StorageGuard({ world, storage, onEvent }, tasks),
   logAllowances: new Map(),
   rejectedHandshakes: 0,
   rejectedPeers: perMember(new Map()),
@@ -270,6 +273,7 @@ export function closeMember(member: MemberState): void {
   member.isClosed = true
   // Stop background tasks before the Raft groups, or the tasks would retry the proposals that a closing group rejects.
   tasks.close()
+  member.storageGuard.close()
   member.dataServer?.close()
   member.feedSource.close()
   leaderless.close()

@@ -73,3 +73,4 @@ export { createFormerSelfCheck, type FormerSelfCheck } from './members/lost-disk
 export { discardBlankDirectory } from './storage/blank-directory.ts'
 export { createSaver } from './storage/file-saver.ts'
 export type { DependentSpace, ServerCondition } from './types.ts'
+export { memoryBudgetOf } from './memory-budget.ts'

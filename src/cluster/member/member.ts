@@ -24,6 +24,7 @@ import type { JobCounts } from './history/job-counts.ts'
 import type { EventHistory } from './history/event-history.ts'
 import type { EventExchange } from './history/event-exchange.ts'
 import type { GracefulShutdown } from './groups/graceful-shutdown.ts'
+import type { StorageGuard } from './storage/storage-guard.ts'
 import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
 import type { ServerTraffic } from './requests/traffic.ts'
@@ -62,6 +63,7 @@ export type MemberState = MemberContext & {
   readonly levelAnnouncements: LevelAnnouncements
   readonly clocks: MemberClocks
   readonly tasks: Tasks
+  readonly storageGuard: StorageGuard
   readonly traffic: ServerTraffic
   /** See `ReplicaOptions`. */
   readonly logAllowances: Map<GroupId, number>

@@ -18,6 +18,7 @@ import { resolveOptions, type Settings } from './options.ts'
 import { openHomeReplica } from './metadata/home-events.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
+import { removeReserveFile } from './storage/reserve-file.ts'
 import { openStorage, type Storage } from './storage/storage.ts'
 import {
   findClusterKey,
@@ -79,7 +80,7 @@ export function openMember<Listener extends MemberListener>(
   if (!resolved.ok) return done(resolved)
   const jwt = options.jwt === undefined ? ok(undefined) : openJwtSigner(world, options.jwt)
   if (!jwt.ok) return done(jwt)
-  lockDirectory(request, (lock) => {
+  lockWithReserve(request, (lock) => {
     if (!lock.ok) return done(lock)
     const release = lock.value
     const refuse = (result: Result<never>): void => {
@@ -165,6 +166,15 @@ function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: 
       }
       done(ok(() => locked.value.release()))
     })
+  })
+}
+
+/** Also deletes the reserve file, because a start writes to a disk that may be full. If that fails, it may still fit. */
+function lockWithReserve(request: OpenRequest, done: (result: Result<() => void>) => void): void {
+  const { world, options } = request
+  lockDirectory(request, (lock) => {
+    if (!lock.ok && lock.error.code !== 'disk-full') return done(lock)
+    removeReserveFile(world.disk, options.dataDirectory, () => (lock.ok ? done(lock) : lockDirectory(request, done)))
   })
 }
 

@@ -16,6 +16,7 @@ import { MAX_MEMBERS } from '../../replication/replica/index.ts'
 import { CLUSTER_KEY_BYTES } from './storage/cluster-key.ts'
 import { clusterIdOf, memberIdOf, type BootstrapInfo } from './members/identity.ts'
 import { BCRYPT_COST } from './users/passwords.ts'
+import { MIN_MEMORY_BYTES } from './memory-budget.ts'
 import type { ServerOptions, Tuning } from './types.ts'
 
 export type Settings = {
@@ -34,6 +35,7 @@ export type Settings = {
   readonly requestTimeoutMs: number
   readonly replaceAfterMs: number
   readonly voters: number
+  readonly autoDisarm: boolean
   readonly site: ServerSite
 }
 
@@ -65,6 +67,7 @@ export function resolveOptions(options: ServerOptions): Result<Settings> {
     requestTimeoutMs: options.requestTimeoutMs ?? 5000 + 2 * electionTimeoutMs,
     replaceAfterMs: options.replaceAfterMs ?? REPLACE_AFTER_MS,
     voters: options.voterCount ?? DEFAULT_VOTERS,
+    autoDisarm: options.autoDisarm ?? options.isEmbedded === true,
     site: { zone: options.zone ?? '', machine: options.machine ?? '' },
   })
 }
@@ -129,6 +132,12 @@ function replicationProblem(options: ServerOptions): string | undefined {
   const invalid = [zone, machine].find((name) => !isFailureDomainName(name))
   if (invalid === undefined) return undefined
   return `the name of a zone or machine may have only letters, digits, ".", "-" and "_", not ${JSON.stringify(invalid)}`
+}
+
+function storageProblem({ autoDisarm = false, memoryBytes = MIN_MEMORY_BYTES }: ServerOptions): string | undefined {
+  if (typeof autoDisarm !== 'boolean') return 'the option autoDisarm must be true or false'
+  if (typeof memoryBytes === 'number' && memoryBytes >= MIN_MEMORY_BYTES) return undefined
+  return `the option memoryBytes must be a number of at least ${MIN_MEMORY_BYTES} (128 MiB), not ${String(memoryBytes)}`
 }
 
 function hostsProblem({ httpHosts = [] }: ServerOptions): string | undefined {
@@ -218,7 +227,8 @@ function checkOptions(options: ServerOptions): Failure | undefined {
       `the cluster key must have ${CLUSTER_KEY_BYTES} bytes, this one has ${options.clusterKey.length}`,
     )
   }
-  const problem = timingProblem(options) ?? replicationProblem(options) ?? hostsProblem(options)
+  const problem =
+    timingProblem(options) ?? replicationProblem(options) ?? hostsProblem(options) ?? storageProblem(options)
   if (problem !== undefined) return invalidOption(problem)
   const compaction = options.autoCompaction
   if (compaction !== undefined) {

@@ -74,6 +74,13 @@ export type ServerOptions = {
   readonly quotaBytes?: number
   /** The quota of the object metadata, which includes small objects. Default: `quotaBytes`. Negative: no quota. */
   readonly objectQuotaBytes?: number
+  /** Disarms the NOSPACE alarm once a space is below seven eighths of its quota. Default: true for an embedded server. */
+  readonly autoDisarm?: boolean
+  /**
+   * The memory of the process, from which the server sizes its heap, write buffers and caches. It is no hard limit.
+   * Default: the container's limit, or else the machine's memory. Minimum: 128 MiB.
+   */
+  readonly memoryBytes?: number
   /** Idle lifetime of an auth token, like etcd's `--auth-token-ttl`. Default: 5 minutes. */
   readonly authTokenTtlMs?: number
   /**
@@ -85,7 +92,7 @@ export type ServerOptions = {
   readonly bcryptCost?: number
   /**
    * History retention, like etcd's `--auto-compaction-retention`; 0 keeps everything. By default, the oldest history is
-   * compacted once a space uses half its quota.
+   * compacted once a space uses half its quota, or history has outgrown the free disk.
    */
   readonly autoCompaction?: AutoCompaction
   /** Interval of the leader's replica hash check, which raises the CORRUPT alarm on a mismatch. Default: off. */
@@ -122,7 +129,7 @@ export type ServerOptions = {
   readonly console?: boolean
   /** Reports it as a problem if no backup with `--files` has ever succeeded. Default: false. */
   readonly expectBackups?: boolean
-  /** Memory and disk limits. The defaults assume a dedicated machine. */
+  /** Memory and disk limits. The defaults follow `memoryBytes` and the free disk. */
   readonly tuning?: Partial<Tuning>
   /** Addresses to dial instead of the advertised ones, by member name. For proxies. Default: none. */
   readonly dialOverrides?: Readonly<Record<string, Address>>
@@ -287,8 +294,18 @@ export type ServerEvent =
       readonly term: number
     }
   | { readonly type: 'peer-refused'; readonly reason: Failure }
-  /** A non-fatal warning for the operator. */
-  | { readonly type: 'warning'; readonly message: string }
+  /** A non-fatal warning for the operator. One about storage has a `code`, and is a process warning if there is no listener. */
+  | {
+      readonly type: 'warning'
+      readonly message: string
+      readonly code?:
+        | 'disk-filling'
+        | 'disk-full'
+        | 'history-shortened'
+        | 'quota-filling'
+        | 'quota-exceeded'
+        | 'data-corrupt'
+    }
   /**
    * The server stops: it was removed (`member-removed`), its directory is empty or outdated (`wrong-instance`), or it
    * would found a second cluster (`wrong-cluster`).

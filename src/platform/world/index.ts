@@ -106,6 +106,8 @@ export interface World {
   readonly openSigner?: OpenSigner
   /** A one-line description of this process: service, host and pid. Undefined in the simulator. */
   readonly processName?: string
+  /** The memory that the process may use. Undefined in the simulator. */
+  readonly memoryBytes?: number
   /** Opens the engine's store in a directory. Undefined outside the simulator, where servers use LMDB. */
   readonly openStore?: (directory: string, done: Done<Store>) => void
   /** Removes what differs between runs from a stack trace that is to be stored. Undefined outside the simulator. */

@@ -23,7 +23,10 @@ export function compactLog(
   const { group } = options
   const limit = Math.min(engine.durableIndex(group), neededFrom)
   const candidates = marks.filter((mark) => floor.index < mark.index && mark.index <= limit)
-  const place = retentionPoint(state, candidates) ?? recoveredLogPoint(state, candidates, isKnownToAll)
+  const place =
+    forcedPoint(state, candidates, limit) ??
+    retentionPoint(state, candidates) ??
+    recoveredLogPoint(state, candidates, isKnownToAll)
   if (place === undefined) return
   const { index, vector, writtenBytes } = place
   state.floor = { index, vector }
@@ -35,6 +38,21 @@ export function compactLog(
     writer.put(recordKey(options, 'floor'), encodeFloor(state.floor)),
   )
   log.compact(group, { index, term: TERM, config: EMPTY })
+}
+
+export function releaseLog(state: CrdtState): void {
+  state.released = state.marks.at(-1)
+}
+
+/** The position that the disk's budget or `releaseLog` demands, whatever the retention. */
+function forcedPoint(
+  { environment: { log }, floor, released }: CrdtState,
+  candidates: readonly LogMark[],
+  limit: number,
+): LogMark | undefined {
+  if (released !== undefined && floor.index < released.index && released.index <= limit) return released
+  // The newer half stays for peers that lag a little, until the next checkpoint finds the log still too large.
+  return log.sizeBytes() > log.budgetBytes() ? candidates[(candidates.length - 1) >> 1] : undefined
 }
 
 /** Returns the latest log position outside the retention limits, if compacting up to it frees enough. */

@@ -15,7 +15,7 @@ import { createExpiry } from './expiry.ts'
 import { createExternalPeers, isExternal, type ExternalPeers } from './external-peers.ts'
 import { createFreshness, type Freshness } from './bounded-staleness.ts'
 import { growthOf } from './size-estimate.ts'
-import { compactLog } from './log-compaction.ts'
+import { compactLog, releaseLog } from './log-compaction.ts'
 import { recoverReplica } from './recovery.ts'
 import { createRoundTrips, type RoundTrips } from './round-trips.ts'
 import { entryPrefixBytes, readEntry, recordKey, type CrdtState } from './state.ts'
@@ -154,6 +154,7 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
     },
     onLogFull: writes.onLogFull,
     onEnginePressure: writes.onEnginePressure,
+    releaseLog: () => releaseLog(state),
     onEngineDurable() {
       if (fullSyncReceiver.isReplacing || state.isClosed) return
       if (external.needsLog) return

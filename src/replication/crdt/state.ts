@@ -34,6 +34,8 @@ export type CrdtState = {
   floor: LogPosition
   /** Log indexes after `floor` with their version vectors, oldest first. */
   marks: LogMark[]
+  /** The log need not be retained up to here. */
+  released?: LogMark | undefined
   writtenBytes: number
   /** Log bytes that this process had written at the last compaction point; 0 if that point predates the restart. */
   compactedBytes: number

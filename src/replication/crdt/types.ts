@@ -110,6 +110,8 @@ export interface CrdtReplica {
   onLogFull(isFull: boolean): void
   onEnginePressure(isUnderPressure: boolean): void
   onEngineDurable(): void
+  /** Lets the log be compacted up to what is applied now, whatever the retention, after the next checkpoint. */
+  releaseLog(): void
   close(): void
 }
 

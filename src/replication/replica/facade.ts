@@ -86,6 +86,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     onBulkDrain: (peer) => resumeSending(snapshotSender, peer),
     onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),
     onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
+    releaseLog: () => applier.releaseLog(),
     onEngineDurable() {
       if (replica.isClosed) return
       const raftStatus = replica.raft.status()

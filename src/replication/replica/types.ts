@@ -93,6 +93,8 @@ export type ReplicaOptions = {
   readonly keepEntries: number
   /** Above this size in bytes, the log no longer retains entries for lagging followers. */
   readonly maxHeldLogBytes: number
+  /** The memory of each of the store's read caches. */
+  readonly cacheBytes?: number
   /** The free space of the log's disk. Unless it is known, the log is not held beyond that size for a snapshot. */
   readonly freeDiskBytes?: () => number | undefined
   /** How far each group of this server lets the log exceed that size. The replicas share and update it. */
@@ -383,6 +385,8 @@ export interface Replica {
   onPeerDown(peer: MemberId, lane: 'control' | 'bulk'): void
   /** Compacts the log if possible. Call when the engine's durable index advances. */
   onEngineDurable(): void
+  /** Lets the log be compacted up to what is applied now, whatever the retention, after the next checkpoint. */
+  releaseLog(): void
   onEnginePressure(underPressure: boolean): void
   /** Call when the WAL's disk becomes full or has space again. */
   onLogFull(full: boolean): void

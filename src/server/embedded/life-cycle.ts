@@ -174,8 +174,9 @@ class LifeCycle {
 
   #emit(event: ServerEvent): void {
     const { onEvent } = this.#listeners
-    if (onEvent === undefined) return
     const { guardExitHandler, warn } = this.#runtime
+    if (onEvent === undefined && event.type === 'warning' && event.code !== undefined) warn(event.code, event.message)
+    if (onEvent === undefined) return
     const isFinal = event.type === 'failed' || event.type === 'removed'
     const guarded = isFinal ? guardExitHandler(onEvent) : callback(warn, 'the function onEvent', onEvent)
     guarded(serializable(event))

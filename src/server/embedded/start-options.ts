@@ -34,6 +34,8 @@ export const START_OPTION_NAMES: OptionNames<StartOptions> = {
   requestTimeoutMs: true,
   quotaBytes: true,
   objectQuotaBytes: true,
+  autoDisarm: true,
+  memoryBytes: true,
   authTokenTtlMs: true,
   jwt: true,
   bcryptCost: true,

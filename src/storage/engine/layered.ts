@@ -213,6 +213,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       store.compact(done)
     },
     sizeBytes: () => store.sizeBytes() + overlayBytes(),
+    dirtyBytes: overlayBytes,
     stats: () => ({
       diskBytes: store.sizeBytes(),
       inUseBytes: store.inUseBytes(),

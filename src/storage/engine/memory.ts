@@ -162,6 +162,7 @@ function engineOver(memory: Memory): Engine {
     // A checkpoint rewrites only live data, so it also defragments.
     defragment: (done) => checkpoint(memory, done),
     sizeBytes: () => memory.diskBytes + memory.freshBytes + memory.frozenBytes,
+    dirtyBytes: () => memory.freshBytes + memory.frozenBytes,
     stats() {
       const { diskBytes, freshBytes, frozenBytes, checkpoints } = memory
       return { diskBytes, inUseBytes: diskBytes, overlayBytes: freshBytes + frozenBytes, checkpoints, commitSeconds }

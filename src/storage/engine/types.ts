@@ -122,6 +122,8 @@ export interface Engine extends EngineReader {
   readonly leftovers?: Leftovers | undefined
   /** The engine's total size on disk and in memory. Cheap, unlike `stats`. */
   sizeBytes(): number
+  /** The part of that size that awaits a checkpoint. */
+  dirtyBytes(): number
   /** Size and checkpoint metrics. */
   stats(): {
     readonly diskBytes: number

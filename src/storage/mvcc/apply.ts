@@ -90,7 +90,7 @@ export type StoreOptions = {
   readonly onJob?: () => void
   /** Whether a user has permission for only some keys under a queue's prefix. It must be replicated state. */
   readonly hasNarrowUser?: (prefix: Uint8Array) => boolean
-  /** The memory for dead intervals. It may differ between replicas. */
+  /** The memory of each read cache. It may differ between replicas. */
   readonly cacheBytes?: number | undefined
   /** Replaces MAX_PAIRS_PER_WRITE in tests. It must be equal on all replicas, or their states differ. */
   readonly maxPairsPerWrite?: number

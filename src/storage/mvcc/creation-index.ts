@@ -43,12 +43,14 @@ export function collectCandidates(collector: RangeCollector, { pairs, count }: C
 
 export class CreationIndexes {
   readonly #source: IndexedSpace
+  readonly #maxBytes: number
   readonly #compactedRevision: () => number
   /** By range, least recently used first. */
   readonly #indexes = new Map<string, { readonly index: RangeIndex; readonly sizeBytes: number }>()
   #sizeBytes = 0
 
-  constructor(source: IndexedSpace, compactedRevision: () => number) {
+  constructor(source: IndexedSpace, compactedRevision: () => number, maxBytes: number = MAX_BYTES) {
+    this.#maxBytes = maxBytes
     this.#source = source
     this.#compactedRevision = compactedRevision
   }
@@ -90,7 +92,7 @@ export class CreationIndexes {
     this.#indexes.set(name, { index, sizeBytes })
     this.#sizeBytes += sizeBytes
     for (const oldest of this.#indexes.keys()) {
-      if (this.#sizeBytes <= MAX_BYTES && this.#indexes.size <= MAX_INDEXES) break
+      if (this.#sizeBytes <= this.#maxBytes && this.#indexes.size <= MAX_INDEXES) break
       this.#take(oldest)
     }
   }

@@ -11,7 +11,8 @@ import { isTombstone, storedMain } from './version-encoding.ts'
 
 /** Reading fewer adjacent tombstones costs about as much as a seek. */
 const MIN_KEYS = 4
-const DEFAULT_MAX_BYTES = 4 * 1024 * 1024
+/** Also bounds the array that a put may have to shift. */
+const MAX_BYTES = 4 * 1024 * 1024
 /** Estimated memory of an interval, without the bytes of its bounds. */
 const INTERVAL_BYTES = 512
 /** A read can use the intervals while it is at most this many deletions behind, as that of a transaction function is. */
@@ -37,10 +38,10 @@ export class DeadIntervals {
   #deletionsAfter: number
 
   /** The engine has no version after `revision`. */
-  constructor(reader: EngineReader, revision: number, maxBytes: number = DEFAULT_MAX_BYTES) {
+  constructor(reader: EngineReader, revision: number, maxBytes: number = MAX_BYTES) {
     this.#reader = reader
     this.#deletionsAfter = revision
-    this.#maxBytes = maxBytes
+    this.#maxBytes = Math.min(MAX_BYTES, maxBytes)
   }
 
   get sizeBytes(): number {

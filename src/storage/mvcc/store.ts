@@ -91,6 +91,8 @@ export interface MvccStore {
   readonly addedBytes: number
   /** Bytes that compaction has removed, of the versions that were superseded since the store was opened. */
   removedBytes(): RemovedBytes
+  /** Bytes of the versions that were superseded since the store was opened. */
+  supersededBytes(): number
   /** Keys put or deleted since the store was opened. One revision may have many. */
   readonly changeCount: number
   /**
@@ -153,7 +155,11 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     notes: openRevisionMetadata(engine, space),
     queues: new QueueIndex(engine, space, options),
     deadIntervals,
-    creationIndexes: new CreationIndexes({ reader: engine, space, deadIntervals }, () => state.compactedRevision),
+    creationIndexes: new CreationIndexes(
+      { reader: engine, space, deadIntervals },
+      () => state.compactedRevision,
+      options.cacheBytes,
+    ),
     revision: newest,
     compactedRevision: compaction.compacted,
     compaction,
@@ -199,6 +205,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
       return state.changeCount
     },
     removedBytes: () => state.supersededBytes.removed(state.compactedRevision),
+    supersededBytes: () => state.supersededBytes.totalBytes,
     saveCount,
     hasOldVersions: () => state.compaction.finished < state.compactedRevision || handover.hasDiscarded(),
     historyStart: () => state.compaction.target,

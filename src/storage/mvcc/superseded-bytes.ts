@@ -16,6 +16,10 @@ export class SupersededBytes {
   /** Oldest first. All bytes of the first are removed. */
   #samples: [Sample, ...Sample[]] = [{ revision: 0, totalBytes: 0 }]
 
+  get totalBytes(): number {
+    return this.#totalBytes
+  }
+
   /** Call once for each revision, in order. */
   add(revision: number, sizeBytes: number): void {
     this.#totalBytes += sizeBytes

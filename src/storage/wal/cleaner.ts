@@ -9,7 +9,7 @@ import type { GroupLog, Extent, Segment } from './group-log.ts'
 import { readExtent } from './read-entries.ts'
 import { type LogRecord, recordBytes } from './records.ts'
 import type { Segments } from './segments.ts'
-import type { LogEntry, LogOptions } from './types.ts'
+import type { LogEntry } from './types.ts'
 import { createRetry, type Retry } from './retry.ts'
 
 /** Maximum relocated bytes per batch. The first extent may exceed it. */
@@ -19,11 +19,18 @@ const SPARE_SEGMENTS = 4
 
 type Piece = { readonly log: GroupLog; readonly place: Extent; readonly entries: readonly LogEntry[] }
 
+type CleaningPolicy = {
+  readonly segmentBytes: () => number
+  /** Whether the oldest segment must go, however little garbage there is. */
+  readonly isPurging: () => boolean
+  readonly onOutcome: (result: Result<unknown>) => void
+}
+
 export class Cleaner {
   private readonly world: World
   private readonly segments: Segments
   private readonly groups: ReadonlyMap<GroupId, GroupLog>
-  private readonly segmentBytes: number
+  private readonly policy: CleaningPolicy
   private readonly onReady: () => void
   private readonly retry: Retry
   private isReading = false
@@ -35,18 +42,18 @@ export class Cleaner {
     world: World,
     segments: Segments,
     groups: ReadonlyMap<GroupId, GroupLog>,
-    { segmentBytes, onReclaim }: LogOptions,
+    policy: CleaningPolicy,
     onReady: () => void,
   ) {
     this.world = world
     this.segments = segments
     this.groups = groups
-    this.segmentBytes = segmentBytes
+    this.policy = policy
     this.onReady = onReady
     this.retry = createRetry(world, {
       run: () => this.step(),
       log: (message) => world.diagnostics.log('error', 'log-not-cleaned', { message }),
-      report: (result) => onReclaim?.('clean-wal', result),
+      report: (result) => policy.onOutcome(result),
     })
   }
 
@@ -69,8 +76,9 @@ export class Cleaner {
   }
 
   private isWorthIt(): boolean {
+    if (this.policy.isPurging()) return true
     const { list, sizeBytes, liveBytes } = this.segments
-    return list.length > SPARE_SEGMENTS && sizeBytes > 2 * liveBytes + SPARE_SEGMENTS * this.segmentBytes
+    return list.length > SPARE_SEGMENTS && sizeBytes > 2 * liveBytes + SPARE_SEGMENTS * this.policy.segmentBytes()
   }
 
   private choose(segment: Segment): void {

@@ -2,8 +2,16 @@
  * The running WAL, with group commit: one write and fdatasync at a time, and appends that arrive meanwhile share the
  * next. See `format.ts` for the format, `recovery.ts` for startup and `writer.ts` for file I/O.
  */
-import type { GroupId, LogIndex, Result } from '../../platform/base/index.ts'
-import { err, exponentialBounds, failure, Histogram, invariant, labChecksEnabled } from '../../platform/base/index.ts'
+import type { Done, Failure, GroupId, LogIndex, Result } from '../../platform/base/index.ts'
+import {
+  err,
+  exponentialBounds,
+  failure,
+  Histogram,
+  invariant,
+  labChecksEnabled,
+  ok,
+} from '../../platform/base/index.ts'
 import { SECTOR_BYTES, type DiskFile, type Timer, type World } from '../../platform/world/index.ts'
 import { applyRecord } from './apply.ts'
 import { Cleaner } from './cleaner.ts'
@@ -26,6 +34,13 @@ const MAX_APPEND_BYTES = 512 * 1024 * 1024
  * time.
  */
 const MAX_BUFFER_BYTES = 1024 * 1024
+
+/** Space is freed in whole segments, and the cleaner leaves four, so they must be much smaller than the budget. */
+const SEGMENTS_PER_BUDGET = 8
+/** Fits the first preallocation of a segment. */
+const MIN_SEGMENT_BYTES = 768 * 1024
+const NO_ROOM_TO_PURGE = failure('disk-full', 'the disk is full: the write-ahead log cannot be rewritten')
+const CLOSED = failure('stopping', 'the write-ahead log is closed')
 
 /** Same buckets as etcd's WAL fsync duration metric. */
 const SYNC_BOUNDS = exponentialBounds(0.001, 2, 14)
@@ -57,6 +72,8 @@ export class Log implements WriteAheadLog {
   private readonly cleaner: Cleaner
   private readonly removal: Retry
   private queue: Item[] = []
+  /** Each waits for the deletion of the segments up to the number `through`, which is 0 until that is chosen. */
+  private readonly purges = new Set<{ through: number; readonly done: Done<void> }>()
   /** Number of queued appends and group removals. Unlike compactions, they trigger a WAL write. */
   private urgent = 0
   /** Bytes of all writes that are not durable yet. */
@@ -95,11 +112,16 @@ export class Log implements WriteAheadLog {
     this.ends = new AppendValidator(found.groups.values())
     this.segments = new Segments(world, options.directory, found.segments)
     this.writer = new Writer(world, options.directory, options.segmentBytes, file)
-    this.cleaner = new Cleaner(world, this.segments, this.groups, options, () => this.idle())
+    const policy = {
+      segmentBytes: () => this.segmentBytes(),
+      isPurging: () => this.isPurged(this.segments.list[0]),
+      onOutcome: (result: Result<unknown>) => this.onReclaim('clean-wal', result),
+    }
+    this.cleaner = new Cleaner(world, this.segments, this.groups, policy, () => this.idle())
     this.removal = createRetry(world, {
       run: () => this.trim(),
       log: (message) => world.diagnostics.log('warn', 'log-segment-not-removed', { message }),
-      report: (result) => options.onReclaim?.('remove-wal-segments', result),
+      report: (result) => this.onReclaim('remove-wal-segments', result),
     })
     this.nextBatch = found.lastBatch + 1
     this.syncedBatch = found.lastBatch
@@ -137,6 +159,53 @@ export class Log implements WriteAheadLog {
     this.enqueue([{ type: 'compacted', group, base }], group, () => {})
   }
 
+  sizeBytes(): number {
+    return this.segments.sizeBytes
+  }
+
+  budgetBytes(): number {
+    return this.options.budgetBytes?.(this.segments.sizeBytes) ?? Number.POSITIVE_INFINITY
+  }
+
+  private segmentBytes(): number {
+    return Math.min(this.options.segmentBytes, Math.max(MIN_SEGMENT_BYTES, this.budgetBytes() / SEGMENTS_PER_BUDGET))
+  }
+
+  purge(done: Done<void>): void {
+    if (this.closing !== undefined) return done(err(CLOSED))
+    if (this.full) return done(err(NO_ROOM_TO_PURGE))
+    if (this.segments.last === undefined) return done(ok())
+    const purge = { through: 0, done }
+    this.purges.add(purge)
+    // Queued compactions go first, or the cleaner could still relocate their entries to the new segment.
+    const onFlushed = (): void => {
+      if (!this.purges.has(purge)) return
+      if (this.queue.some(({ compacts }) => compacts !== undefined)) this.enqueue([], undefined, onFlushed)
+      else purge.through = (this.segments.last as Segment).number
+    }
+    return this.enqueue([], undefined, onFlushed)
+  }
+
+  private isPurged(segment: Segment | undefined): boolean {
+    if (this.purges.size === 0 || segment === undefined) return false
+    return Array.from(this.purges).some(({ through }) => segment.number <= through)
+  }
+
+  private completePurges(): void {
+    const oldest = this.segments.list[0] as Segment
+    for (const purge of this.purges)
+      if (purge.through > 0 && purge.through < oldest.number && this.purges.delete(purge)) purge.done(ok())
+  }
+
+  private failPurges(why: Failure): void {
+    for (const purge of Array.from(this.purges)) if (this.purges.delete(purge)) purge.done(err(why))
+  }
+
+  private onReclaim(work: 'clean-wal' | 'remove-wal-segments', result: Result<unknown>): void {
+    this.options.onReclaim?.(work, result)
+    if (!result.ok) this.failPurges(result.error)
+  }
+
   private enqueue(records: readonly LogRecord[], compacts: GroupId | undefined, done: () => void): void {
     invariant(this.closing === undefined, 'log-open', 'an append after close')
     let sizeBytes = 0
@@ -166,6 +235,7 @@ export class Log implements WriteAheadLog {
   private next(): void {
     if (this.busy || this.full || this.isClosed) return
     if (this.urgent > 0 || (this.closing !== undefined && this.queue.length > 0)) this.begin()
+    else if (this.closing === undefined && this.isPurged(this.segments.last)) this.begin()
     else if (this.closing === undefined) this.idle()
     else if (this.recordedSynced === this.syncedBatch) this.finish()
     else this.begin()
@@ -217,7 +287,9 @@ export class Log implements WriteAheadLog {
         if (outcome === 'full') this.hold(items)
         else this.durable(items)
       })
-    if (this.writer.isOpen && last !== undefined && last.endBytes < this.options.segmentBytes) return write()
+    // A full disk has no room for a new segment, so one is not cut short then.
+    const limitBytes = this.full ? this.options.segmentBytes : this.segmentBytes()
+    if (this.writer.isOpen && last !== undefined && last.endBytes < limitBytes && !this.isPurged(last)) return write()
     this.rotate((outcome) => {
       if (outcome === 'full') this.hold(items)
       else write()
@@ -266,6 +338,7 @@ export class Log implements WriteAheadLog {
       this.full = true
       this.options.onFull(true)
     }
+    this.failPurges(NO_ROOM_TO_PURGE)
     if (this.closing !== undefined) return this.finish()
     this.retry = this.world.clock.setTimer(this.options.fullRetryMs, () => {
       this.retry = undefined
@@ -411,6 +484,8 @@ export class Log implements WriteAheadLog {
     this.segments.trim((removed) => {
       this.removal.settle(removed)
       if (removed.ok) this.trim()
+      this.completePurges()
+      if (this.purges.size > 0) this.cleaner.step()
     })
   }
 
@@ -451,6 +526,7 @@ export class Log implements WriteAheadLog {
   close(done: () => void): void {
     invariant(this.closing === undefined, 'log-closed-once')
     this.closing = done
+    this.failPurges(CLOSED)
     this.retry?.cancel()
     if (this.full && !this.busy) this.finish()
     else this.schedule()

@@ -75,6 +75,15 @@ export interface WriteAheadLog {
    * marker. A segment is deleted once no group needs it.
    */
   compact(group: GroupId, base: LogBase): void
+  /** The size above which groups should retain no more entries than they must. It follows the free disk. */
+  budgetBytes(): number
+  /** The size of its files. Cheap, unlike `stats`. */
+  sizeBytes(): number
+  /**
+   * Deletes all present segments, after relocating their live entries, so that no file has an entry that was compacted
+   * before the call. Failures: disk-full, stopping, and errors of the disk.
+   */
+  purge(done: (result: Result<void>) => void): void
   /** Durably removes a Raft group and its entries from the WAL. */
   removeGroup(group: GroupId, done: () => void): void
   /** Metrics. Counters start when the WAL is opened. */
@@ -104,6 +113,8 @@ export type LogOptions = {
   readonly directory: string
   /** Size at which the WAL rotates to a new segment file. */
   readonly segmentBytes: number
+  /** The WAL's share of the disk, given its size. A small one also shortens the segments. Default: no limit. */
+  readonly budgetBytes?: (sizeBytes: number) => number
   /** How long an idle WAL waits before writing the marker that records its last batch as synced. */
   readonly markerDelayMs: number
   /** Interval at which a WAL write is retried while the disk is full. */

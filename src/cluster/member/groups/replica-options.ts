@@ -1,6 +1,7 @@
 /** Builds the replica options that are common to all groups on this server. */
 import type { ReplicaOptions } from '../../../replication/replica/index.ts'
 import { LIMITS } from '../limits.ts'
+import { memoryBudgetOf } from '../memory-budget.ts'
 import type { MemberState } from '../member.ts'
 
 type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
@@ -18,9 +19,11 @@ export function replicaOptions(
 ): ReplicaOptions {
   const { tuning, corruptCheckMs } = options
   const { electionTimeoutMs, heartbeatIntervalMs, spareCopyDelayMs } = settings
+  const { maxTailBytes, cacheBytes } = memoryBudgetOf(options, world)
   return {
     ...group,
-    raft: { electionTimeoutMs, heartbeatIntervalMs, ...LIMITS.raft },
+    raft: { electionTimeoutMs, heartbeatIntervalMs, ...LIMITS.raft, maxTailBytes },
+    cacheBytes,
     spareCopyDelayMs,
     leaderLostStepMs: electionTimeoutMs * LEADER_LOST_STEP,
     ...LIMITS.replica,

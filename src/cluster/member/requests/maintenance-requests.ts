@@ -72,13 +72,21 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
       // A full disk takes no checkpoint.
       if (storage.isFull()) return defragmentNow(member, done)
       const replicas = member.groups.all().map(({ replica }) => replica)
-      return whenCompactedHistoryRemoved(world.clock, replicas, () => defragmentNow(member, done))
+      return whenCompactedHistoryRemoved(world.clock, replicas, () => purgeAndDefragment(member, done))
     },
   }
 }
 
+const STOPPING = failure('stopping', 'the server is stopping')
+
+/** The WAL has the compacted values too. It goes first, which leaves more room for the copy of the database. */
+function purgeAndDefragment(member: MemberState, done: Done<void>): void {
+  if (member.isClosed) return done(err(STOPPING))
+  return member.storage.purgeLog((purged) => (purged.ok ? defragmentNow(member, done) : done(purged)))
+}
+
 function defragmentNow({ world, storage: { engine }, isClosed }: MemberState, done: Done<void>): void {
-  if (isClosed) return done(err(failure('stopping', 'the server is stopping')))
+  if (isClosed) return done(err(STOPPING))
   const beforeBytes = engine.stats().diskBytes
   engine.defragment((result) => {
     const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }

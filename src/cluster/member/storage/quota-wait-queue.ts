@@ -32,6 +32,8 @@ export type WaitingHost = {
   readonly flush: (done: () => void) => void
   /** Rejects a write for which no space can be freed. */
   readonly refuse: (costBytes: number, done: Admitted) => void
+  /** The error of a write that has waited too long. Default: one that names the quota. */
+  readonly busy?: Failure
 }
 
 export interface WaitingWrites {
@@ -57,7 +59,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
     waiting.shift()
     waitingBytes -= costBytes
     if (fit !== 'full') done(undefined)
-    else if (isCompacting) done(BUSY)
+    else if (isCompacting) done(host.busy ?? BUSY)
     else host.refuse(costBytes, done)
     return true
   }
@@ -89,7 +91,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
   return {
     add(costBytes, done) {
       if (isClosed) return done(STOPPING)
-      if (waiting.length >= MAX_WAITING || waitingBytes + costBytes > MAX_WAITING_BYTES) return done(BUSY)
+      if (waiting.length >= MAX_WAITING || waitingBytes + costBytes > MAX_WAITING_BYTES) return done(host.busy ?? BUSY)
       waiting.push({ costBytes, sinceMs: clock.monotonicMs(), done })
       waitingBytes += costBytes
       if (waiting.length === 1) processQueue()

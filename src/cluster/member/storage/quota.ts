@@ -3,8 +3,8 @@
  * each gets the full quota for its own stored bytes.
  *
  * A write that adds data is checked before proposal. If it exceeds the quota, it is rejected and the NOSPACE alarm is
- * raised through the log, blocking writes on all servers until an operator disarms it. Deletes free space only after
- * compaction, and shrink the files only after defragmentation.
+ * raised through the log, blocking writes on all servers until an operator or `quota-monitor.ts` disarms it. Deletes
+ * free space only after compaction, and shrink the files only after defragmentation.
  *
  * With default compaction, writes near the quota wait for it, and bytes in use count instead of file size, since free
  * pages are reused.
@@ -67,6 +67,8 @@ export type QuotaHost = {
   readonly self: MemberId
   /** Whether part of the quota is reserved for writes that free space. */
   readonly reservesForDeletes?: boolean
+  /** Whether only bytes in use count. Otherwise a file that was once too large stays so until an operator defragments it. */
+  readonly ignoresFreePages?: boolean
   /** Returns the size of the whole database that counts for the quota. */
   readonly sizeBytes: () => number
   readonly usedBytes: () => number
@@ -134,6 +136,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     const admit = (costBytes: number, done: Admitted): void => {
       const sizeBytes = host.sizeBytes()
       if (sizeBytes + costBytes < maxBytes) return done(undefined)
+      if (host.ignoresFreePages === true && host.usedBytes() + costBytes < maxBytes) return done(undefined)
       const own = host.own()
       // While the NOSPACE alarm is raised the write is rejected anyway, so skip measuring the space's size.
       if (own === undefined || isRaised()) return refuse('database', sizeBytes, costBytes, done)
@@ -158,7 +161,8 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
         )
       const usedBytes = host.usedBytes() + costBytes
       if (usedBytes >= maxBytes) return full('database', host.usedBytes())
-      if (host.fileBytes() >= maxBytes * MAX_FILE_FACTOR) return full('fragmented database', host.fileBytes())
+      if (host.ignoresFreePages !== true && host.fileBytes() >= maxBytes * MAX_FILE_FACTOR)
+        return full('fragmented database', host.fileBytes())
       return done(usedBytes < maxBytes * TIGHT_FRACTION ? 'well' : 'tight')
     }
 

@@ -2,13 +2,20 @@
  * Opens the WAL and the storage engine, shared by all groups, and broadcasts their disk events to listeners such as
  * replicas.
  */
-import { ok, type Result } from '../../../platform/base/index.ts'
+import { ok, type Done, type Result } from '../../../platform/base/index.ts'
 import { openEngine, type Engine } from '../../../storage/engine/index.ts'
 import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
-import type { World } from '../../../platform/world/index.ts'
+import type { DiskSpace, World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
+import { memoryBudgetOf } from '../memory-budget.ts'
+import { walBudgetBytes, type DiskUsage } from './disk-budget.ts'
+import { createDiskMeter } from './disk-meter.ts'
+import { ReserveFile } from './reserve-file.ts'
 import type { ServerOptions } from '../types.ts'
 import type { Tasks } from '../../../platform/tasks/index.ts'
+
+/** Counting the free pages asks every tree of the database, and changes nothing on a disk with this much room. */
+const AMPLE_FREE_BYTES = 2 ** 31
 
 export type StorageListener = {
   /** The WAL's disk became full, or has space again. */
@@ -17,6 +24,8 @@ export type StorageListener = {
   onEnginePressure(isUnderPressure: boolean): void
   /** The engine has checkpointed, so the WAL may be truncated. */
   onEngineDurable(): void
+  /** The WAL is about to be purged, so no applied entry should be retained. */
+  releaseLog?(): void
 }
 
 export interface Storage {
@@ -28,6 +37,13 @@ export interface Storage {
   reportTo(record: Tasks['record']): void
   /** The database's total and in-use size, including unflushed writes. */
   sizes(): { readonly sizeBytes: number; readonly inUseBytes: number }
+  /** Undefined if the disk's size is unknown or unlimited. */
+  diskUsage(): DiskUsage | undefined
+  readonly reserve: ReserveFile
+  /** Lets the groups compact their logs now, if the WAL exceeds its budget. */
+  trimLog(): void
+  /** Removes the applied entries from the WAL's files. Failures: stopping, and those of the disk. */
+  purgeLog(done: Done<void>): void
   /** Whether the WAL's disk is full. */
   isFull(): boolean
   /** Closes WAL and engine without a checkpoint. */
@@ -38,19 +54,22 @@ export interface Storage {
 
 export function openStorage(
   world: World,
-  options: Pick<ServerOptions, 'dataDirectory' | 'tuning'>,
+  options: Pick<ServerOptions, 'dataDirectory' | 'tuning' | 'memoryBytes'>,
   engineKind: 'lmdb' | 'memory',
   done: (result: Result<Storage>) => void,
 ): void {
   const { dataDirectory, tuning } = options
   const listeners = new Set<StorageListener>()
   let isLogFull = false
+  const memory = memoryBudgetOf(options, world)
+  let opened: Storage | undefined
+  const diskSpace = createDiskMeter(world, dataDirectory, () => (opened === undefined ? 0 : fileBytesOf(opened)))
   let record: Tasks['record'] = () => undefined
   const engineOptions = {
     directory: `${dataDirectory}/engine`,
-    checkpointBytes: tuning?.checkpointBytes ?? LIMITS.checkpointBytes,
+    checkpointBytes: tuning?.checkpointBytes ?? memory.checkpointBytes,
     checkpointDelayMs: tuning?.checkpointDelayMs ?? LIMITS.checkpointDelayMs,
-    maxOverlayBytes: tuning?.maxOverlayBytes ?? LIMITS.maxOverlayBytes,
+    maxOverlayBytes: tuning?.maxOverlayBytes ?? memory.maxOverlayBytes,
     onPressure(isUnderPressure: boolean) {
       if (listeners.size > 0)
         world.diagnostics.log(isUnderPressure ? 'warn' : 'info', 'engine-pressure', { under: isUnderPressure })
@@ -64,6 +83,7 @@ export function openStorage(
   const logOptions = {
     directory: `${dataDirectory}/log`,
     segmentBytes: tuning?.segmentBytes ?? LIMITS.segmentBytes,
+    budgetBytes: (sizeBytes: number) => walBudgetBytes((opened && diskSpace())?.freeBytes ?? Infinity, sizeBytes),
     markerDelayMs: LIMITS.markerDelayMs,
     fullRetryMs: LIMITS.fullRetryMs,
     onReclaim: (work: string, result: Result<unknown>) => record(work, result),
@@ -82,21 +102,57 @@ export function openStorage(
   openEngine(engineKind, world, engineOptions, (engine) => {
     if (!engine.ok) return done(engine)
     openLog(world, logOptions, (log) => {
-      if (log.ok) return done(ok(storageOf(log.value, engine.value, events)))
-      engine.value.close(() => done(log))
+      if (!log.ok) return engine.value.close(() => done(log))
+      const reserve = new ReserveFile(world, dataDirectory)
+      opened = storageOf({ log: log.value, engine: engine.value, reserve }, events, listeners, diskSpace)
+      done(ok(opened))
     })
   })
 }
 
 type StorageEvents = Pick<Storage, 'listen' | 'isFull' | 'reportTo'>
 
-function storageOf(log: WriteAheadLog, engine: Engine, events: StorageEvents): Storage {
-  const abandon = (done: () => void): void => log.close(() => engine.close(done))
+type Files = Pick<Storage, 'log' | 'engine' | 'reserve'>
+
+const fileBytesOf = ({ log, engine, reserve }: Files): number =>
+  log.sizeBytes() + engine.sizeBytes() - engine.dirtyBytes() + reserve.sizeBytes
+
+function usageOf({ engine, reserve }: Files, { freeBytes, sizeBytes }: DiskSpace): DiskUsage {
+  const stats = freeBytes > AMPLE_FREE_BYTES + engine.sizeBytes() ? undefined : engine.stats()
+  const reusableBytes = stats === undefined ? 0 : Math.max(0, stats.diskBytes - stats.inUseBytes)
+  return { freeBytes, sizeBytes, reusableBytes, dirtyBytes: engine.dirtyBytes(), reservedBytes: reserve.sizeBytes }
+}
+
+function storageOf(
+  files: Files,
+  events: StorageEvents,
+  listeners: ReadonlySet<StorageListener>,
+  diskSpace: () => DiskSpace | undefined,
+): Storage {
+  const { log, engine, reserve } = files
+  const compactLogs = (): void => {
+    for (const listener of listeners) listener.onEngineDurable()
+  }
+  const abandon = (done: () => void): void => log.close(() => engine.close(() => reserve.whenIdle(done)))
   return {
-    log,
-    engine,
+    ...files,
     ...events,
     abandon,
+    diskUsage() {
+      const space = diskSpace()
+      return space && usageOf(files, space)
+    },
+    trimLog() {
+      if (log.sizeBytes() > log.budgetBytes()) compactLogs()
+    },
+    purgeLog(done) {
+      for (const listener of listeners) listener.releaseLog?.()
+      engine.checkpoint((result) => {
+        if (!result.ok) return done(result)
+        compactLogs()
+        return log.purge(done)
+      })
+    },
     sizes() {
       const { diskBytes, inUseBytes, overlayBytes } = engine.stats()
       return { sizeBytes: diskBytes + overlayBytes, inUseBytes: inUseBytes + overlayBytes }

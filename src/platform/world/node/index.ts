@@ -18,6 +18,7 @@ import { createClock } from './clock.ts'
 import { createCpu } from './cpu.ts'
 import { silentDiagnostics } from './diagnostics.ts'
 import { createDisk } from './disk.ts'
+import { memoryLimitBytes } from './memory-limit.ts'
 import { createDiskSpace } from './disk-space.ts'
 import { startFileThread } from './file-thread.ts'
 import { createAuthenticator } from './hmac.ts'
@@ -43,6 +44,7 @@ export { secretVariable, variable, type Variables } from './environment.ts'
 export { insideThread, startThread, type Thread, type ThreadHandlers } from './threads.ts'
 export { fileDiagnostics, silentDiagnostics, streamDiagnostics } from './diagnostics.ts'
 
+export { memoryLimitBytes }
 export { diskSpaceOf } from './disk-space.ts'
 export { networkFileSystem } from './file-systems.ts'
 export { isLockFile } from './lock.ts'
@@ -97,6 +99,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     openSigner,
     ...(options.tracing !== undefined && { tracing: options.tracing }),
     diskSpace: createDiskSpace(options.directory ?? '.'),
+    memoryBytes: memoryLimitBytes(),
     vitals,
     cpu: createCpu(loopDelay),
     zone,

@@ -142,6 +142,7 @@ export interface Applier {
    * after `neededFrom`.
    */
   compactionBase(firstIndex: LogIndex, neededFrom: number, snapshotBytes: number): LogBase | undefined
+  releaseLog(): void
 }
 
 type ApplierState = AppliedState & {
@@ -243,6 +244,7 @@ export function createApplier(
     },
     isSuperseded: () => state.windows.incarnationOf(options.self) > options.incarnation,
     wasApplied: (sequence) => state.windows.applied(options.self, options.incarnation, sequence),
+    releaseLog: () => state.logCompaction.releaseApplied(),
     compactionBase(firstIndex, neededFrom, snapshotBytes) {
       if (state.isRestoring) return undefined
       const durableIndex = environment.engine.durableIndex(options.group)
@@ -290,7 +292,7 @@ function openState(
       isHeld: () => holdsOldVersions(state.splits),
       wake: () => handlers.wake(),
     }),
-    logCompaction: createLogCompaction(options, start),
+    logCompaction: createLogCompaction(options, start, () => environment.log.budgetBytes()),
     sliceSeconds: new Histogram(SLICE_BOUNDS),
     appliedIndex: start.applied,
     journal: undefined,
@@ -348,6 +350,7 @@ function openReplicaStore(
 ): MvccStore {
   return openStore(engine, options.space, {
     isLoading: isRestoring(restore),
+    cacheBytes: options.cacheBytes,
     onWritten(changes) {
       state().watches.record(changes)
       state().handlers.onWritten(changes)

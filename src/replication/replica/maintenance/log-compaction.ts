@@ -13,6 +13,9 @@ const SPACING_FRACTION = 1 / 8
 /** The log exceeds its size limit only while the disk has this many times that limit free. */
 const RESERVE_FACTOR = 2
 
+/** A snapshot needs disk space too, so reachable followers may hold the log until it is this many times its budget. */
+const FOLLOWER_BUDGET_FACTOR = 4
+
 type CompactionPoint = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
 
 export type CompactionLimits = {
@@ -29,6 +32,8 @@ export type CompactionLimits = {
 export interface LogCompaction {
   /** Records that entries up to `place.index` were applied, totalling `sizeBytes` since the last call. */
   onApplied(point: CompactionPoint, sizeBytes: number): void
+  /** Retains none of the entries that are applied now, once they are checkpointed, even for followers. */
+  releaseApplied(): void
   /** Drops all compaction candidates after a snapshot install. */
   clear(): void
   close(): void
@@ -48,11 +53,17 @@ function recoveredPoints(start: RaftStart, keepEntries: number): CompactionPoint
 export function createLogCompaction(
   options: Pick<ReplicaOptions, 'keepEntries' | 'group' | 'maxHeldLogBytes' | 'freeDiskBytes' | 'logAllowances'>,
   start: RaftStart,
+  budgetBytes: () => number = () => Number.POSITIVE_INFINITY,
 ): LogCompaction {
   const { group, keepEntries, maxHeldLogBytes, freeDiskBytes } = options
   /** Log positions at which the Raft log could be compacted, oldest first. */
   let points = recoveredPoints(start, keepEntries)
   let bytesSinceLast = 0
+  /** An idle group may be far from its next candidate, and would keep old segments. */
+  let newest: CompactionPoint | undefined =
+    start.applied > start.snapshot.index ? recoveredPosition(start, start.applied) : undefined
+  let spacingBytes = Math.min(maxHeldLogBytes, budgetBytes()) * SPACING_FRACTION
+  let released: CompactionPoint | undefined
   /**
    * How far the log may exceed its limit for a follower that receives a snapshot, and then catches up. Otherwise a large
    * space under load would need another snapshot after each. A follower that receives less than is written could never
@@ -61,22 +72,49 @@ export function createLogCompaction(
   const allowances = options.logAllowances ?? new Map<GroupId, number>()
   const hasDiskRoom = (): boolean => (freeDiskBytes?.() ?? 0) > RESERVE_FACTOR * maxHeldLogBytes
 
+  /** The point that the disk's budget or `releaseApplied` demands, whatever the retention. */
+  const forcedPoint = ({
+    durableIndex,
+    neededFrom,
+    firstIndex,
+    logBytes,
+  }: CompactionLimits): CompactionPoint | undefined => {
+    const isUsable = (point: CompactionPoint | undefined): point is CompactionPoint =>
+      point !== undefined && point.index >= firstIndex && point.index <= durableIndex
+    if (isUsable(released)) return released
+    const maxBytes = budgetBytes()
+    spacingBytes = Math.min(maxHeldLogBytes, maxBytes) * SPACING_FRACTION
+    if (logBytes <= maxBytes) return undefined
+    const limit = logBytes <= maxBytes * FOLLOWER_BUDGET_FACTOR ? neededFrom : Number.POSITIVE_INFINITY
+    return [...points, newest].findLast((point) => isUsable(point) && point.index <= limit)
+  }
+  const compactAt = (point: CompactionPoint): LogBase => {
+    points = points.filter(({ index }) => index > point.index)
+    return { index: point.index, term: point.term, config: encodeConfig(point.config) }
+  }
+
   return {
     onApplied(point, sizeBytes) {
       bytesSinceLast += sizeBytes
+      newest = point
       const last = points.at(-1)
       const isFar = last === undefined || point.index - last.index >= Math.max(1, keepEntries * SPACING_FRACTION)
-      if (!isFar && bytesSinceLast <= maxHeldLogBytes * SPACING_FRACTION) return
+      if (!isFar && bytesSinceLast <= spacingBytes) return
       bytesSinceLast = 0
       points.push(point)
     },
+    releaseApplied() {
+      released = newest
+    },
     clear() {
       points = []
+      newest = released = undefined
     },
     close() {
       allowances.delete(group)
     },
-    take({ durableIndex, neededFrom, snapshotBytes, firstIndex, logBytes }) {
+    take(limits) {
+      const { durableIndex, neededFrom, snapshotBytes, firstIndex, logBytes } = limits
       // The log keeps some entries for followers that are a little behind. Large entries would fill the disk that way,
       // so a log above its size limit keeps only what this server itself needs.
       const isLarge = logBytes > maxHeldLogBytes
@@ -88,9 +126,10 @@ export function createLogCompaction(
       const limit = isLarge && !isHeld ? ownLimit : Math.min(ownLimit, neededFrom)
       const point = points.findLast(({ index }) => index <= limit)
       const minGain = isLarge ? 1 : keepEntries * SPACING_FRACTION
-      if (point === undefined || point.index - firstIndex < minGain) return undefined
-      points = points.filter(({ index }) => index > point.index)
-      return { index: point.index, term: point.term, config: encodeConfig(point.config) }
+      const forced = forcedPoint(limits)
+      if (forced !== undefined && forced.index >= (point?.index ?? 0)) return compactAt(forced)
+      if (point === undefined || (forced === undefined && point.index - firstIndex < minGain)) return undefined
+      return compactAt(point)
     },
   }
 }

@@ -1,8 +1,8 @@
 /** Runs an embedded server in a worker thread. `server-thread.ts` is the other side. */
 import { failure, InvariantViolation, SkeinError, type Failure } from '../../../platform/base/index.ts'
-import type { DependentSpace, ServerCondition } from '../../../cluster/member/index.ts'
+import { memoryBudgetOf, type DependentSpace, type ServerCondition } from '../../../cluster/member/index.ts'
 import type { ServerEvent, ServerOptions, ServerStatus } from '../../../cluster/member/index.ts'
-import { startThread, type ThreadHandlers } from '../../../platform/world/node/index.ts'
+import { memoryLimitBytes, startThread, type ThreadHandlers } from '../../../platform/world/node/index.ts'
 import { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent } from '../index.ts'
 
 /** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
@@ -99,7 +99,11 @@ export function startInThread(
         stopped.open(lost)
       },
     }
-    const thread = startThread(new URL('./server-thread.js', moduleUrl), options, handlers, { usesAddon: true })
+    const { youngGenerationBytes } = memoryBudgetOf(options, { memoryBytes: memoryLimitBytes() })
+    const thread = startThread(new URL('./server-thread.js', moduleUrl), options, handlers, {
+      usesAddon: true,
+      youngGenerationBytes,
+    })
   })
 }
 

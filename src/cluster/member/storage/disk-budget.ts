@@ -1,0 +1,71 @@
+/** Divides a server's free disk between the WAL, the history and a reserve. Pure functions of one measurement. */
+import type { DiskSpace } from '../../../platform/world/index.ts'
+import type { Fit } from './quota-wait-queue.ts'
+
+const MIB = 2 ** 20
+/** The WAL's share of the space that it has or could take. */
+const WAL_FRACTION = 1 / 8
+const MIN_WAL_BYTES = 2 * MIB
+/** Less than what objects leave free, so that they alone never block the writes of keys. */
+const RESERVE_FRACTION = 1 / 32
+const RESERVE_BYTES = { least: 4 * MIB, most: 32 * MIB } as const
+/** A smaller disk cannot spare a reserve. */
+const MIN_RESERVING_DISK_BYTES = 64 * MIB
+/** With more free space, writing the reserve file would only slow down each start. */
+const AMPLE_BYTES = 2_048 * MIB
+/** A smaller history is not why the disk is filling, and its compaction could not be undone. */
+const LARGE_HISTORY_FRACTION = 1 / 16
+const LARGE_HISTORY_BYTES = { least: 4 * MIB, most: 256 * MIB } as const
+const WARNING_FRACTION = 1 / 5
+const MAX_WARNING_BYTES = 1_024 * MIB
+
+export type DiskUsage = Pick<DiskSpace, 'freeBytes' | 'sizeBytes'> & {
+  /** Free pages of the database file, which only the database can use. */
+  readonly reusableBytes: number
+  /** What the next checkpoints will write. */
+  readonly dirtyBytes: number
+  /** The size of the reserve file. */
+  readonly reservedBytes: number
+}
+
+const clamp = (value: number, { least, most }: { readonly least: number; readonly most: number }): number =>
+  Math.min(most, Math.max(least, value))
+
+export const walBudgetBytes = (freeBytes: number, walBytes: number): number =>
+  Math.max(MIN_WAL_BYTES, (freeBytes + walBytes) * WAL_FRACTION)
+
+/** How much the database can still grow without the reserve file. */
+export const availableBytes = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
+  Math.max(0, freeBytes + reusableBytes - dirtyBytes)
+
+/** History may take as much as remains available beside it. */
+export const historyBudgetBytes = (usage: DiskUsage): number =>
+  Math.max(availableBytes(usage), clamp(usage.sizeBytes * LARGE_HISTORY_FRACTION, LARGE_HISTORY_BYTES))
+
+/** The available space below which the application is warned. */
+export const warningBytes = ({ sizeBytes }: DiskUsage): number =>
+  Math.min(MAX_WARNING_BYTES, sizeBytes * WARNING_FRACTION)
+
+/** The space that is kept for starting, deleting and compacting. */
+export const reserveBytes = ({ sizeBytes }: DiskUsage): number =>
+  sizeBytes < MIN_RESERVING_DISK_BYTES ? 0 : clamp(sizeBytes * RESERVE_FRACTION, RESERVE_BYTES)
+
+const freeAfterCheckpoint = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
+  freeBytes - Math.max(0, dirtyBytes - reusableBytes)
+
+/** Whether the reserve file should exist. The gap between the thresholds is wider than the file. */
+export function wantsReserveFile(usage: DiskUsage): boolean {
+  const [leftBytes, wantedBytes] = [freeAfterCheckpoint(usage), reserveBytes(usage)]
+  if (usage.reservedBytes > 0) return leftBytes >= wantedBytes / 4
+  return wantedBytes > 0 && leftBytes >= 2 * wantedBytes && leftBytes < AMPLE_BYTES
+}
+
+/** How a write fits beside the reserve. It is stored twice at first: in the WAL, and in the database. */
+export function fitOnDisk(usage: DiskUsage, costBytes: number): Fit {
+  const keptBytes = reserveBytes(usage)
+  if (keptBytes === 0) return 'well'
+  const leftBytes = availableBytes(usage) + usage.reservedBytes - 2 * costBytes
+  const leftForWalBytes = freeAfterCheckpoint(usage) + usage.reservedBytes - costBytes
+  if (leftBytes < 1.5 * keptBytes || leftForWalBytes < keptBytes / 2) return 'full'
+  return leftBytes < 4 * keptBytes || leftForWalBytes < 2 * keptBytes ? 'tight' : 'well'
+}

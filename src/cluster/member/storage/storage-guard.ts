@@ -1,0 +1,171 @@
+/**
+ * Keeps a server within its disk without an operator. As the disk fills, it trims the WAL, compacts history, warns,
+ * rejects writes that add data, and at last releases the reserve file. Each of these ends by itself once there is room.
+ */
+import { failure, ok } from '../../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import {
+  availableBytes,
+  fitOnDisk,
+  historyBudgetBytes,
+  reserveBytes,
+  wantsReserveFile,
+  warningBytes,
+  type DiskUsage,
+} from './disk-budget.ts'
+import { DiskCompactor, type CompactableSpace } from './disk-compactor.ts'
+import { createWaitingWrites, type Admitted, type Fit, type WaitingWrites } from './quota-wait-queue.ts'
+import type { Storage } from './storage.ts'
+import { createWarnings, mebibytes, type StorageWarnings, type WarningHost } from './warnings.ts'
+
+const POLL_MS = 5_000
+/** Less than this is not worth a checkpoint for a write that waits for room. */
+const MIN_FLUSHED_BYTES = 1_048_576
+/** A warning can come again after the available space has been this many times its threshold. */
+const HYSTERESIS_FACTOR = 5 / 4
+
+export type GuardedSpace = {
+  /** Undefined if the user has set a retention. */
+  readonly compactable: CompactableSpace | undefined
+  /** Called every few seconds. */
+  readonly checkQuota: () => void
+}
+
+export class StorageGuard {
+  readonly #world: World
+  readonly #storage: Storage
+  readonly #spaces = new Set<GuardedSpace>()
+  readonly #warnings: StorageWarnings
+  readonly #compactor: DiskCompactor
+  readonly #waiting: WaitingWrites
+  readonly #reserving: Task
+  readonly #stopListening: () => void
+  #waitingCount = 0
+
+  constructor(host: WarningHost & { readonly storage: Storage }, tasks: Tasks) {
+    const { world, storage } = host
+    this.#world = world
+    this.#storage = storage
+    this.#warnings = createWarnings(host)
+    this.#compactor = new DiskCompactor(world, {
+      engine: storage.engine,
+      spaces: () => Array.from(this.#spaces).flatMap(({ compactable }) => compactable ?? []),
+      budgetBytes: () => this.#historyBudgetBytes(),
+      onCompacted: (name, revision) => this.#onCompacted(name, revision),
+    })
+    this.#waiting = createWaitingWrites(world, {
+      checkFit: (costBytes, done) => done(this.#fit(costBytes)),
+      makeRoom: () => this.#compactor.makeRoom() || storage.engine.dirtyBytes() > MIN_FLUSHED_BYTES,
+      flush: (done) => storage.engine.checkpoint(() => done()),
+      refuse: (_costBytes, done) => this.#refuse(done),
+      busy: failure('disk-full', 'the write does not fit on the disk of this server yet'),
+    })
+    this.#reserving = tasks.begin({
+      name: 'reserve-disk',
+      everyMs: UNTIL_WOKEN,
+      step: (ended) => this.#adjustReserve(ended),
+    })
+    tasks.begin({ name: 'check-storage', everyMs: POLL_MS, step: (ended) => this.#poll(ended) })
+    const check = (): void => this.#checkDisk()
+    this.#stopListening = storage.listen({ onLogFull: check, onEnginePressure: check, onEngineDurable: check })
+  }
+
+  /** Guards a space until the returned function is called. */
+  add(space: GuardedSpace): () => void {
+    this.#spaces.add(space)
+    return () => void this.#spaces.delete(space)
+  }
+
+  /** Admission check for a write that adds `costBytes`. It may wait for a compaction or a checkpoint. */
+  admit(costBytes: number, done: Admitted): void {
+    if (costBytes === 0 || (this.#waitingCount === 0 && this.#fit(costBytes) === 'well')) return done(undefined)
+    this.#waitingCount++
+    return this.#waiting.add(costBytes, (refusal) => {
+      this.#waitingCount--
+      done(refusal)
+    })
+  }
+
+  close(): void {
+    this.#stopListening()
+    this.#compactor.close()
+    this.#waiting.close()
+  }
+
+  #fit(costBytes: number): Fit {
+    const usage = this.#storage.diskUsage()
+    return usage === undefined ? 'well' : fitOnDisk(usage, costBytes)
+  }
+
+  #historyBudgetBytes(): number {
+    const usage = this.#storage.diskUsage()
+    const budgetBytes = usage === undefined ? Number.POSITIVE_INFINITY : historyBudgetBytes(usage)
+    return this.#storage.engine.sizeBytes() < budgetBytes ? Number.POSITIVE_INFINITY : budgetBytes
+  }
+
+  #poll(ended: StepDone): void {
+    // Without writes there is no checkpoint, while other programs may still fill the disk.
+    this.#storage.trimLog()
+    this.#checkDisk()
+    for (const { checkQuota } of this.#spaces) checkQuota()
+    ended()
+  }
+
+  #checkDisk(): void {
+    const usage = this.#storage.diskUsage()
+    if (usage !== undefined) this.#warnIfFilling(usage)
+    if (this.#storage.isFull()) this.#warnOfFullDisk()
+    if (this.#wantedReserveBytes() > 0 !== this.#storage.reserve.sizeBytes > 0) this.#reserving.wake()
+    this.#compactor.makeRoom()
+  }
+
+  #wantedReserveBytes(): number {
+    const usage = this.#storage.diskUsage()
+    return usage !== undefined && !this.#storage.isFull() && wantsReserveFile(usage) ? reserveBytes(usage) : 0
+  }
+
+  #adjustReserve(ended: StepDone): void {
+    const { reserve } = this.#storage
+    const wantedBytes = this.#wantedReserveBytes()
+    if (wantedBytes > 0 && reserve.sizeBytes === 0) reserve.create(wantedBytes, ended)
+    else if (wantedBytes === 0 && reserve.sizeBytes > 0) reserve.release(ended)
+    else ended(ok())
+  }
+
+  #warnIfFilling(usage: DiskUsage): void {
+    const leftBytes = availableBytes(usage)
+    if (leftBytes < warningBytes(usage)) {
+      const left = `${mebibytes(leftBytes)} of ${mebibytes(usage.sizeBytes)} are left`
+      const advice = 'Enlarge it, delete data, or shorten the retention of history if you have set one.'
+      this.#warnings.raise('disk-filling', `the disk of the data directory is filling: ${left}. ${advice}`)
+    } else if (leftBytes > warningBytes(usage) * HYSTERESIS_FACTOR && !this.#storage.isFull()) {
+      this.#warnings.clear('disk-filling')
+      this.#warnings.clear('disk-full')
+    }
+  }
+
+  #warnOfFullDisk(): void {
+    this.#warnings.raise(
+      'disk-full',
+      'the disk of the data directory is full: this server rejects writes until there is room',
+    )
+  }
+
+  #refuse(done: Admitted): void {
+    this.#checkDisk()
+    this.#warnOfFullDisk()
+    done(
+      failure(
+        'disk-full',
+        'cannot write: the disk of this server is full, but for a reserve for deletes and compaction',
+      ),
+    )
+  }
+
+  #onCompacted(name: string, revision: number): void {
+    this.#world.diagnostics.log('info', 'history-cleared', { space: name, to: revision, why: 'disk' })
+    const what = `history is compacted early to fit the disk, first in the space ${name} up to revision ${revision}`
+    this.#warnings.raise('history-shortened', `${what}. Undo and watches reach less far back than with a larger disk.`)
+  }
+}

@@ -1,0 +1,27 @@
+/** Warns the log and the application once for each cause, and again only after that cause has ended. */
+import type { World } from '../../../platform/world/index.ts'
+import type { ServerEvent } from '../types.ts'
+
+type StorageWarningCode = NonNullable<Extract<ServerEvent, { type: 'warning' }>['code']>
+
+export type WarningHost = { readonly world: World; readonly onEvent: (event: ServerEvent) => void }
+
+export interface StorageWarnings {
+  raise(code: StorageWarningCode, message: string): void
+  clear(code: StorageWarningCode): void
+}
+
+export function createWarnings({ world, onEvent }: WarningHost): StorageWarnings {
+  const raised = new Set<StorageWarningCode>()
+  return {
+    raise(code, message) {
+      if (raised.has(code)) return
+      raised.add(code)
+      world.diagnostics.log('warn', 'storage-warning', { code, message })
+      onEvent({ type: 'warning', code, message })
+    },
+    clear: (code) => void raised.delete(code),
+  }
+}
+
+export const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`
