@@ -16,7 +16,10 @@ import type {
 import { COMPARE_TARGET } from '../../src/protocol/etcd/index.ts'
 
 export type Operation =
-  | Exclude<MvccOperation, { readonly type: 'do' | 'clock' | 'followed' | 'leaseExpiry' | 'leaseCheckpoints' }>
+  | Exclude<
+      MvccOperation,
+      { readonly type: 'do' | 'dropQueue' | 'clock' | 'followed' | 'leaseExpiry' | 'leaseCheckpoints' }
+    >
   | { readonly type: 'range'; readonly request: RangeRequest }
 
 /** The base revisions for generated offsets. */

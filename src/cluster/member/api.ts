@@ -36,6 +36,7 @@ import { Traffic } from './requests/traffic.ts'
 import type { ServedSpace } from './served-space.ts'
 import { startGarbageCompactor } from './storage/shard-garbage.ts'
 import { type SpaceSize, trackSpaceSize } from './storage/space-size.ts'
+import { startSweeper } from './storage/sweeper.ts'
 import { countStored, withoutInterval } from './storage/stored-bytes.ts'
 import { createTokens, TOKEN_TTL_MS } from './users/tokens.ts'
 import type { ServerStatus } from './types.ts'
@@ -62,6 +63,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
   const unpacker = startJobUnpacker(member, replica)
+  const stopSweeping = startSweeper(member, copy.space, replica)
   const stored = trackStoredBytes(member, copy)
   const ownSize = (): SpaceSize | undefined => (home.spaces().length === 0 ? undefined : stored)
   const autoCompaction = startAutoCompaction(member, copy, ownSize)
@@ -128,6 +130,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       leases.close()
       jobs.close()
       unpacker.close()
+      stopSweeping()
     },
   }
 }

@@ -147,6 +147,8 @@ const FEATURES = {
    * call requires this one.
    */
   newcomers: 45,
+  /** Removal of finished queues and old responses: `dropQueue` and `dropResponses`. No call raises the cluster to this level. */
+  sweeps: 46,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

@@ -67,6 +67,9 @@ const KIND = {
   /** A step by which the leader unpacks a queue's backlog. The body is the queue's name. */
   doUnpack: 17,
   uptime: 18,
+  /** The leader removes the index of a queue that is gone. The body is the queue's name. */
+  dropQueue: 19,
+  dropResponses: 20,
   member: 32,
   space: 33,
   bounds: 34,
@@ -96,7 +99,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
 
 const DATED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind | undefined>([
   ...TIMED,
-  ...(['put', 'deleteRange', 'txn', 'leaseRevoke', 'leaseExpiry', 'crossShard'] as const),
+  ...(['put', 'deleteRange', 'txn', 'leaseRevoke', 'leaseExpiry', 'crossShard', 'dropQueue'] as const),
 ])
 
 /** The cluster feature level (platform/base/feature-levels.ts) required to propose each kind. Unlisted kinds need none. */
@@ -112,6 +115,8 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   autoCompact: LEVELS.historyPins,
   clock: LEVELS.revisionTimes,
   uptime: LEVELS.uptime,
+  dropQueue: LEVELS.sweeps,
+  dropResponses: LEVELS.sweeps,
   bounds: LEVELS.sharding,
   cut: LEVELS.shardSplits,
   follow: LEVELS.follow,

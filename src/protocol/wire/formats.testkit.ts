@@ -4,6 +4,7 @@
  */
 import type { RaftMessage } from '../../raft/index.ts'
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
+import { DROP_RESPONSES } from './sweep-command.ts'
 import {
   groupBy,
   concatBytes,
@@ -448,6 +449,9 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('uptime', UPTIME_COMMAND.encode, UPTIME_COMMAND.decode, {
     tick: { term: term(3), uptimeMs: 5_000, changes: [] },
     stop: { term: term(3), uptimeMs: 5_000, changes: [{ task: 'pins', key: '7', timer: undefined }] },
+  }),
+  ...samplesOf('old responses', DROP_RESPONSES.encode, DROP_RESPONSES.decode, {
+    one: { beforeRevision: 7, sessions: [Uint8Array.of(1, 2)] },
   }),
   ...samplesOf('timer', TIMER_RECORD.encode, TIMER_RECORD.decode, {
     one: { task: 'pins', key: '7', timer: { dueMs: 9_000, durationMs: 4_000, note: 'a' } },

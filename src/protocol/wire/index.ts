@@ -364,3 +364,4 @@ export {
 } from './scaling.ts'
 export * from './scaling-service.ts'
 export { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from './schedule-record.ts'
+export { DROP_RESPONSES, type DropResponses } from './sweep-command.ts'

@@ -154,7 +154,7 @@ function statsOf(replica: ReplicaState): ReplicaStats {
       return {
         nowMs,
         metrics: readQueueMetrics(engine, options.space, applier.store, nowMs),
-        deadJobs: () => countDeadJobs(engine, options.space),
+        deadJobs: () => countDeadJobs(applier.store.queues),
         workersOf: (queue) => countWorkers(engine, options.space, applier.store, queue),
       }
     },

@@ -21,7 +21,14 @@ export { encodePosition, positionKey, readTime } from './metadata-records.ts'
 export { openCatalogue } from './spaces/catalogue.ts'
 export { type SplitStep, MAX_PIPELINED_ENTRIES, nextSplitSteps } from './spaces/split-steps.ts'
 export { holdsOldVersions, loadSplits } from './spaces/splits.ts'
-export { HistorySizes, oldestPin, removedByCompaction, versionsFrom } from '../../storage/mvcc/index.ts'
+export { findOldResponses } from './proposals/sessions.ts'
+export {
+  findFinishedQueues,
+  HistorySizes,
+  oldestPin,
+  removedByCompaction,
+  versionsFrom,
+} from '../../storage/mvcc/index.ts'
 export { bytesOf, chooseSplitPoint, chooseLoadSplitPoint, MIN_SAMPLED_KEYS } from './spaces/split-point.ts'
 export { MAX_CONCURRENT_SPLITS } from './spaces/catalogue-splits.ts'
 export { laterRecord } from './snapshots/backup-compat.ts'

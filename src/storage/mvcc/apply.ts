@@ -25,6 +25,7 @@ import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import type { IndexedQueue } from './queue/index.ts'
 import {
   countLostAttempt,
+  dropQueue,
   etcdQueueOps,
   queueOps,
   queuesToControl,
@@ -59,6 +60,7 @@ export type MvccOperation =
       readonly isAutomatic?: boolean
     }
   | { readonly type: 'compact'; readonly request: CompactionRequest; readonly isAutomatic?: boolean }
+  | { readonly type: 'dropQueue'; readonly request: { readonly name: Uint8Array } }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
   | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
   /** Revokes expired leases. The caller must have checked that the entry's term is that of the proposing leader. */
@@ -167,6 +169,11 @@ function start(state: StoreState, operation: MvccOperation): Result<ApplyRespons
       return runQueueTxn(state, operation)
     case 'compact':
       return (operation.isAutomatic === true ? compactUnlessPinned : compact)(state, operation.request.revision)
+    case 'dropQueue':
+      return change(state, function* (write) {
+        yield* dropQueue(write, state.queues, operation.request.name)
+        return ok(EMPTY)
+      })
     case 'leaseGrant':
       return grant(state, operation.request)
     case 'leaseRevoke':

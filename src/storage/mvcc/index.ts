@@ -36,6 +36,7 @@ export type { WrittenChange } from './write.ts'
 export {
   countDeadJobs,
   countWorkers,
+  findFinishedQueues,
   type JobOutcomes,
   jobOutcomesIn,
   type QueueMetrics,

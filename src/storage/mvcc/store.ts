@@ -129,7 +129,10 @@ export interface MvccStore {
   /** When revisions were made, and by whom. */
   readonly notes: Pick<RevisionMetadata, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
   /** The index of unclaimed and delayed queue jobs. */
-  readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings' | 'segments' | 'finished' | 'packing'>
+  readonly queues: Pick<
+    QueueIndex,
+    'find' | 'visit' | 'settings' | 'segments' | 'finished' | 'packing' | 'busy' | 'counts'
+  >
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
   planTake(queue: IndexedQueue, timeMs: number, limit: number): TakePlan
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */

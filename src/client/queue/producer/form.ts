@@ -17,6 +17,9 @@ const REFUSED_RECHECK_MS = 60_000
 /** How often a producer checks whether a queue on older servers has become batched. */
 const RECHECK_MS = 5_000
 
+/** Servers may drop the index of a queue that has been empty for this long. */
+const IDLE_MS = 60_000
+
 export const isDenied = (error: unknown): boolean => error instanceof SkeinError && error.code === 'permission-denied'
 
 export class FormFinder {
@@ -24,6 +27,7 @@ export class FormFinder {
   /** The monotonic times from which to ask again. */
   #probeMs = 0
   #settingsMs = 0
+  #usedMs = Number.POSITIVE_INFINITY
 
   constructor(host: PushHost) {
     this.#host = host
@@ -39,6 +43,10 @@ export class FormFinder {
   /** Asks the servers, unless they responded recently. Without `mayEnqueue`, only whether they have an index. */
   async find(mayEnqueue: boolean, options: CallOptions | undefined): Promise<Form> {
     const { batching, clock, records } = this.#host
+    // In the background, so that no later push overtakes this one. Only the queue's metrics need it.
+    if (batching.hasPacking === true && clock.monotonicMs() - this.#usedMs >= IDLE_MS)
+      this.#reindex().catch(() => undefined)
+    this.#usedMs = clock.monotonicMs()
     if (batching.hasPacking !== true && clock.monotonicMs() >= this.#probeMs) await this.#probe(options)
     if (!mayEnqueue || batching.hasPacking === true || batching.isOn || clock.monotonicMs() < this.#settingsMs)
       return this.known()
@@ -65,6 +73,12 @@ export class FormFinder {
     batching.isOn = isBatched
     if (isAutomatic) Object.assign(batching, { isAutomatic, stored: true })
     else if (batching.isAutomatic) batching.stored = false
+  }
+
+  async #reindex(): Promise<void> {
+    const { client, records } = this.#host
+    const [{ summary }] = (await commitUnconditionally(client, [packedOperation(records, 'summary')])).results
+    if (summary === undefined) await commitUnconditionally(client, [packedOperation(records, 'index')])
   }
 
   /** A queue that is indexed from its first push never needs a scan to be counted. */

@@ -24,7 +24,7 @@ import type { Catalogue } from '../spaces/catalogue.ts'
 import { checkMemberEntry } from '../members/member-entries.ts'
 import type { Members } from '../members/members.ts'
 import { operationOf, termOf, type Operation } from './operations.ts'
-import { earlierResult, fingerprintOf, cacheResult } from '../proposals/sessions.ts'
+import { earlierResult, fingerprintOf, cacheResult, dropResponses } from '../proposals/sessions.ts'
 import { checkWriteInShard, writeBounds } from '../spaces/shard-bounds.ts'
 import { applySplit } from '../spaces/splits.ts'
 import { applyShardStep, checkUnlocked, defersSplitStep } from '../spaces/cross-shard.ts'
@@ -288,6 +288,10 @@ function applyOperation(
   }
   if (operation.type === 'uptime') {
     state.uptime.apply(operation.request, slice.writer)
+    return ok({ body: EMPTY, revision: store.revision })
+  }
+  if (operation.type === 'dropResponses') {
+    dropResponses(state.environment.engine, slice.writer, state.options.space, operation.request)
     return ok({ body: EMPTY, revision: store.revision })
   }
   if (operation.type === 'bounds') {

@@ -23,6 +23,8 @@ import {
   decodeShardBounds,
   decodeRestoreEntry,
   decodeSpaceChange,
+  DROP_RESPONSES,
+  type DropResponses,
   SHARD_STEP,
   type AuthChange,
   type Command,
@@ -40,6 +42,7 @@ export type Operation =
   | MvccOperation
   | { readonly type: 'alarm'; readonly request: AlarmRequest }
   | { readonly type: 'uptime'; readonly request: UptimeCommand }
+  | { readonly type: 'dropResponses'; readonly request: DropResponses }
   | { readonly type: 'space'; readonly request: SpaceChange }
   | { readonly type: 'auth'; readonly request: AuthChange }
   | { readonly type: 'bounds'; readonly request: ShardBounds }
@@ -79,6 +82,10 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     }
     case 'uptime':
       return toOperation('uptime', UPTIME_COMMAND.decode(command.body))
+    case 'dropQueue':
+      return ok({ type: 'dropQueue', request: { name: command.body } })
+    case 'dropResponses':
+      return toOperation('dropResponses', DROP_RESPONSES.decode(command.body))
     case 'compact':
       return toOperation('compact', COMPACTION_REQUEST.decode(command.body))
     case 'autoCompact': {

@@ -52,6 +52,8 @@ export function authorizeWrite(
     case 'leaseCheckpoints':
     case 'clock':
     case 'uptime':
+    case 'dropQueue':
+    case 'dropResponses':
     case 'compact':
     case 'alarm':
     case 'space':

@@ -94,6 +94,7 @@ function rig(): {
       assert.ok(operation.value.type !== 'space' && operation.value.type !== 'auth')
       assert.ok(operation.value.type !== 'bounds' && operation.value.type !== 'cut')
       assert.ok(operation.value.type !== 'crossShard' && operation.value.type !== 'uptime')
+      assert.ok(operation.value.type !== 'dropResponses')
       assert.ok(operation.value.type !== 'follow' && operation.value.type !== 'restore')
       proposals.push({ kind, operation: operation.value, done })
     },

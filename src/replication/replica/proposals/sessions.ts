@@ -15,12 +15,12 @@
  * rewrites the session's. Source: Raft dissertation, section 6.3.
  */
 import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
-import { concatBytes, crc32, EMPTY, err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
+import { concatBytes, crc32, EMPTY, err, failure, invariant, logIndex, ok, utf8 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
-import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
+import type { ClientSession, Command, CommandKind, DropResponses } from '../../../protocol/wire/index.ts'
 import { isDoKind, SHARD_STEP, positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
-import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
+import { numberKey, readU64, recordEnd, recordKey, recordKeySuffix, u64 } from '../metadata-records.ts'
 import { allResults, findResult, lastUseOf, withResult, type SessionResult } from './session-record.ts'
 import type { Answer } from '../types.ts'
 
@@ -28,6 +28,9 @@ export const MAX_SESSIONS = 10_000
 export const MAX_RESULT_BYTES = 16_384
 
 const INLINE_BYTES = 256
+/** A response this short has no key or value, and stays as long as its session. */
+const TRIVIAL_BYTES = 12
+const SESSIONS_PER_PAGE = 100
 
 /**
  * Command kinds to which servers add data, so that a retry through another server has different bytes. Their bodies are
@@ -83,7 +86,7 @@ export function earlierResult(
   return err(
     failure(
       'session-stale',
-      `request ${session.sequence} of this session took effect at revision ${cached.revision}; its response was too large to keep`,
+      `request ${session.sequence} of this session took effect at revision ${cached.revision}; its response was too large to keep, or too old`,
     ),
   )
 }
@@ -138,6 +141,52 @@ export function cacheResult(
   if (before !== undefined) writer.remove(numberKey(space, 'sessionByUse', lastUseOf(before)))
   writer.put(numberKey(space, 'sessionByUse', index), session.id)
   if (before === undefined) evictBeyondLimit(reader, writer, space)
+}
+
+/** The result of a membership change has the revision 0, which says nothing about its age. */
+function isOldResponse({ body, revision }: SessionResult, beforeRevision: number): boolean {
+  const hasData = body === 'apart' || (body !== undefined && body.length > TRIVIAL_BYTES)
+  return hasData && revision > 0 && revision < beforeRevision
+}
+
+/** Searches one page of sessions for those with responses from before a revision. `next` begins the next page. */
+export function findOldResponses(
+  reader: EngineReader,
+  space: SpaceId,
+  beforeRevision: number,
+  from: Uint8Array,
+): { readonly found: readonly Uint8Array[]; readonly next: Uint8Array | undefined } {
+  const found: Uint8Array[] = []
+  const cursor = reader.scan(recordKey(space, 'session', from), recordEnd(space, 'session'))
+  let isMore = cursor.next()
+  for (let count = 0; isMore && count < SESSIONS_PER_PAGE; count++, isMore = cursor.next())
+    if (allResults(cursor.value).some((result) => isOldResponse(result, beforeRevision)))
+      found.push(recordKeySuffix(cursor.key))
+  const next = isMore ? recordKeySuffix(cursor.key) : undefined
+  cursor.close()
+  return { found, next }
+}
+
+/** Drops only the bodies, which may hold deleted values. A retry is still recognised, and never runs again. */
+export function dropResponses(
+  reader: EngineReader,
+  writer: EngineWriter,
+  space: SpaceId,
+  { beforeRevision, sessions }: DropResponses,
+): void {
+  for (const id of sessions) {
+    const key = recordKey(space, 'session', id)
+    const before = reader.get(key)
+    if (before === undefined) continue
+    let after: Uint8Array | undefined
+    for (const result of allResults(before)) {
+      const isOld = isOldResponse(result, beforeRevision)
+      if (isOld) removeBody(writer, space, id, result)
+      after = withResult(after, logIndex(lastUseOf(before)), isOld ? { ...result, body: undefined } : result).record
+    }
+    writer.remove(key)
+    writer.put(key, after ?? before)
+  }
 }
 
 function bodyKey(space: SpaceId, id: Uint8Array, sequence: number): Uint8Array {

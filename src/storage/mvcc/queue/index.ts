@@ -20,3 +20,4 @@ export { countDeadJobs, countWorkers, type QueueMetrics, readQueueMetrics } from
 export { etcdQueueOps, queueOps, queueToIndex, stepAfterDeniedTake, unpackingStep } from './queue-ops.ts'
 export { planTake, type TakePlan } from './take-plan.ts'
 export { unpackingChanges } from './unpacked-export.ts'
+export { dropQueue, findFinishedQueues } from './finished-queues.ts'

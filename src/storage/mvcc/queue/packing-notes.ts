@@ -159,6 +159,12 @@ export class PackingNotes {
     return name
   }
 
+  /** Removes the notes that are filed by the queue's prefix. */
+  forget(writer: EngineWriter, queue: IndexedQueue): void {
+    this.noteUnpacking(writer, queue, false)
+    writer.remove(this.#optionsKey(queue.prefix))
+  }
+
   #legacyKey({ number }: Pick<IndexedQueue, 'number'>): Uint8Array {
     return readyKey(this.#space, number, LIST.legacy, 0)
   }

@@ -54,6 +54,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { backfillRange, backfillSections, type Backfill } from './backfill.ts'
 import { BullmqIndex } from './bullmq-index.ts'
+import { BusyQueues } from './busy-queues.ts'
 import { countSome } from './count-backfill.ts'
 import { CountIndex } from './count-index.ts'
 import { PackingNotes, type RetainedRevisions } from './packing-notes.ts'
@@ -69,7 +70,7 @@ import { bandOf, idAfter, isWide, NO_PRIORITY, ORDER_BYTES } from './job-priorit
 import { packedOrder, rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { keyFits, newestKey, READY_BYTES, readyKey } from '../key-layout.ts'
-import { numberQueue, readQueue, visitQueues, writeQueue } from './queue-record.ts'
+import { numberQueue, readQueue, removeQueue, visitQueues, writeQueue } from './queue-record.ts'
 import { NO_SETTINGS, readSettings, type QueueSettings } from './queue-settings.ts'
 import { isTombstone, storedLayout, storedLease, storedSub, storedValue } from '../version-encoding.ts'
 import type { Slice, Work } from '../time-slice.ts'
@@ -117,6 +118,7 @@ export class QueueIndex {
   readonly lanes: LaneIndex
   readonly neighbours: Neighbours
   readonly packing: PackingNotes
+  readonly busy: BusyQueues = new BusyQueues(this)
   readonly #reader: EngineReader
   readonly #space: SpaceId
   readonly #maxIndexed: number
@@ -165,6 +167,7 @@ export class QueueIndex {
     this.#visitQueuesOf(key, (found) => {
       const [before, now] = [liveOf(from), liveOf(to)]
       this.#followIn(writer, found, before, now)
+      this.busy.onChanged(found.queue)
       if (labChecksEnabled()) this.#checkJob(found, from)
       if (!found.queue.isCounted) return
       this.counts.count(key, found, before, now)
@@ -373,6 +376,20 @@ export class QueueIndex {
     return counted
   }
 
+  unregister(writer: EngineWriter, queue: IndexedQueue): void {
+    removeQueue(this.#reader, writer, this.#space, queue)
+    this.packing.forget(writer, queue)
+    this.#last = undefined
+  }
+
+  /** 2 if jobs wait, 1 if the queue has other jobs, schedules or workers, and otherwise 0. */
+  urgencyOf(queue: IndexedQueue): number {
+    if (!queue.isCounted) return this.firstReady(queue.prefix) === undefined ? 0 : 2
+    const { jobs, claims, segments, held, dead, others } = this.counts.totals(queue)
+    if (jobs > claims || segments > 0) return 2
+    return jobs + held + dead + others > 0 ? 1 : 0
+  }
+
   #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {
     const queue = numberQueue(this.#reader, writer, this.#space, prefix)
     this.#save(writer, queue)
@@ -381,6 +398,7 @@ export class QueueIndex {
 
   #save(writer: EngineWriter, queue: IndexedQueue): void {
     writeQueue(writer, this.#space, queue)
+    this.busy.onChanged(queue)
     this.#last = undefined
   }
 

@@ -2,10 +2,10 @@
  * Queue metrics: how long the next job has waited, and when repeating jobs are due. Reads only the head of each queue
  * and the schedule keys, so the cost does not depend on the backlog.
  */
-import { concatBytes, latin1, text, utf8, type SpaceId } from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, latin1, text, utf8, type SpaceId } from '../../../platform/base/index.ts'
 import { decodeScheduleRecord, jsonObjectIn, leaseName } from '../../../protocol/wire/index.ts'
 import type { EngineReader } from '../../engine/index.ts'
-import { queueKey, queuePrefix, queuesEnd } from '../key-layout.ts'
+import { prefixEndOf } from './finished-queues.ts'
 import { TIME_DIGITS, type IndexedQueue } from './indexed-queue.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { RevisionMetadata } from '../revision-metadata.ts'
@@ -32,8 +32,6 @@ type Source = VersionSource & { readonly space: SpaceId; readonly revision: numb
 /** Maximum queues reported, and maximum repeating jobs across all queues. */
 const MAX_QUEUES = 100
 const MAX_TICKS = 100
-/** Maximum queues searched for dead jobs, at one read each. */
-const MAX_SEARCHED_QUEUES = 2_000
 /** Maximum records scanned when reading job schedules or counting workers; tombstones count too. */
 const MAX_SCAN_STEPS = 1_000
 /** The key ranges with the next run time of each repeating job and each stored schedule, in Unix milliseconds. */
@@ -53,12 +51,17 @@ const WORKERS = { from: 'workers/', to: 'workers0' } as const
 export function readQueueMetrics(
   reader: EngineReader,
   space: SpaceId,
-  { notes, revision, deadIntervals }: MeasuredStore & { readonly notes: Pick<RevisionMetadata, 'timeOf'> },
+  {
+    notes,
+    queues,
+    revision,
+    deadIntervals,
+  }: MeasuredStore & { readonly notes: Pick<RevisionMetadata, 'timeOf'>; readonly queues: Pick<QueueIndex, 'busy'> },
   nowMs: number,
 ): readonly QueueMetrics[] {
   const source = { reader, space, revision, deadIntervals }
   const index = new QueueIndex(reader, space)
-  const prefixes = reportedQueues(source, index)
+  const prefixes = reportedQueues(source, index, queues.busy.list())
   const budget = { left: MAX_SCAN_STEPS }
   let ticksLeft = MAX_TICKS
   return prefixes.map((prefix) => {
@@ -86,28 +89,30 @@ export function readQueueMetrics(
   })
 }
 
-function reportedQueues({ reader, space }: Source, _index: QueueIndex): readonly Uint8Array[] {
-  const prefixes: Uint8Array[] = []
-  const cursor = reader.scan(queueKey(space, new Uint8Array(0)), queuesEnd(space), { keysOnly: true })
-  while (prefixes.length < MAX_QUEUES && cursor.next()) {
-    const prefix = queuePrefix(cursor.key)
-    if (prefix.length > 0) prefixes.push(prefix)
-  }
-  cursor.close()
-  return prefixes
+/** Busy queues come first. Idle ones fill the rest, so that their series continue, unless they have no key left. */
+function reportedQueues(source: Source, index: QueueIndex, busy: readonly IndexedQueue[]): readonly Uint8Array[] {
+  const prefixes = new Map(busy.slice(0, MAX_QUEUES).map(({ number, prefix }) => [number, prefix]))
+  let left = MAX_QUEUES
+  index.visitQueues(new Uint8Array(0), (queue) => {
+    if (prefixes.size === MAX_QUEUES) return false
+    if (prefixes.has(queue.number) || !queue.isCounted || mayHaveKeys(source, queue))
+      prefixes.set(queue.number, queue.prefix)
+    return --left > 0
+  })
+  return Array.from(prefixes.values()).sort(compareBytes)
+}
+
+function mayHaveKeys(source: Source, queue: IndexedQueue): boolean {
+  let isFound = false
+  const interval = versionInterval(source.space, queue.prefix, prefixEndOf(queue))
+  const rest = visitLive(source, interval, source.revision, { left: MAX_SCAN_STEPS }, () => !(isFound = true))
+  return isFound || rest !== undefined
 }
 
 /** The size of each dead-letter queue that is not empty, by its queue's name. */
-export function countDeadJobs(reader: EngineReader, space: SpaceId): ReadonlyMap<string, number> {
-  const index = new QueueIndex(reader, space)
-  const counts = new Map<string, number>()
-  let left = MAX_SEARCHED_QUEUES
-  index.visitQueues(new Uint8Array(0), (queue) => {
-    const { dead } = index.counts.totals(queue)
-    if (dead > 0) counts.set(text(queue.prefix.subarray(0, -1)), dead)
-    return --left > 0 && counts.size < MAX_QUEUES
-  })
-  return counts
+export function countDeadJobs({ busy, counts }: Pick<QueueIndex, 'busy' | 'counts'>): ReadonlyMap<string, number> {
+  const sizes = busy.list().map((queue) => [text(queue.prefix.subarray(0, -1)), counts.totals(queue).dead] as const)
+  return new Map(sizes.filter(([, dead]) => dead > 0).slice(0, MAX_QUEUES))
 }
 
 /** Only a worker's `take` makes a due job ready. */

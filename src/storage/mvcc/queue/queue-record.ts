@@ -25,6 +25,20 @@ export function writeQueue(writer: EngineWriter, space: SpaceId, queue: IndexedQ
   writer.put(queueKey(space, prefix), record)
 }
 
+/** Removes a queue's record and its whole index. Its number is never used again. */
+export function removeQueue(
+  reader: EngineReader,
+  writer: EngineWriter,
+  space: SpaceId,
+  { prefix, number }: IndexedQueue,
+): void {
+  const keys = [queueKey(space, prefix)]
+  const cursor = reader.scan(readyKey(space, number, 0, 0), readyKey(space, number + 1, 0, 0), { keysOnly: true })
+  while (cursor.next()) keys.push(cursor.key)
+  cursor.close()
+  for (const key of keys) writer.remove(key)
+}
+
 export function readQueue(reader: EngineReader, space: SpaceId, prefix: Uint8Array): IndexedQueue | undefined {
   const record = keyFits(prefix) ? reader.get(queueKey(space, prefix)) : undefined
   if (record === undefined) return undefined

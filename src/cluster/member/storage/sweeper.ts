@@ -1,0 +1,87 @@
+/**
+ * After a compaction, the leader removes the bookkeeping that belongs to the compacted history: finished queues, and the
+ * responses that client sessions cache. It searches a page at a time, and names what it has found in log commands.
+ */
+import { EMPTY, LEVELS, ok, whenAll, type SpaceId } from '../../../platform/base/index.ts'
+import { FIRST_POLL_MS, type StepDone, type Task } from '../../../platform/tasks/index.ts'
+import { DROP_RESPONSES } from '../../../protocol/wire/index.ts'
+import { findFinishedQueues, findOldResponses, type Replica } from '../../../replication/replica/index.ts'
+import type { MemberState } from '../member.ts'
+
+const POLL_MS = 30_000
+const PAGE_PAUSE_MS = 10
+
+type Sweep = {
+  /** Of its task, and of its stored timers. */
+  readonly name: string
+  /** The uptime between a compaction and its sweep. */
+  readonly delayMs: number
+  readonly find: typeof findFinishedQueues
+  readonly kind: 'dropQueue' | 'dropResponses'
+  readonly bodiesOf: (found: readonly Uint8Array[], revision: number) => readonly Uint8Array[]
+}
+
+const QUEUES: Sweep = {
+  name: 'sweep-queues',
+  // A producer that has paused this long checks that its queue is still indexed.
+  delayMs: 60_000,
+  find: findFinishedQueues,
+  kind: 'dropQueue',
+  bodiesOf: (names) => names,
+}
+
+const RESPONSES: Sweep = {
+  name: 'sweep-responses',
+  // A client may still be retrying a write from just before the compaction.
+  delayMs: 600_000,
+  find: findOldResponses,
+  kind: 'dropResponses',
+  bodiesOf: (sessions, beforeRevision) =>
+    sessions.length === 0 ? [] : [DROP_RESPONSES.encode({ beforeRevision, sessions })],
+}
+
+/** Sweeps until the returned function is called. */
+export function startSweeper(member: MemberState, space: SpaceId, replica: Replica): () => void {
+  const tasks = [QUEUES, RESPONSES].map((sweep) => startSweep(member, space, replica, sweep))
+  return () => tasks.forEach((task) => task.end())
+}
+
+function startSweep(
+  { world, settings, storage, levels, tasks }: MemberState,
+  space: SpaceId,
+  replica: Replica,
+  sweep: Sweep,
+): Task {
+  /** Where the search continues. Another leader begins it again. */
+  let page = { revision: 0, from: EMPTY }
+
+  const mayPropose = (): boolean =>
+    // Replicas of a shard remove its split-off keys at their own pace, and could disagree whether a queue has any.
+    (sweep !== QUEUES || replica.bounds === undefined) &&
+    levels.current >= LEVELS.sweeps &&
+    replica.status().role === 'leader' &&
+    replica.refusalOfClients() === undefined
+
+  const step = (ended: StepDone): void => {
+    const collected = replica.store.oldVersionsRemovedTo()
+    const timers = collected > 1 && mayPropose() ? replica.uptime.timers(sweep.name) : undefined
+    if (timers === undefined || timers.note('swept') === String(collected)) return ended()
+    // A timer has the name of its revision. Later compactions wait, or frequent ones would postpone the sweep for ever.
+    const timer = timers.keys().find((key) => key !== 'swept') ?? String(collected)
+    if (timers.wait(timer, sweep.delayMs) < sweep.delayMs) return ended()
+    const revision = Math.min(Number(timer), collected)
+    const { found, next } = sweep.find(storage.engine, space, revision, page.revision === revision ? page.from : EMPTY)
+    const bodies = sweep.bodiesOf(found, revision)
+    const onApplied = whenAll(bodies.length, (result) => {
+      if (!result.ok) return ended(result)
+      page = { revision, from: next ?? EMPTY }
+      const finished = next === undefined ? replica.uptime.timers(sweep.name) : undefined
+      finished?.stop(timer)
+      finished?.save('swept', timer)
+      return ended(ok(), PAGE_PAUSE_MS)
+    })
+    const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
+    for (const bytes of bodies) replica.propose({ kind: sweep.kind, bytes, session: undefined, deadlineMs }, onApplied)
+  }
+  return tasks.begin({ name: sweep.name, everyMs: POLL_MS, firstDelayMs: FIRST_POLL_MS, step })
+}
