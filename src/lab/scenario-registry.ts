@@ -33,6 +33,7 @@ import { BULLMQ } from './scenarios/bullmq.ts'
 import { STEPS_SCENARIO } from './scenarios/steps/scenario.ts'
 import { BURSTS } from './scenarios/bursts.ts'
 import { BANK } from './scenarios/bank.ts'
+import { AGEING } from './scenarios/ageing/scenario.ts'
 import { RESOURCE_LEAKS } from './scenarios/resource-leaks.ts'
 import { CRDT_REPLICA_CHANGES } from './scenarios/crdt-replica-changes.ts'
 import { CROSS_SHARD } from './scenarios/cross-shard.ts'
@@ -122,6 +123,7 @@ export const SCENARIOS: readonly Scenario[] = [
   DEPLOYS,
   scenarioFrom(QUEUE_INSTANCES),
   STEPS_SCENARIO,
+  AGEING,
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

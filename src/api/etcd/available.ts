@@ -46,7 +46,7 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
     const operations = operationsOf(request.value.operations, bytes.length, Math.max(0, Math.floor(wallMs())))
     if (!operations.ok) return rejectCall(call, operations.error)
     const isRemoval = operations.value.every(({ type }) => type === 'remove')
-    const full = isRemoval ? undefined : replica.refusalOfSize(bytes.length)
+    const full = isRemoval ? undefined : (replica.refusalOfSize(bytes.length) ?? replica.refusalOfDisk(bytes.length))
     if (full !== undefined) return rejectCall(call, full)
     return afterOwnWrites(replica, request.value.own, call, (missing) =>
       replica.write(operations.value, (result) => {

@@ -17,7 +17,7 @@ import type {
   ServerTransport,
   Metadata,
 } from '../member/index.ts'
-import { generationIdOf, LIMITS, quotaOf, Traffic } from '../member/index.ts'
+import { createWarnings, generationIdOf, LIMITS, quotaOf, Traffic, warnIfQuotaFills } from '../member/index.ts'
 import { createDeviceTokens, type DeviceTokens } from './offline-tokens.ts'
 import { createValueReads, type ValueReads } from './available-reads.ts'
 import type { RefusalOfValues } from './available-auth.ts'
@@ -38,6 +38,8 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
     readonly awaitFreshness: (ms: number, done: (result: Result<void>) => void) => void
     /** Returns the error `quota-exceeded` if a write of `addedBytes` would exceed the space's quota. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
+    /** Returns the error `disk-full` if it would use the disk's reserve. */
+    readonly refusalOfDisk: (addedBytes: number) => Failure | undefined
     readonly deviceTokens: DeviceTokens
     /** Whether the replica still serves clients. Long-lived streams that write must check it. */
     readonly isServing: () => boolean
@@ -89,7 +91,8 @@ export interface AvailableReplicas {
   closeAll(): void
 }
 
-export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'keys' | 'storage'> & {
+export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'keys' | 'storage' | 'onEvent'> & {
+  readonly storageGuard: MemberState['storageGuard']
   readonly traffic: MemberState['traffic']
   readonly self: MemberId
   readonly cluster: ClusterId
@@ -116,7 +119,6 @@ type OpenReplica = {
 export function createAvailableReplicas(context: AvailableReplicasContext): AvailableReplicas {
   const { world, options, storage, self, cluster, groups, transport, home, directory, eventHistory, sizeOf } = context
   const { nameOf } = directory
-  const quotaBytes = quotaOf(options.quotaBytes)
   const readsOf = createValueReads(world)
   const deviceTokens = createDeviceTokens(context.keys)
   const copies = new Map<GroupId, OpenReplica>()
@@ -192,7 +194,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
             ),
           // Until the space's size has been scanned, check the quota against its growth since opening, which is exact
           // for a new replica.
-          refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, crdt.grownBytes), added, quotaBytes),
+          ...sizeChecks(context, name, () => sizeOf(number) ?? Math.max(0, crdt.grownBytes)),
           devices: crdt.devices,
           deviceTokens,
           attach: crdt.attach,
@@ -327,6 +329,23 @@ function countersOf(crdt: CrdtReplica | undefined): ReturnType<AvailableReplicas
   let writes = 0
   for (const count of crdt.vector.values()) writes += count
   return { writes, grownBytes: crdt.grownBytes }
+}
+
+function sizeChecks(
+  context: AvailableReplicasContext,
+  name: string,
+  sizeBytes: () => number,
+): Pick<AvailableReplica, 'refusalOfSize' | 'refusalOfDisk'> {
+  const quotaBytes = quotaOf(context.options.quotaBytes)
+  const warnings = createWarnings(context)
+  return {
+    refusalOfSize(addedBytes) {
+      const usedBytes = sizeBytes()
+      warnIfQuotaFills(warnings, name, usedBytes, quotaBytes)
+      return overQuota(usedBytes, addedBytes, quotaBytes)
+    },
+    refusalOfDisk: (addedBytes) => context.storageGuard.refusalOf(addedBytes),
+  }
 }
 
 function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {

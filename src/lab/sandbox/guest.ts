@@ -5,7 +5,7 @@
  */
 import { asViolation } from '../../platform/base/index.ts'
 import type { Clock, World } from '../../platform/world/index.ts'
-import type { Skipper } from './time-skips.ts'
+import type { Skipper } from '../index.ts'
 
 export interface Guest {
   /** The name that the scenario gave to its process. */

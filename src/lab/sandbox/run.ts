@@ -16,7 +16,7 @@ import { type Guest, guestOf, type RealWorldTouched } from './guest.ts'
 import { runCheck, runCheckSync, type CheckResult } from './check-results.ts'
 import type { Redirect } from './redirect.ts'
 import { createScene, SCENARIO, type Scene } from './scene.ts'
-import { Skipper } from './time-skips.ts'
+import { Skipper } from '../index.ts'
 
 const LIMIT_MS = 3_600_000
 const LIMIT_EVENTS = 1_000_000

@@ -11,7 +11,7 @@ import {
 } from '../index.ts'
 import type { CheckResult } from './check-results.ts'
 import { rejectUnknownOptions } from './options.ts'
-import type { Skipper } from './time-skips.ts'
+import type { Skipper } from '../index.ts'
 
 /** A simulated process's `World`, for code that takes its clock, network and disk as arguments. */
 export interface ProcessWorld extends World {

@@ -20,6 +20,7 @@ const SCENARIOS = {
   'resource-leaks': [1, 50],
   outages: [2, 50],
   notary: [1, 50],
+  ageing: [1, 300],
 } as const
 
 for (const [scenario, [count, least]] of Object.entries(SCENARIOS))

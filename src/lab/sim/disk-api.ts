@@ -5,6 +5,7 @@ import { openFile } from './disk-file.ts'
 import { notFound, completeLater, type AttachedDisk, readWithFaults, diskError } from './disk-operation.ts'
 import {
   type DiskState,
+  isCountedAsStore,
   isFullFor,
   normalizePath,
   parentOf,
@@ -47,7 +48,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
       const inode = new SimInode(true)
       inode.write(0, parts)
       const isKnown = disk.directories.has(parentOf(path))
-      const isFull = isFullFor(disk, inode.size)
+      const isFull = isFullFor(disk, isCountedAsStore(disk, path) ? 1 : inode.size)
       const replacement: FileReplacement = { path, inode }
       if (isKnown && !isFull) disk.replacements.add(replacement)
       const settle = (): Result<void> => {

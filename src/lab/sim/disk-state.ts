@@ -54,6 +54,8 @@ export type DiskState = {
   readonly effects: DiskEffects
   profile: DiskProfile
   ownCapacityBytes: number
+  /** See `SimDisk.countStoreAs`. */
+  storeBytes?: () => number
   fault: ((operation: DiskOperation, path: string) => FailureCode | undefined) | undefined
   hasFailed: boolean
   losses: number
@@ -119,9 +121,13 @@ export function drawCrashOutcome(disk: DiskState, below: number): number {
   return disk.crashDraws.integer(disk.crashItems++, below)
 }
 
-export function usedBytes({ files }: DiskState): number {
-  let sum = 0
-  for (const inode of files.values()) sum += inode.size
+/** Whether `storeBytes` stands in for the size of this file. */
+export const isCountedAsStore = ({ storeBytes }: DiskState, path: string): boolean =>
+  storeBytes !== undefined && (path.endsWith('.image') || path.endsWith('.delta'))
+
+export function usedBytes(disk: DiskState): number {
+  let sum = disk.storeBytes?.() ?? 0
+  for (const [path, inode] of disk.files) if (!isCountedAsStore(disk, path)) sum += inode.size
   return sum
 }
 

@@ -33,6 +33,8 @@ export interface SimDisk {
    * limits set by active faults.
    */
   capacityBytes: number
+  /** @internal Counts the simulated store's files as one of this size: LMDB reuses pages, and needs no room for images. */
+  countStoreAs(sizeBytes: () => number): void
   /** Starts a disk fault, and returns a function that heals it. */
   impair(effect: DiskEffect): () => void
   /**
@@ -102,6 +104,7 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
     set profile(profile) {
       state.profile = profile
     },
+    countStoreAs: (sizeBytes) => void (state.storeBytes = sizeBytes),
     get capacityBytes() {
       return effects.capacityBytes(state.ownCapacityBytes)
     },

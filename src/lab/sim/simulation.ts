@@ -51,7 +51,15 @@ export type SimulationOptions = ProcessListeners & {
 /** The simulation options that a scenario gets from its caller: `yieldMacrotask` and the listeners. */
 export type ScenarioRunOptions = Pick<
   SimulationOptions,
-  'yieldMacrotask' | 'onlooker' | 'onEvent' | 'onLog' | 'onProbe' | 'onProblem' | 'onFinding' | 'labChecks'
+  | 'yieldMacrotask'
+  | 'onlooker'
+  | 'onEvent'
+  | 'onLog'
+  | 'onProbe'
+  | 'onProblem'
+  | 'onFinding'
+  | 'labChecks'
+  | 'wrapClock'
 >
 
 export type RunLimits = {
@@ -129,6 +137,7 @@ export function simulationOf(run: ScenarioRunOptions & { readonly seed: Seed }):
     labChecks,
     ...(yieldMacrotask && { yieldMacrotask }),
     ...(onlooker && { onlooker }),
+    ...(run.wrapClock && { wrapClock: run.wrapClock }),
     ...(onEvent && { onEvent }),
     ...(onLog && { onLog }),
     ...(onProbe && { onProbe }),

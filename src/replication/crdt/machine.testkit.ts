@@ -184,6 +184,8 @@ export function createMachines(
           return done(ok(found.slice(0, 1 + Math.floor(random() * Math.min(machines.entriesAtOnce, maxBytes)))))
         })
       },
+      sizeBytes: () => 0,
+      budgetBytes: () => Number.POSITIVE_INFINITY,
       compact(_group, base) {
         disk.base = base
         disk.entries = disk.entries.filter(({ index }) => index > base.index)

@@ -12,6 +12,10 @@ import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 /** Record type bytes. Strong spaces use the same key prefix scheme, but none of these types. */
 const KIND = { vector: 0x20, floor: 0x21, cell: 0x22, time: 0x23, end: 0x24 } as const
 
+/** The type of a CRDT replica's record, or undefined for another engine key. */
+export const crdtKindOf = (key: Uint8Array): keyof typeof KIND | undefined =>
+  (Object.keys(KIND) as (keyof typeof KIND)[]).find((kind) => KIND[kind] === key[3])
+
 /** A log index and the replica's version vector after applying it. */
 export type LogPosition = { readonly index: LogIndex; readonly vector: VersionVector }
 /**

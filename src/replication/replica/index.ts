@@ -17,11 +17,11 @@ export type { Intent } from './spaces/lock-table.ts'
 export { metadataIn } from './metadata-journal.ts'
 export { createMetadataDecoder, type MetadataView, serversConcerned } from './metadata-view.ts'
 export { NOTE_EVERY_MS } from './maintenance/revision-timestamps.ts'
-export { encodePosition, positionKey, readTime } from './metadata-records.ts'
+export { encodePosition, kindOfRecord, positionKey, readTime } from './metadata-records.ts'
 export { openCatalogue } from './spaces/catalogue.ts'
 export { type SplitStep, MAX_PIPELINED_ENTRIES, nextSplitSteps } from './spaces/split-steps.ts'
 export { holdsOldVersions, loadSplits } from './spaces/splits.ts'
-export { findOldResponses } from './proposals/sessions.ts'
+export { findOldResponses, MAX_SESSIONS } from './proposals/sessions.ts'
 export {
   findFinishedQueues,
   HistorySizes,

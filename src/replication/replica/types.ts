@@ -93,6 +93,8 @@ export type ReplicaOptions = {
   readonly keepEntries: number
   /** Above this size in bytes, the log no longer retains entries for lagging followers. */
   readonly maxHeldLogBytes: number
+  /** How many bytes of existing values one time slice may change. It follows the free disk. */
+  readonly maxSliceBytes?: () => number
   /** The memory of each of the store's read caches. */
   readonly cacheBytes?: number
   /** The free space of the log's disk. Unless it is known, the log is not held beyond that size for a snapshot. */

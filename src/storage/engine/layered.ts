@@ -118,9 +118,10 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
   const overlayBytes = (): number => checkpoints.fresh.sizeBytes + (checkpoints.frozen?.sizeBytes ?? 0)
 
   const updatePressure = (): void => {
-    const now = overlayBytes() > options.maxOverlayBytes
+    const now = overlayBytes() > Math.min(options.maxOverlayBytes, options.dirtyBudgetBytes?.() ?? Infinity)
     if (now === engine.underPressure) return
     engine.underPressure = now
+    if (now && !isClosed) checkpoints.start()
     options.onPressure(now)
   }
 

@@ -145,6 +145,8 @@ export type EngineOptions = {
   readonly checkpointDelayMs: number
   /** Memory use of unflushed write batches above which the engine signals backpressure (`underPressure`). */
   readonly maxOverlayBytes: number
+  /** A lower limit of the layered engine that follows the free disk. */
+  readonly dirtyBudgetBytes?: () => number
   readonly onPressure: (underPressure: boolean) => void
   /** Called after each successful checkpoint, when durable indexes may have changed. */
   readonly onDurable: () => void

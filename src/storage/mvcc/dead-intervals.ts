@@ -25,7 +25,7 @@ const MAX_CHECKED_KEYS = 64
 
 /** Engine keys whose newest versions are all tombstones of `revision` or older. `keys` estimates their number. */
 type DeadInterval = Interval & { readonly revision: number; readonly keys: number }
-type Deletion = { readonly record: Uint8Array; readonly revision: number }
+type DeletedKey = { readonly record: Uint8Array; readonly revision: number }
 
 export class DeadIntervals {
   readonly #reader: EngineReader
@@ -34,7 +34,7 @@ export class DeadIntervals {
   #intervals: DeadInterval[] = []
   #sizeBytes = 0
   /** Every deletion after the revision `#deletionsAfter`, oldest first. */
-  #deletions: Deletion[] = []
+  #deletions: DeletedKey[] = []
   #deletionsAfter: number
 
   /** The engine has no version after `revision`. */
@@ -67,7 +67,7 @@ export class DeadIntervals {
   onDeleted(record: Uint8Array, revision: number): void {
     if (this.#intervals.length === 0) return this.reset(revision)
     if (this.#deletions.push({ record, revision }) > 2 * RECENT_DELETIONS) {
-      const newestDropped = this.#deletions.splice(0, RECENT_DELETIONS).at(-1) as Deletion
+      const newestDropped = this.#deletions.splice(0, RECENT_DELETIONS).at(-1) as DeletedKey
       this.#deletionsAfter = Math.max(this.#deletionsAfter, newestDropped.revision)
     }
     // Otherwise short-lived keys with random names would leave only fragments.

@@ -12,10 +12,11 @@
  * `etcdserver/api/v3rpc/key.go`.
  */
 export type { Interval } from './key-layout.ts'
-export { kindInterval, MAX_KEY_BYTES, replicaPrefix, spaceInterval, versionsFrom } from './key-layout.ts'
+export { kindInterval, MAX_KEY_BYTES, recordKindOf, replicaPrefix, spaceInterval, versionsFrom } from './key-layout.ts'
 export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS, MAX_TXN_OPS } from './limits.ts'
 export { recompacted } from './compaction.ts'
 export { HistorySizes, removedByCompaction } from './compaction-estimate.ts'
+export { LAB_CHECK_SCAN } from './dead-intervals.ts'
 export { oldestPin } from './history-pins.ts'
 export type { ChangePosition, RangeTransfer } from './range-transfer.ts'
 export { exportedChanges, exportedLeases, exportedUnpacking } from './etcd-export.ts'
@@ -50,3 +51,4 @@ export type { WatchEvent } from './watch-event.ts'
 export { createWatchHub } from './watch-hub.ts'
 export type { WatchHub, WatchSink, WatchSpec, WatchStats, WatchStream } from './watch-types.ts'
 export { validateCompact, validateDeleteRange, validatePut, validateRange, validateTxn } from './validate.ts'
+export { BYTES_PER_STEP } from './version-encoding.ts'

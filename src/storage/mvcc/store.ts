@@ -141,8 +141,7 @@ export interface MvccStore {
   isUnchangedSince(key: Uint8Array, revision: number): boolean
 }
 
-/** Opens the store of a space. A space without records becomes a new store at revision 1. */
-export function openStore(engine: EngineReader, space: SpaceId, options: StoreOptions = {}): MvccStore {
+function loadState(engine: EngineReader, space: SpaceId, options: StoreOptions): StoreState {
   const compaction = readCompaction(engine, space)
   const leftover = readUnfinished(engine, space)
   // The store is at least at the compacted revision: compaction may have removed the newest revision, if that was a
@@ -174,7 +173,13 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     slice: undefined,
     running: undefined,
   }
-  const { leases, notes, queues } = state
+  return state
+}
+
+/** Opens the store of a space. A space without records becomes a new store at revision 1. */
+export function openStore(engine: EngineReader, space: SpaceId, options: StoreOptions = {}): MvccStore {
+  const state = loadState(engine, space, options)
+  const { leases, notes, queues, deadIntervals, revision: newest } = state
   const counts = createRangeCountCache()
   const pins: Pins = new Map()
   const oldVersions = createVersionGc(engine, space)

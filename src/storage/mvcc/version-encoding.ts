@@ -13,7 +13,7 @@ export const STORED_HEADER_BYTES = 12
  * Reading a version costs one more unit of the time slice's budget per this many bytes, so that a turn does not read
  * too many large values.
  */
-const BYTES_PER_STEP = 4096
+export const BYTES_PER_STEP = 4096
 
 /**
  * Encodes a key version for storage. `sub` is the change's index within its main revision, which is `kv.modRevision`.

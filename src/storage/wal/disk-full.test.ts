@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { base, entries, G1, hardState, readAll, recoveredOf, Rig } from './log.testkit.ts'
+import { base, entries, entry, G1, hardState, readAll, recoveredOf, Rig } from './log.testkit.ts'
 
 const SEGMENT_BYTES = 64 * 1024
 
@@ -239,4 +239,26 @@ test('an empty append does not stop the retries on a full disk', () => {
   rig.rest(500)
   assert.deepEqual(answered, ['nothing', 'an entry'])
   assert.deepEqual(rig.fullness, [true, false])
+})
+
+test('a purge leaves only live entries in the files, and fails on a full disk', () => {
+  const rig = nearlyFull('purge', Infinity, 50)
+  const { disk } = rig.machine
+  const has = (index: number): boolean =>
+    disk.files().some(({ path }) => Buffer.from(disk.peek(path) ?? []).includes(`secret ${index}`))
+  const outcomes: string[] = []
+  const purge = (): void => {
+    rig.log.purge((result) => outcomes.push(result.ok ? 'ok' : result.error.code))
+    rig.rest(5000)
+  }
+  rig.append([{ group: G1, entries: [entry(51, 1, 'secret 51'), entry(52, 1, 'secret 52')] }])
+  rig.log.compact(G1, base(51, 1))
+  purge()
+  assert.deepEqual([has(51), has(52)], [false, true])
+  disk.capacityBytes = disk.usedBytes
+  purge()
+  assert.deepEqual(outcomes, ['ok', 'disk-full'])
+  disk.capacityBytes = Infinity
+  rig.crash()
+  assert.deepEqual(rig.entriesOf(recoveredOf(rig.open(), G1), 10_000), [entry(52, 1, 'secret 52')])
 })

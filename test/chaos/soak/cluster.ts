@@ -82,6 +82,8 @@ export type SoakCluster = ClusterPlan & {
   readonly endpoints: readonly string[]
   readonly processes: readonly RealProcess[]
   readonly tls: TlsOptions
+  /** Of all servers, in the order of `processes`. */
+  readonly addresses: readonly string[]
   /** The flags with which a `skein` command connects as root. */
   readonly rootFlags: readonly string[]
   /** `server` pins the client to one server. */
@@ -195,6 +197,7 @@ export function createCluster(site: Site, directory: string, token: string, plan
     endpoints,
     processes,
     tls,
+    addresses: addressesOf(hosts),
     rootFlags: ['--endpoints', endpoints.join(), '--tls-ca', ca, '--user', user],
     commandOf,
     connect: (auth, server, options) =>

@@ -30,7 +30,7 @@ import type { FeatureRun } from './feature.ts'
 import { shortDayMs } from './features/lifecycle.ts'
 import { injectFaults, takeBackups } from './operations.ts'
 import { renderSoak, type SoakReport } from './report.ts'
-import { checkGrowth, describeWal, sample, type Sample, WARM_UP_MS } from './resources.ts'
+import { checkGrowth, describeWal, sample, type Sample, WARM_UP_MS, withoutFreePages } from './resources.ts'
 import { runWindows, type Soak } from './windows.ts'
 
 const PREVIOUS = RELEASES.at(-1) as Release
@@ -167,10 +167,14 @@ function conclude(soak: Soak, fresh: SoakCluster, findings: Findings): boolean {
 /** Samples the servers and keeps the report current. Returns a function that stops both. */
 function observe(soak: Soak, findings: Findings): () => void {
   const { cluster, timeline, ending } = soak
+  const sampleServer = async (endpoint: string, server: number): Promise<void> => {
+    const status = await soak.root.status(endpoint).catch(() => undefined)
+    if (status === undefined || ending.aborted) return
+    const found = sample(cluster.directory, server, cluster.processes[server]?.pid, timeline.nowMs())
+    if (found !== undefined) findings.samples.push(withoutFreePages(found, status))
+  }
   const takeSamples = (): void => {
-    if (ending.aborted) return
-    const atMs = timeline.nowMs()
-    findings.samples.push(...cluster.processes.flatMap(({ pid }, i) => sample(cluster.directory, i, pid, atMs) ?? []))
+    if (!ending.aborted) for (const [server, address] of cluster.addresses.entries()) void sampleServer(address, server)
   }
   takeSamples()
   const timers = [

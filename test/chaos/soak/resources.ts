@@ -20,7 +20,7 @@ export const RESOURCES = {
   memory: { title: 'Memory (anonymous, resident)', unit: 'MiB', slack: 8 },
   heap: { title: 'Live heap and buffers', unit: 'MiB', slack: 1 },
   descriptors: { title: 'File descriptors', unit: 'descriptors', slack: 5 },
-  database: { title: 'Disk: database', unit: 'MiB', slack: 1 },
+  database: { title: 'Disk: database, in use', unit: 'MiB', slack: 1 },
   blobs: { title: 'Disk: large objects', unit: 'MiB', slack: 6 },
   wal: { title: 'Disk: write-ahead log', unit: 'MiB', slack: 64, floor: 256 },
 } as const
@@ -55,6 +55,14 @@ export function sample(directory: string, server: number, pid: number | undefine
     if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
     return undefined
   }
+}
+
+/** The database file never shrinks, so its size shows the worst moment of the run, and not what is kept. */
+export function withoutFreePages(
+  found: Sample,
+  { dbSize, dbSizeInUse }: { readonly dbSize: number; readonly dbSizeInUse: number },
+): Sample {
+  return { ...found, database: Math.max(0, found.database - (dbSize - dbSizeInUse) / MIB) }
 }
 
 /** Where `heap-probe.ts` writes. */

@@ -31,6 +31,9 @@ const WARNINGS = [
   ['`run-dropped`', 'A call has removed or replaced a job that had begun its steps.'],
   ['`limit-near`', 'A job has used half of a limit on its steps.'],
   ['`lost-update`', 'Parallel branches of a transaction function overwrite each other’s change of a key.'],
+  ['`disk-filling`', 'An embedded server has less than a fifth of its disk left, and less than 1 GiB.'],
+  ['`quota-filling`', 'A space of an embedded server uses four fifths of its quota.'],
+  ['`history-shortened`', 'An embedded server has compacted history early, to fit its disk.'],
   ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],
   ['an error code', 'An error in the background, for example in a worker without `onError`.'],
 ]

@@ -2,6 +2,7 @@
 import type { ReplicaOptions } from '../../../replication/replica/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
+import { dirtyBudgetBytes } from '../storage/disk-budget.ts'
 import type { MemberState } from '../member.ts'
 
 type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
@@ -14,7 +15,13 @@ type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnati
 const LEADER_LOST_STEP = 1 / 2
 
 export function replicaOptions(
-  { world, options, settings, logAllowances }: Pick<MemberState, 'world' | 'options' | 'settings' | 'logAllowances'>,
+  {
+    world,
+    options,
+    settings,
+    storage,
+    logAllowances,
+  }: Pick<MemberState, 'world' | 'options' | 'settings' | 'storage' | 'logAllowances'>,
   group: GroupOptions,
 ): ReplicaOptions {
   const { tuning, corruptCheckMs } = options
@@ -31,6 +38,7 @@ export function replicaOptions(
     maxHeldLogBytes: tuning?.maxHeldLogBytes ?? LIMITS.replica.maxHeldLogBytes,
     freeDiskBytes: () => world.diskSpace?.(options.dataDirectory)?.freeBytes,
     logAllowances,
+    maxSliceBytes: () => dirtyBudgetBytes(storage.diskUsage()),
     snapshotTimeoutMs: tuning?.snapshotTimeoutMs ?? LIMITS.replica.snapshotTimeoutMs,
     ...(corruptCheckMs !== undefined && { compareIntervalMs: corruptCheckMs }),
     ...(tuning?.stepsPerSlice !== undefined && { stepsPerSlice: tuning.stepsPerSlice }),

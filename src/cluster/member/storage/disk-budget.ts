@@ -69,3 +69,12 @@ export function fitOnDisk(usage: DiskUsage, costBytes: number): Fit {
   if (leftBytes < 1.5 * keptBytes || leftForWalBytes < keptBytes / 2) return 'full'
   return leftBytes < 4 * keptBytes || leftForWalBytes < 2 * keptBytes ? 'tight' : 'well'
 }
+
+/**
+ * The most that checkpoints may have to write. A delete moves each value into the history, and the database can reuse
+ * its old pages only a few commits later. So on a nearly full disk, a large delete fits only in small steps.
+ */
+export function dirtyBudgetBytes(usage: DiskUsage | undefined): number {
+  if (usage === undefined || reserveBytes(usage) === 0) return Number.POSITIVE_INFINITY
+  return Math.max(MIB / 4, (usage.freeBytes + usage.reusableBytes) / 8)
+}

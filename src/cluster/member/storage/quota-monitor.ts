@@ -3,11 +3,8 @@ import { ALARM_ACTION, ALARM_REQUEST, ALARM_TYPE, type AlarmMember } from '../..
 import { isConnected, type MemberState } from '../member.ts'
 import type { ServedSpace } from '../served-space.ts'
 import type { QuotaCompactor } from './quota-compactor.ts'
-import { createWarnings, mebibytes, type StorageWarnings } from './warnings.ts'
+import { createWarnings, warnIfQuotaFills, type StorageWarnings } from './warnings.ts'
 
-/** Above the fraction at which the default compaction discards all history that it may. */
-const WARNING_FRACTION = 4 / 5
-const WARNING_ENDS_FRACTION = 2 / 3
 /** Far enough below the quota that the next writes do not raise the alarm again. */
 const DISARM_FRACTION = 7 / 8
 
@@ -25,7 +22,7 @@ export class QuotaMonitor {
   readonly #served: ServedSpace
   readonly #host: QuotaMonitorHost
   readonly #warnings: StorageWarnings
-  #wasFilling = false
+  #lastUsedBytes = 0
   #isDisarming = false
 
   constructor(member: MemberState, served: ServedSpace, host: QuotaMonitorHost) {
@@ -67,15 +64,10 @@ export class QuotaMonitor {
   #warnIfFilling(): void {
     const { limitBytes, compactor } = this.#host
     const usedBytes = this.#host.usedBytes()
-    const isFilling = usedBytes >= limitBytes * WARNING_FRACTION
     // A burst of history is compacted by the next check.
-    if (isFilling && (this.#wasFilling || compactor === undefined)) {
-      const use = `the space ${this.#served.name} uses ${mebibytes(usedBytes)} of its quota of ${mebibytes(limitBytes)}`
-      const advice = compactor === undefined ? 'Shorten the retention of history, delete data' : 'Delete data'
-      this.#warnings.raise('quota-filling', `${use}. ${advice}, or raise the quota.`)
-    }
-    if (usedBytes < limitBytes * WARNING_ENDS_FRACTION) this.#warnings.clear('quota-filling')
-    this.#wasFilling = isFilling
+    const lastingBytes = compactor === undefined ? usedBytes : Math.min(usedBytes, this.#lastUsedBytes)
+    warnIfQuotaFills(this.#warnings, this.#served.name, lastingBytes, limitBytes)
+    this.#lastUsedBytes = usedBytes
   }
 
   /** The leader stands in for a server that is away. If that is still full on its return, it raises the alarm again. */

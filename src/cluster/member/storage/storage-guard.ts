@@ -2,7 +2,7 @@
  * Keeps a server within its disk without an operator. As the disk fills, it trims the WAL, compacts history, warns,
  * rejects writes that add data, and at last releases the reserve file. Each of these ends by itself once there is room.
  */
-import { failure, ok } from '../../../platform/base/index.ts'
+import { failure, ok, type Failure } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import {
@@ -58,7 +58,7 @@ export class StorageGuard {
       checkFit: (costBytes, done) => done(this.#fit(costBytes)),
       makeRoom: () => this.#compactor.makeRoom() || storage.engine.dirtyBytes() > MIN_FLUSHED_BYTES,
       flush: (done) => storage.engine.checkpoint(() => done()),
-      refuse: (_costBytes, done) => this.#refuse(done),
+      refuse: (_costBytes, done) => done(this.#refuse()),
       busy: failure('disk-full', 'the write does not fit on the disk of this server yet'),
     })
     this.#reserving = tasks.begin({
@@ -85,6 +85,11 @@ export class StorageGuard {
       this.#waitingCount--
       done(refusal)
     })
+  }
+
+  /** The same for a write that cannot wait. */
+  refusalOf(costBytes: number): Failure | undefined {
+    return this.#fit(costBytes) === 'full' ? this.#refuse() : undefined
   }
 
   close(): void {
@@ -152,15 +157,10 @@ export class StorageGuard {
     )
   }
 
-  #refuse(done: Admitted): void {
+  #refuse(): Failure {
     this.#checkDisk()
     this.#warnOfFullDisk()
-    done(
-      failure(
-        'disk-full',
-        'cannot write: the disk of this server is full, but for a reserve for deletes and compaction',
-      ),
-    )
+    return failure('disk-full', 'cannot write: the disk of this server is full, but for a reserve for deletes')
   }
 
   #onCompacted(name: string, revision: number): void {

@@ -8,7 +8,7 @@ import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
 import type { DiskSpace, World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
-import { walBudgetBytes, type DiskUsage } from './disk-budget.ts'
+import { dirtyBudgetBytes, walBudgetBytes, type DiskUsage } from './disk-budget.ts'
 import { createDiskMeter } from './disk-meter.ts'
 import { ReserveFile } from './reserve-file.ts'
 import type { ServerOptions } from '../types.ts'
@@ -70,6 +70,7 @@ export function openStorage(
     checkpointBytes: tuning?.checkpointBytes ?? memory.checkpointBytes,
     checkpointDelayMs: tuning?.checkpointDelayMs ?? LIMITS.checkpointDelayMs,
     maxOverlayBytes: tuning?.maxOverlayBytes ?? memory.maxOverlayBytes,
+    dirtyBudgetBytes: () => dirtyBudgetBytes(opened?.diskUsage()),
     onPressure(isUnderPressure: boolean) {
       if (listeners.size > 0)
         world.diagnostics.log(isUnderPressure ? 'warn' : 'info', 'engine-pressure', { under: isUnderPressure })

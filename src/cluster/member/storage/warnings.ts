@@ -2,6 +2,10 @@
 import type { World } from '../../../platform/world/index.ts'
 import type { ServerEvent } from '../types.ts'
 
+/** Above the fraction at which the default compaction discards all history that it may. */
+const FILLING_FRACTION = 4 / 5
+const FILLING_ENDS_FRACTION = 2 / 3
+
 type StorageWarningCode = NonNullable<Extract<ServerEvent, { type: 'warning' }>['code']>
 
 export type WarningHost = { readonly world: World; readonly onEvent: (event: ServerEvent) => void }
@@ -25,3 +29,13 @@ export function createWarnings({ world, onEvent }: WarningHost): StorageWarnings
 }
 
 export const mebibytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`
+
+export function warnIfQuotaFills(warnings: StorageWarnings, name: string, usedBytes: number, limitBytes: number): void {
+  if (usedBytes < limitBytes * FILLING_ENDS_FRACTION) warnings.clear('quota-filling')
+  if (usedBytes < limitBytes * FILLING_FRACTION) return
+  const use = `the space ${name} uses ${mebibytes(usedBytes)} of its quota of ${mebibytes(limitBytes)}`
+  warnings.raise(
+    'quota-filling',
+    `${use}. Raise that, delete data, or shorten the retention of history if you have set one.`,
+  )
+}

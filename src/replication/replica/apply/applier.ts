@@ -30,6 +30,7 @@ import {
   type AppliedState,
   type LoadedState,
 } from './apply-command.ts'
+import { sliceSteps } from './slice-steps.ts'
 import { createLogCompaction, type LogCompaction } from '../maintenance/log-compaction.ts'
 import { createMembers, type Members } from '../members/members.ts'
 import { createVersionGcScheduler, type VersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
@@ -62,7 +63,6 @@ const ENTRIES_PER_CLOCK = 32
 const BYTES_PER_CLOCK = 65_536
 /** Maximum bytes per read from the WAL. */
 const READ_BYTES = 1024 * 1024
-const STEPS_PER_SLICE = 5_000
 
 export type ApplierHandlers = {
   /** Returns log entries that the Raft core still holds in memory. */
@@ -441,7 +441,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const indexAfter = (): LogIndex => entries[batch.count - 1]?.index ?? state.appliedIndex
   environment.engine.applyBatch(options.group, indexAfter, (engineWriter) => {
     const writer = state.journal?.observe(engineWriter) ?? engineWriter
-    batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, responses)
+    batch = applyBatch(state, entries, { writer, left: sliceSteps(options) }, responses)
     state.store.saveCount(writer)
     for (const changed of state.windows.takeChanged()) {
       writer.put(recordKey(options.space, 'window', u64(changed.server)), changed.bytes)
@@ -521,7 +521,7 @@ function rollBackIncompleteWrite(state: ApplierState): void {
   state.environment.engine.applyBatch(
     group,
     () => state.appliedIndex,
-    (writer) => store.takeBackLeftovers({ writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }),
+    (writer) => store.takeBackLeftovers({ writer, left: sliceSteps(options) }),
   )
   notifyWholeWaiters(state)
   handlers.wake()

@@ -63,14 +63,8 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     case 'doBatched':
     case 'doControlled':
     case 'doOrdered':
-    case 'doPacked': {
-      const request = DO_REQUEST.decode(command.body)
-      const withPacking = command.kind === 'doPacked'
-      const withJobOrder = withPacking || command.kind === 'doOrdered'
-      const withFlowControl = withJobOrder || command.kind === 'doControlled'
-      const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking }
-      return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
-    }
+    case 'doPacked':
+      return queueTxnOf(command)
     case 'doUnpack': {
       const features = { withBatches: true, withFlowControl: true, withJobOrder: true, withPacking: true }
       const request = unpackingStep(command.body)
@@ -123,6 +117,15 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     default:
       return command.kind satisfies never
   }
+}
+
+function queueTxnOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
+  const request = DO_REQUEST.decode(command.body)
+  const withPacking = command.kind === 'doPacked'
+  const withJobOrder = withPacking || command.kind === 'doOrdered'
+  const withFlowControl = withJobOrder || command.kind === 'doControlled'
+  const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking }
+  return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
 }
 
 /**

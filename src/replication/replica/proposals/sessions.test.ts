@@ -5,7 +5,7 @@ import { RESULTS_PER_SESSION, sessionIdAfter, SHARD_STEP } from '../../../protoc
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { txnOf } from '../spaces/intents.testkit.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
-import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, fingerprintOf, cacheResult } from './sessions.ts'
+import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, fingerprintOf, cacheResult, dropResponses } from './sessions.ts'
 
 const requestFingerprint = fingerprintOf.bind(undefined, nodeChecksums)
 
@@ -14,6 +14,7 @@ const SPACE = 1 as SpaceId
 function createTable(): {
   apply(id: string, sequence: number, body?: Uint8Array, print?: number): string
   readonly applied: number
+  drop(id: string, beforeRevision: number): void
   /** The message of the last rejection. */
   readonly reason: string
 } {
@@ -21,6 +22,7 @@ function createTable(): {
   let index = 0
   let reason = ''
   return {
+    drop: (id, beforeRevision) => dropResponses(engine, engine.writer, SPACE, { beforeRevision, sessions: [utf8(id)] }),
     get applied() {
       return index
     },
@@ -45,6 +47,15 @@ function createTable(): {
 }
 
 describe('sessions', () => {
+  test('a request whose old response is dropped never runs again', () => {
+    const table = createTable()
+    const applyAll = (): string[] =>
+      [0, 100, 1_000, 1_000].map((size, i) => table.apply('a', i + 1, new Uint8Array(size)))
+    applyAll()
+    table.drop('a', 4)
+    assert.deepEqual(applyAll(), ['again at 1', 'session-stale', 'session-stale', 'again at 4'])
+  })
+
   test('a repeated request gets the first result, whatever came in between', () => {
     const table = createTable()
     assert.equal(table.apply('a', 2), 'new')

@@ -3,6 +3,7 @@
  * queue again. It is a cache, and no part of the replicated state.
  */
 import { compareBytes, EMPTY, latin1 } from '../../../platform/base/index.ts'
+import type { CountIndex } from './count-index.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
 
 /** The most queues that are tracked, and that one call searches. */
@@ -10,8 +11,8 @@ const MAX_QUEUES = 2_000
 
 type QueueSource = {
   readonly visitQueues: (from: Uint8Array, visit: (queue: IndexedQueue) => boolean) => void
-  /** 0 for an empty queue. Those with a higher number are listed first. */
-  readonly urgencyOf: (queue: IndexedQueue) => number
+  readonly firstReady: (prefix: Uint8Array) => number | undefined
+  readonly counts: Pick<CountIndex, 'totals'>
 }
 
 export class BusyQueues {
@@ -39,12 +40,20 @@ export class BusyQueues {
     this.#last = undefined
     const busy: { readonly queue: IndexedQueue; readonly urgency: number }[] = []
     for (const [name, queue] of this.#candidates) {
-      const urgency = this.#source.urgencyOf(queue)
+      const urgency = this.#urgencyOf(queue)
       if (urgency > 0) busy.push({ queue, urgency })
       else this.#candidates.delete(name)
     }
     busy.sort((a, b) => b.urgency - a.urgency || compareBytes(a.queue.prefix, b.queue.prefix))
     return busy.map(({ queue }) => queue)
+  }
+
+  /** 2 if jobs wait, 1 if the queue has other jobs, schedules or workers, and otherwise 0. */
+  #urgencyOf(queue: IndexedQueue): number {
+    if (!queue.isCounted) return this.#source.firstReady(queue.prefix) === undefined ? 0 : 2
+    const { jobs, claims, segments, held, dead, others } = this.#source.counts.totals(queue)
+    if (jobs > claims || segments > 0) return 2
+    return jobs + held + dead + others > 0 ? 1 : 0
   }
 
   #searchSome(): void {
@@ -56,7 +65,7 @@ export class BusyQueues {
     let left = MAX_QUEUES
     this.#source.visitQueues(from, (queue) => {
       if (left-- === 0) this.#searchFrom = queue.prefix
-      else if (this.#source.urgencyOf(queue) > 0) this.onChanged(queue)
+      else if (this.#urgencyOf(queue) > 0) this.onChanged(queue)
       return this.#searchFrom === undefined
     })
   }

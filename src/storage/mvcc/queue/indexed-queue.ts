@@ -110,3 +110,9 @@ export type QueueKey = { readonly queue: IndexedQueue; readonly section: Section
 export const DUE_ITEM: RegExp = /^\d{15}-./s
 /** Number of zero-padded digits of the timestamp in a delayed job's key, `due/TIME-ID`. */
 export const TIME_DIGITS = 15
+
+export type WaitingSegment = {
+  readonly name: string
+  /** The number of waiting jobs. It may be too low if some were cancelled. */
+  readonly count: number
+}

@@ -61,7 +61,7 @@ import { PackingNotes, type RetainedRevisions } from './packing-notes.ts'
 import { storedBatch, storedSegment } from './stored-jobs.ts'
 import { FinishedIndex } from './finished-index.ts'
 import { GroupIndex } from './group-index.ts'
-import type { IndexedQueue, QueueKey, Section } from './indexed-queue.ts'
+import type { IndexedQueue, QueueKey, Section, WaitingSegment } from './indexed-queue.ts'
 import { DUE_ITEM, isBackfilling, lacksRanks, sectionAt, sectionKey, SECTIONS } from './indexed-queue.ts'
 import { LaneIndex } from './lane-index.ts'
 import { Neighbours } from './neighbours.ts'
@@ -95,12 +95,6 @@ const ORDER_SECTIONS = ['about', 'done', 'why'] as const
 /** The sections that no list of this file follows. */
 const UNLISTED: ReadonlySet<Section> = new Set(['later', 'groups', 'dead', 'ticks', 'timetable', 'bullmq'])
 export type QueueList = keyof typeof LIST
-
-export type WaitingSegment = {
-  readonly name: string
-  /** The number of waiting jobs. It may be too low if some were cancelled. */
-  readonly count: number
-}
 
 type Features = Readonly<Record<'withBatches' | 'withFlowControl' | 'withJobOrder' | 'withPacking', boolean>>
 
@@ -380,14 +374,6 @@ export class QueueIndex {
     removeQueue(this.#reader, writer, this.#space, queue)
     this.packing.forget(writer, queue)
     this.#last = undefined
-  }
-
-  /** 2 if jobs wait, 1 if the queue has other jobs, schedules or workers, and otherwise 0. */
-  urgencyOf(queue: IndexedQueue): number {
-    if (!queue.isCounted) return this.firstReady(queue.prefix) === undefined ? 0 : 2
-    const { jobs, claims, segments, held, dead, others } = this.counts.totals(queue)
-    if (jobs > claims || segments > 0) return 2
-    return jobs + held + dead + others > 0 ? 1 : 0
   }
 
   #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {

@@ -27,7 +27,7 @@ export type QueueMetrics = {
 }
 
 type MeasuredStore = Pick<VersionSource, 'deadIntervals'> & { readonly revision: number }
-type Source = VersionSource & { readonly space: SpaceId; readonly revision: number }
+type MetricsSource = VersionSource & { readonly space: SpaceId; readonly revision: number }
 
 /** Maximum queues reported, and maximum repeating jobs across all queues. */
 const MAX_QUEUES = 100
@@ -90,7 +90,11 @@ export function readQueueMetrics(
 }
 
 /** Busy queues come first. Idle ones fill the rest, so that their series continue, unless they have no key left. */
-function reportedQueues(source: Source, index: QueueIndex, busy: readonly IndexedQueue[]): readonly Uint8Array[] {
+function reportedQueues(
+  source: MetricsSource,
+  index: QueueIndex,
+  busy: readonly IndexedQueue[],
+): readonly Uint8Array[] {
   const prefixes = new Map(busy.slice(0, MAX_QUEUES).map(({ number, prefix }) => [number, prefix]))
   let left = MAX_QUEUES
   index.visitQueues(new Uint8Array(0), (queue) => {
@@ -102,7 +106,7 @@ function reportedQueues(source: Source, index: QueueIndex, busy: readonly Indexe
   return Array.from(prefixes.values()).sort(compareBytes)
 }
 
-function mayHaveKeys(source: Source, queue: IndexedQueue): boolean {
+function mayHaveKeys(source: MetricsSource, queue: IndexedQueue): boolean {
   let isFound = false
   const interval = versionInterval(source.space, queue.prefix, prefixEndOf(queue))
   const rest = visitLive(source, interval, source.revision, { left: MAX_SCAN_STEPS }, () => !(isFound = true))
@@ -122,7 +126,7 @@ function firstDueMs(index: QueueIndex, queue: IndexedQueue | undefined): number 
 }
 
 /** Whether a worker waits or has a job. True also if that would cost too much to find out. */
-function hasWorker(source: Source, index: QueueIndex, queue: IndexedQueue | undefined): boolean {
+function hasWorker(source: MetricsSource, index: QueueIndex, queue: IndexedQueue | undefined): boolean {
   if (queue === undefined) return true
   const { space, revision } = source
   let isFound = false
@@ -145,7 +149,7 @@ function hasWorker(source: Source, index: QueueIndex, queue: IndexedQueue | unde
 }
 
 /** Adds up what workers publish as `hung/LEASE` (client/queue/worker/hung-handlers.ts). */
-function countHungHandlers(source: Source, prefix: Uint8Array): number {
+function countHungHandlers(source: MetricsSource, prefix: Uint8Array): number {
   const { space, revision } = source
   const [from, to] = [concatBytes([prefix, utf8('hung/')]), concatBytes([prefix, utf8('hung0')])]
   let count = 0

@@ -28,7 +28,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { MAX_PACKED_COUNTED } from '../limits.ts'
 import { packedOrder } from './job-priority.ts'
-import type { WaitingSegment } from './queue-index.ts'
+import type { WaitingSegment } from './indexed-queue.ts'
 import { changedTwice, cursorKey, keyOf, live, type PackedWrite, type Queue, type QueueWrite } from './queue-keys.ts'
 import { storedSegment } from './stored-jobs.ts'
 import type { Work } from '../time-slice.ts'

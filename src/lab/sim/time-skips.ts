@@ -15,10 +15,10 @@ const DEADLINE_MS = 1_000
 /** Up to this length, a timer of Skein's client is taken for a poll or ping, which is not worth stopping for. */
 const POLL_MS = 60_000
 
-type Incarnation = { readonly alive: boolean }
+type SkippingProcess = { readonly alive: boolean }
 
 export class Skipper {
-  readonly #participants = new Map<SkipParticipant, Incarnation>()
+  readonly #participants = new Map<SkipParticipant, SkippingProcess>()
   readonly #applicationWorlds = new WeakMap<World, World>()
   #skippedMs = 0
   #isInClient = false
@@ -31,7 +31,7 @@ export class Skipper {
   }
 
   /** A process's own clock, which servers use: only its wall time jumps. */
-  wrapClock(clock: Clock, incarnation: Incarnation): Clock {
+  wrapClock(clock: Clock, incarnation: SkippingProcess): Clock {
     const join = (participant: SkipParticipant): (() => void) => {
       this.#participants.set(participant, incarnation)
       return () => void this.#participants.delete(participant)

@@ -1,0 +1,169 @@
+/** What a server does without an operator: it disarms its alarm, warns, spares pinned history, and sweeps. */
+import assert from 'node:assert/strict'
+import { connectClient, type Client } from '../../../client/index.ts'
+import { clusterTest as clientTest, type Scene } from '../../../client/simulated.testkit.ts'
+import { httpGet } from '../../../lab/http-get.ts'
+import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
+import { pinName, pinLeaseId } from '../../../protocol/wire/index.ts'
+import { clusterTest, type ClusterTest } from '../scenario.testkit.ts'
+
+const VALUE = 'x'.repeat(20_000)
+const QUOTA = { quotaBytes: 1_000_000 }
+const MINUTE_MS = 60_000
+
+const connect = ({ simulation, cluster }: ClusterTest): Client =>
+  connectClient(simulation.process('application').world, { endpoints: cluster.endpoints })
+
+async function fill(it: ClusterTest, client: Client): Promise<void> {
+  const putForEver = async (): Promise<void> => {
+    for (let i = 10; ; i++) await Promise.all([client.put(`rows/${i}`, VALUE), it.simulation.sleep(1_500)])
+  }
+  await assert.rejects(putForEver, { code: 'quota-exceeded' })
+}
+
+for (const [name, space, server] of [
+  ['by default', 'default', {}],
+  ['in a second space', 'orders', {}],
+  ['with a retention', 'default', { autoCompaction: { mode: 'periodic', retentionMs: 10_000 } }],
+] as const)
+  clusterTest(
+    `the alarm is disarmed only once there is room, ${name}`,
+    { servers: 1, server: { ...QUOTA, ...server, isEmbedded: true } },
+    async (it) => {
+      const root = connect(it)
+      await it.simulation.sleep(3_000)
+      if (space !== 'default') await root.spaces.create(space)
+      const client = space === 'default' ? root : root.space(space)
+      for (const round of [1, 2]) {
+        await fill(it, client)
+        await client.deleteRange({ key: 'rows/10', rangeEnd: 'rows/12' })
+        await it.simulation.sleep(MINUTE_MS)
+        await assert.rejects(client.put('a', ''), { code: 'quota-exceeded' })
+        await client.deleteRange({ prefix: 'rows/' })
+        await it.simulation.sleep(MINUTE_MS)
+        await client.put('a', VALUE)
+        for (const code of ['quota-filling', 'quota-exceeded'])
+          assert.equal(it.count('storage-warning', { code }), round, code)
+      }
+    },
+  )
+
+clusterTest('a standalone server keeps its alarm', { servers: 1, server: QUOTA }, async (it) => {
+  await it.leader()
+  const client = connect(it)
+  await fill(it, client)
+  await client.deleteRange({ prefix: 'rows/' })
+  await it.compact(await it.leader())
+  await it.simulation.sleep(MINUTE_MS)
+  await assert.rejects(client.put('a', ''), { code: 'quota-exceeded' })
+})
+
+clusterTest('the leader disarms the alarm of a server that is down', { server: { autoDisarm: true } }, async (it) => {
+  const [follower = assert.fail()] = await it.followers()
+  const memberId = follower.running?.memberId ?? 0n
+  follower.crash()
+  await connect(it).maintenance.raise({ memberId, alarm: ALARM_TYPE.nospace })
+  await it.until('the alarm is disarmed', () => it.count('alarm-disarmed') === 1)
+  assert.equal(await it.put(await it.leader(), 'a', ''), 'ok')
+})
+
+clusterTest('a filling disk compacts neither a small history nor a pinned one', { servers: 1 }, async (it) => {
+  const client = connect(it)
+  const { disk } = (await it.leader()).process
+  await it.simulation.sleep(3_000)
+  const oldestWith = async (otherBytes: number): Promise<number> => {
+    disk.countStoreAs(() => otherBytes)
+    disk.capacityBytes = disk.usedBytes + 3_000_000
+    await it.simulation.sleep(20_000)
+    disk.capacityBytes = Number.POSITIVE_INFINITY
+    return (await client.historyBounds()).oldestRevision
+  }
+  const { revision } = await client.put('record', '')
+  for (let i = 0; i < 12; i++) await client.put('record', new Uint8Array(1_000_000))
+  assert.ok((await oldestWith(2 ** 30)) <= revision, 'other programs have filled the disk')
+  assert.equal(it.count('storage-warning', { code: 'disk-filling' }), 1)
+  const pin = await client.grantLease(600, { id: pinLeaseId(1), holder: pinName(revision) })
+  assert.ok((await oldestWith(12_000_000)) <= revision)
+  assert.equal(it.count('history-not-cleared'), 0)
+  await pin.revoke()
+  assert.ok((await oldestWith(12_000_000)) > revision)
+})
+
+async function reportedQueues({ simulation, cluster }: Scene): Promise<readonly unknown[]> {
+  await simulation.sleep(10_000)
+  const { world } = simulation.process('monitoring')
+  const body = await new Promise<string>((resolve) =>
+    httpGet(world, cluster.endpoints[0] ?? '', '/metrics', (reply) => resolve(reply?.body ?? '')),
+  )
+  return Array.from(body.matchAll(/^skein_queue_unattended_seconds\{.*queue="(.*?)"/gm), ([, name]) => name)
+}
+
+async function useQueue(client: Client, name: string, value: string = 'row'): Promise<void> {
+  const queue = client.queue(name)
+  await queue.push(value)
+  const worker = queue.work(() => undefined)
+  while ((await queue.size()) > 0);
+  await worker.stop()
+}
+
+async function compactAll({ clients: [client], simulation }: Scene): Promise<void> {
+  await simulation.sleep(2 * MINUTE_MS)
+  await client.compact((await client.put('last', '')).revision, { physical: true })
+}
+
+clientTest('a waiting job has metrics behind a hundred finished queues, also after a restart', async (scene) => {
+  const [client] = scene.clients
+  await reportedQueues(scene)
+  for (let i = 0; i < 101; i++) await useQueue(client, `import-${i}`)
+  await client.queue('mails').push('waits')
+  assert.ok((await reportedQueues(scene)).includes('mails'))
+  for (const server of scene.cluster.servers) {
+    server.stop()
+    server.start()
+  }
+  assert.ok((await reportedQueues(scene)).includes('mails'))
+})
+
+clientTest('only a queue without keys, settings and history is swept, and it works again', async (scene) => {
+  const [client] = scene.clients
+  const finished = client.queue('finished')
+  await finished.push('first')
+  for (const name of ['finished', 'configured', 'waiting', 'shared', 'purged']) await useQueue(client, name)
+  await client.queue('configured').configure({ keepDead: '1d' })
+  await client.queue('waiting').push('stays')
+  await client.put('shared/note', 'of the application')
+  await client.queue('purged').push('comes back')
+  await compactAll(scene)
+  const { newestRevision } = await client.historyBounds()
+  await client.queue('purged').purge()
+  await scene.simulation.sleep(3 * MINUTE_MS)
+  assert.deepEqual(await reportedQueues(scene), ['configured', 'purged', 'shared', 'waiting'])
+  assert.equal((await client.range({ prefix: 'finished/' })).count, 0)
+
+  await client.undo({ prefix: 'purged/', revision: newestRevision })
+  assert.equal((await client.queue('purged').take()).value, 'comes back')
+  await finished.push('again')
+  assert.ok((await reportedQueues(scene)).includes('finished'))
+  assert.equal((await finished.take()).value, 'again')
+})
+
+for (const beginsAsOlder of [false, true])
+  clientTest(
+    beginsAsOlder ? 'an older feature level keeps cached responses' : 'cached responses are erased after their history',
+    async (scene) => {
+      const [client] = scene.clients
+      const [{ process, address } = assert.fail()] = scene.cluster.servers
+      const isStoredAfter = async (ms: number): Promise<boolean> => {
+        await scene.simulation.sleep(ms)
+        await client.maintenance.defragment(address)
+        await scene.simulation.sleep(100)
+        return process.disk.files().some(({ path }) => Buffer.from(process.disk.peek(path) ?? []).includes('secret'))
+      }
+      await useQueue(client, 'mails', 'secret'.repeat(100))
+      await client.put('key', 'secret')
+      await client.deleteRange({ key: 'key', prevKv: true })
+      await compactAll(scene)
+      assert.deepEqual([await isStoredAfter(9 * MINUTE_MS), await isStoredAfter(3 * MINUTE_MS)], [true, beginsAsOlder])
+    },
+    { beginsAsOlder },
+  )
