@@ -15,6 +15,9 @@ export const LOCK = '-lock'
 export const CHAIN_KEY: Uint8Array = Uint8Array.of(1)
 export const CHAIN_START = 1
 
+const FIRST_MAP_BYTES = 2 ** 33
+const ENOMEM = 12
+
 export type Slot = Database<Stored, Uint8Array>
 
 export type Databases = {
@@ -34,7 +37,7 @@ export type Databases = {
 
 export function openDatabases(world: World, directory: string, name: string, isNew = false): Databases {
   const path = `${directory}/${name}`
-  const root = openLibrary<Uint8Array, Uint8Array>({
+  const root = openMapped({
     ...BINARY,
     path,
     noSubdir: true,
@@ -66,6 +69,19 @@ export function openDatabases(world: World, directory: string, name: string, isN
   const verify: Databases['verify'] = (key, stored) => verifyValue(world.checksum, key, stored, path)
   const sizes = { wholeBytes: undefined, inUseBytes: undefined }
   return { name, path, root, slots, chain, transaction: changesOf(slots), reading, verify, whenReported, sizes }
+}
+
+/**
+ * The library keeps each map that the file outgrows, and a page counts towards the resident size once for every map. So
+ * the first is large, which takes only address space, unless that is limited (`ulimit -v`).
+ */
+function openMapped(options: Parameters<typeof openLibrary>[0]): Databases['root'] {
+  try {
+    return openLibrary({ ...options, mapSize: FIRST_MAP_BYTES })
+  } catch (error) {
+    if ((error as { readonly code?: unknown }).code !== ENOMEM) throw error
+    return openLibrary(options)
+  }
 }
 
 function changesOf(slots: readonly Slot[]): StoreTransaction {
