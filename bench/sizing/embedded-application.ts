@@ -20,7 +20,7 @@ const { client } = server
 
 if (kind === 'pushes') {
   const queue = client.queue('mails')
-  const worker = queue.work(() => undefined)
+  const worker = queue.work(async () => undefined)
   for (let i = 0; i < count; i++) await queue.push({ to: `user${i}@example.com` })
   await worker.stop()
 } else {

@@ -1,6 +1,7 @@
 /** The bugs that tests and scenarios must detect. `skein lab mutants` plants each in a copy of the source. */
 import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { ADVICE_MUTANTS } from './mutants/advice.ts'
+import { AGEING_MUTANTS } from './mutants/ageing.ts'
 import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
@@ -116,6 +117,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MANY_OBJECTS_MUTANTS,
   ...PACK_MUTANTS,
   ...MAINTENANCE_MUTANTS,
+  ...AGEING_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
   ...BUCKET_CLIENT_MUTANTS,

@@ -119,9 +119,10 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
 
   const updatePressure = (): void => {
     const now = overlayBytes() > Math.min(options.maxOverlayBytes, options.dirtyBudgetBytes?.() ?? Infinity)
+    // The limit may be below `checkpointBytes`.
+    if (now && !isClosed && checkpoints.frozen === undefined) checkpoints.start()
     if (now === engine.underPressure) return
     engine.underPressure = now
-    if (now && !isClosed) checkpoints.start()
     options.onPressure(now)
   }
 

@@ -22,31 +22,31 @@ async function fill(it: ClusterTest, client: Client): Promise<void> {
 }
 
 for (const [name, space, server] of [
-  ['by default', 'default', {}],
-  ['in a second space', 'orders', {}],
-  ['with a retention', 'default', { autoCompaction: { mode: 'periodic', retentionMs: 10_000 } }],
+  ['the alarm is disarmed only once there is room, by default', 'default', {}],
+  ['the alarm of a second space is disarmed likewise', 'orders', {}],
+  [
+    'with a retention, the alarm is disarmed without a defragmentation',
+    'default',
+    { autoCompaction: { mode: 'periodic', retentionMs: 10_000 } },
+  ],
 ] as const)
-  clusterTest(
-    `the alarm is disarmed only once there is room, ${name}`,
-    { servers: 1, server: { ...QUOTA, ...server, isEmbedded: true } },
-    async (it) => {
-      const root = connect(it)
-      await it.simulation.sleep(3_000)
-      if (space !== 'default') await root.spaces.create(space)
-      const client = space === 'default' ? root : root.space(space)
-      for (const round of [1, 2]) {
-        await fill(it, client)
-        await client.deleteRange({ key: 'rows/10', rangeEnd: 'rows/12' })
-        await it.simulation.sleep(MINUTE_MS)
-        await assert.rejects(client.put('a', ''), { code: 'quota-exceeded' })
-        await client.deleteRange({ prefix: 'rows/' })
-        await it.simulation.sleep(MINUTE_MS)
-        await client.put('a', VALUE)
-        for (const code of ['quota-filling', 'quota-exceeded'])
-          assert.equal(it.count('storage-warning', { code }), round, code)
-      }
-    },
-  )
+  clusterTest(name, { servers: 1, server: { ...QUOTA, ...server, isEmbedded: true } }, async (it) => {
+    const root = connect(it)
+    await it.simulation.sleep(3_000)
+    if (space !== 'default') await root.spaces.create(space)
+    const client = space === 'default' ? root : root.space(space)
+    for (const round of [1, 2]) {
+      await fill(it, client)
+      await client.deleteRange({ key: 'rows/10', rangeEnd: 'rows/12' })
+      await it.simulation.sleep(MINUTE_MS)
+      await assert.rejects(client.put('a', ''), { code: 'quota-exceeded' })
+      await client.deleteRange({ prefix: 'rows/' })
+      await it.simulation.sleep(MINUTE_MS)
+      await client.put('a', VALUE)
+      for (const code of ['quota-filling', 'quota-exceeded'])
+        assert.equal(it.count('storage-warning', { code }), round, code)
+    }
+  })
 
 clusterTest('a standalone server keeps its alarm', { servers: 1, server: QUOTA }, async (it) => {
   await it.leader()
@@ -101,7 +101,7 @@ async function reportedQueues({ simulation, cluster }: Scene): Promise<readonly 
 async function useQueue(client: Client, name: string, value: string = 'row'): Promise<void> {
   const queue = client.queue(name)
   await queue.push(value)
-  const worker = queue.work(() => undefined)
+  const worker = queue.work(async () => undefined)
   while ((await queue.size()) > 0);
   await worker.stop()
 }

@@ -27,7 +27,7 @@ export async function prepareLoads(client: Client): Promise<void> {
 /** Works until one job has completed or is dead. */
 async function workOne<T>(
   queue: JobQueue<T>,
-  handler: Parameters<JobQueue<T>['work']>[0] = () => undefined,
+  handler: Parameters<JobQueue<T>['work']>[0] = async () => undefined,
 ): Promise<void> {
   let onFinished: (() => void) | undefined
   const worker = queue.work(handler, {

@@ -1,0 +1,224 @@
+/** Mutants of what keeps an unattended server small and fast. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const AGEING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'history-ignores-disk',
+    bug: 'history is compacted only by the quota, and fills a small disk',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-compactor.ts',
+        text: 'if (budgetBytes === Number.POSITIVE_INFINITY) return',
+        replacement: 'if (budgetBytes > 0) return',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-writes',
+    seeds: 2,
+  },
+  {
+    name: 'wal-ignores-disk',
+    bug: 'the WAL keeps its entries whatever the disk has free',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-budget.ts',
+        text: 'const WAL_FRACTION = 1 / 8',
+        replacement: 'const WAL_FRACTION = 1_000',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-writes',
+    seeds: 2,
+  },
+  {
+    name: 'ranges-read-tombstones',
+    bug: 'every range reads all deleted keys again',
+    edits: [
+      {
+        file: 'src/storage/mvcc/dead-intervals.ts',
+        text: 'const MIN_KEYS = 4',
+        replacement: 'const MIN_KEYS = Infinity',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-reads',
+    seeds: 2,
+  },
+  {
+    name: 'lease-for-each-ttl',
+    bug: 'each computed TTL gets its own lease',
+    edits: [
+      {
+        file: 'src/client/leases/ttl-leases.ts',
+        text: 'const SIGNIFICANT_BITS = 6',
+        replacement: 'const SIGNIFICANT_BITS = 32',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-records',
+    seeds: 2,
+  },
+  {
+    name: 'alarm-outlasts-its-cause',
+    bug: 'an embedded server stays read-only although it has room',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/quota-monitor.ts',
+        text: 'const DISARM_FRACTION = 7 / 8',
+        replacement: 'const DISARM_FRACTION = 0',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-writes',
+    seeds: 2,
+  },
+  {
+    name: 'finished-queue-stays-indexed',
+    bug: 'the index of a finished queue stays for ever',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/finished-queues.ts',
+        text: '  queues.unregister(write.writer, queue)\n',
+        replacement: '',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-records',
+    seeds: 2,
+  },
+  {
+    name: 'put-stays-in-dead-interval',
+    bug: 'ranges skip a key that was created among tombstones',
+    edits: [
+      {
+        file: 'src/storage/mvcc/write.ts',
+        text: 'deadIntervals.onCreated(record)',
+        replacement: 'deadIntervals.find(record)',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/dead-intervals.test.ts',
+      name: 'ranges agree with a model under puts, deletes, rollbacks and compactions',
+    },
+  },
+  {
+    name: 'rollback-stays-in-dead-interval',
+    bug: 'ranges skip a key whose deletion was rolled back',
+    edits: [
+      {
+        file: 'src/storage/mvcc/rollback.ts',
+        text: 'deadIntervals.onCreated(record)',
+        replacement: 'deadIntervals.find(record)',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/dead-intervals.test.ts',
+      name: 'ranges agree with a model under puts, deletes, rollbacks and compactions',
+    },
+  },
+  {
+    name: 'old-range-skips-later-deletion',
+    bug: 'a range at an older revision misses keys that were deleted since',
+    edits: [
+      {
+        file: 'src/storage/mvcc/dead-intervals.ts',
+        text: 'if (known.revision <= this.#revision) return known',
+        replacement: 'if (known.revision > 0) return known',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/dead-intervals.test.ts',
+      name: 'ranges agree with a model under puts, deletes, rollbacks and compactions',
+    },
+  },
+  {
+    name: 'small-history-is-compacted',
+    bug: 'history is lost when other programs fill the disk',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-budget.ts',
+        text: 'const LARGE_HISTORY_FRACTION = 1 / 16',
+        replacement: 'const LARGE_HISTORY_FRACTION = 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'a filling disk compacts neither a small history nor a pinned one',
+    },
+  },
+  {
+    name: 'disarms-without-hysteresis',
+    bug: 'the alarm is disarmed just below the quota',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/quota-monitor.ts',
+        text: 'const DISARM_FRACTION = 7 / 8',
+        replacement: 'const DISARM_FRACTION = 1',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'the alarm is disarmed only once there is room, by default',
+    },
+  },
+  {
+    name: 'sweep-deletes-user-settings',
+    bug: 'the sweep deletes the settings that a user gave an empty queue',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/finished-queues.ts',
+        text: 'Object.keys(settings).every(',
+        replacement: 'Object.keys(settings).some(',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'only a queue without keys, settings and history is swept, and it works again',
+    },
+  },
+  {
+    name: 'finished-queues-hide-busy-one',
+    bug: 'metrics miss a queue that became busy behind a hundred others',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/queue-metrics.ts',
+        text: 'busy.slice(0, MAX_QUEUES)',
+        replacement: 'busy.slice(0, 0)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'a waiting job has metrics behind a hundred finished queues, also after a restart',
+    },
+  },
+  {
+    name: 'purge-keeps-applied-entries',
+    bug: 'a defragmentation leaves deleted values in the WAL',
+    edits: [
+      {
+        file: 'src/replication/replica/maintenance/log-compaction.ts',
+        text: '      released = newest\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'cached responses are erased after their history',
+    },
+  },
+  {
+    name: 'idle-events-subscribe-again',
+    bug: 'each poll of a quiet queue subscribes to the same pending promise',
+    edits: [
+      {
+        file: 'src/client/bullmq/events.ts',
+        text: 'tail.wake = () => over.abort()',
+        replacement: 'void next.then(() => over.abort(), () => over.abort())',
+      },
+    ],
+    test: {
+      file: 'src/client/bullmq/events.test.ts',
+      name: 'polls of a quiet queue leave no pending promises, and the next event arrives',
+    },
+  },
+]
