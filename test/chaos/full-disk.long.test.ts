@@ -8,19 +8,7 @@ import { test } from 'node:test'
 import { repository } from '../architecture/sources.ts'
 import { Skein, SkeinError } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-
-const run = (command: string, args: readonly string[]): boolean => spawnSync(command, args).status === 0
-
-const mountTmpfs = (directory: string, sizeMb: number): boolean =>
-  run('mount', ['-t', 'tmpfs', '-o', `size=${sizeMb}m`, 'tmpfs', directory])
-
-function unmountable(): string | false {
-  const directory = mkdtempSync(join(tmpdir(), 'skein-full-'))
-  const can = mountTmpfs(directory, 1)
-  if (can) run('umount', [directory])
-  rmSync(directory, { recursive: true, force: true })
-  return can ? false : 'a file system cannot be mounted here'
-}
+import { mountTmpfs, run, unmountable } from './tmpfs.testkit.ts'
 
 const title = 'a disk that fills and empties: writes are refused, reads go on, and nothing acknowledged is lost'
 test(title, { skip: unmountable() }, async () => {

@@ -1,6 +1,5 @@
 /** An embedded server with default options on a small tmpfs, whose mounting needs privileges. */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +7,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Skein, SkeinError, type Client, type EmbeddedServer, type ServerOptions } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
+import { mountTmpfs, run, unmountable } from './tmpfs.testkit.ts'
 
 const DISK_MIB = 96
 const VALUE = new Uint8Array(500_000)
@@ -20,9 +20,9 @@ type SmallDisk = {
 }
 
 function diskTest(name: string, body: (disk: SmallDisk) => Promise<void>): void {
-  test(name, async (t) => {
+  test(name, { skip: unmountable() }, async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-small-'))
-    const isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${DISK_MIB}m`, 'tmpfs', directory]).status === 0
+    assert.ok(mountTmpfs(directory, DISK_MIB))
     const servers: EmbeddedServer[] = []
     const warnings: unknown[] = []
     const onWarning = (warning: Error): void => void warnings.push((warning as NodeJS.ErrnoException).code)
@@ -30,10 +30,9 @@ function diskTest(name: string, body: (disk: SmallDisk) => Promise<void>): void 
     t.after(async () => {
       process.off('warning', onWarning)
       for (const server of servers) await server.stop()
-      if (isMounted) spawnSync('umount', ['-l', directory])
+      run('umount', ['-l', directory])
       rmSync(directory, { recursive: true, force: true })
     })
-    if (!isMounted) return t.skip('a file system cannot be mounted here')
     const listen = `127.0.0.1:${(await freePorts(1))[0]}`
     const start: SmallDisk['start'] = async (options) => {
       const server = await Skein.start({ dataDirectory: join(directory, 'data'), listen, ...options })

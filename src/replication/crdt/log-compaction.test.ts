@@ -21,7 +21,11 @@ function keptOf(count: number, sizeBytes: number, keepEntries: number): { kept: 
   const environment = {
     world: { clock: { monotonicMs: () => 0 } },
     engine: { applyBatch, durableIndex: last, appliedIndex: last },
-    log: { compact: (_group: unknown, { index }: { index: number }) => cuts.push(index) },
+    log: {
+      sizeBytes: () => 0,
+      budgetBytes: () => Number.POSITIVE_INFINITY,
+      compact: (_group: unknown, { index }: { index: number }) => cuts.push(index),
+    },
   }
   const counts = { lastIndex: 0, writtenBytes: 0, compactedBytes: 0, marks: [], floor: { index: 0, vector: new Map() } }
   const state = { options: { ...OPTIONS, keepEntries }, environment, ...counts } as unknown as CrdtState

@@ -7,7 +7,7 @@ import type { CountIndex } from './count-index.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
 
 /** The most queues that are tracked, and that one call searches. */
-const MAX_QUEUES = 2_000
+const MAX_TRACKED = 2_000
 
 type QueueSource = {
   readonly visitQueues: (from: Uint8Array, visit: (queue: IndexedQueue) => boolean) => void
@@ -30,7 +30,7 @@ export class BusyQueues {
   onChanged(queue: IndexedQueue): void {
     if (queue === this.#last) return
     this.#last = queue
-    if (this.#candidates.size < MAX_QUEUES) this.#candidates.set(latin1(queue.prefix), queue)
+    if (this.#candidates.size < MAX_TRACKED) this.#candidates.set(latin1(queue.prefix), queue)
     else this.#isIncomplete = true
   }
 
@@ -57,12 +57,12 @@ export class BusyQueues {
   }
 
   #searchSome(): void {
-    if (this.#candidates.size >= MAX_QUEUES) return
+    if (this.#candidates.size >= MAX_TRACKED) return
     if (this.#searchFrom === undefined && !this.#isIncomplete) return
     if (this.#searchFrom === undefined) this.#isIncomplete = false
     const from = this.#searchFrom ?? EMPTY
     this.#searchFrom = undefined
-    let left = MAX_QUEUES
+    let left = MAX_TRACKED
     this.#source.visitQueues(from, (queue) => {
       if (left-- === 0) this.#searchFrom = queue.prefix
       else if (this.#urgencyOf(queue) > 0) this.onChanged(queue)
