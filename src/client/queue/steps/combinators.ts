@@ -33,6 +33,8 @@ export type CombinationHost = {
   readonly deliveries: () => number
   /** Ends the calls of all ended branches. */
   readonly interrupt: () => Interrupted
+  /** Runs their clean-ups. */
+  readonly cleanUp: () => void
   /** Resolves once the decision is delivered. `onStart` runs in the turn that starts it, before any other commit. */
   readonly decide: (onStart: () => StepPlan, isRethrow: boolean) => Promise<unknown>
 }
@@ -94,6 +96,7 @@ export async function combine(host: CombinationHost, { kind, isList, bodies }: C
 
   const { winner, failures } = journal.get(name) ?? {}
   endLosers(winner)
+  host.cleanUp()
   if (winner === undefined) {
     const all = await Promise.all(values)
     return isList ? all : Object.fromEntries(bodies.map(([key], i) => [key, all[i]]))

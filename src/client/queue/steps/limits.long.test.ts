@@ -8,12 +8,13 @@ for (const [limit, resultBytes, fitting] of [
   ['exceed 16 MiB', 250_000, 67],
   ['at most 10000 steps', 0, 10_000],
 ] as const)
-  stepsTest(`an endless run is dead-lettered: ${limit}`, async ({ client, queue, work, push }) => {
+  stepsTest(`an endless run is dead-lettered: ${limit}`, async ({ client, queue, warnings, work, push }) => {
     work(async (job) => {
       for (let i = 0; ; i++) await job.step(String(i), () => 'x'.repeat(resultBytes))
     })
     await push({ attempts: 100 })
     await assert.rejects(queue.result('a', { timeoutMs: HOUR_MS }), new RegExp(limit))
+    assert.match(warnings.join('\n'), /^limit-near: .*half.*job.continue.*$/)
     assert.equal((await client.range({ prefix: 'q/steps/', keysOnly: true })).kvs.length, fitting)
   })
 

@@ -118,6 +118,7 @@ export class RunDriver {
         parent,
         enter,
         deliveries: () => this.#checks.deliveries,
+        cleanUp: () => void this.#deferred.runDue(),
         interrupt: () => this.#interrupt(),
         decide: async (onStart, isRethrow) =>
           this.#enqueue({ name, kind: combination.kind, branch: parent, onStart }, isRethrow),
@@ -345,8 +346,7 @@ export class RunDriver {
       abort(step, new SkeinError(failure('cancelled', `the branch of the step ${step.name} has ended`)))
     }
     this.#dispatch({ type: 'interrupted', names: new Set(names) })
-    // A body may still use what its branch has borrowed.
-    const returned = Promise.all(lost.flatMap(({ running }) => running ?? [])).then(async () => this.#deferred.runDue())
+    const returned = Promise.all(lost.flatMap(({ running }) => running ?? []))
     return { names, returned }
   }
 

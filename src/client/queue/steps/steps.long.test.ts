@@ -429,6 +429,22 @@ const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): read
   [/takes a function/, async (job) => job.step('a', Promise.resolve() as never)],
   [/no option "retries"/, async (job) => job.step('a', () => 1, { retries: 1 } as never)],
   [/at least one attempt/, async (job) => job.step('a', () => 1, { attempts: 0 })],
+  [/functions, not promises/, async (job) => job.race('a', { b: job.sleep('b', '1d') as never })],
+  [/job.race takes/, async (job) => job.race('a', {})],
+  [
+    /branch 1, which is missing/,
+    async (job) => job.race('a', { [job.attempt]: () => 1 }).then(async () => job.fail('again')),
+  ],
+  [
+    /b is awaited after its branch/,
+    async (job) => {
+      let leaked: Promise<void> | undefined
+      await job.race('a', { lost: () => (leaked = job.sleep('b', '1d')), won: () => 1 })
+      await leaked
+    },
+  ],
+  [/a called job.continue,/, async (job) => job.step('a', async () => job.continue(1))],
+  [/with its offset/, async (job) => job.sleepUntil('a', '2030-01-01T09:00')],
   [/not soon/, async (job) => job.sleep('a', 'soon' as never)],
   [/not Invalid Date/, async (job) => job.sleep('a', new Date(Number.NaN))],
   // @ts-expect-error -- the type refuses it too.
