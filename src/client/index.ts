@@ -85,7 +85,13 @@ export { describeFlow, flowStatus, WAIT_REASONS, waitReason, type WaitReason } f
 export { idsInOrderOfDeath, isErrorOfOneJob } from './queue/inspection/inspect.ts'
 export { describeFailure } from './queue/job-failure.ts'
 export { StepError } from './queue/steps/errors.ts'
-export { describeStep, notableChildren, stepAxis, type StepSpan } from './queue/inspection/describe-steps.ts'
+export {
+  describeStep,
+  describeSuspension,
+  notableChildren,
+  stepAxis,
+  type StepSpan,
+} from './queue/inspection/describe-steps.ts'
 export { isPending, notableSteps } from './queue/inspection/timeline.ts'
 export { findJob } from './queue/inspection/find-job.ts'
 export { mayRetry, retry } from './retry.ts'

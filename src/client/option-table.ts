@@ -359,7 +359,7 @@ const MAINTENANCE: Table<Client['maintenance']> = {
 }
 const DEAD: Table<JobQueue<unknown>['dead']> = {
   list: [0, CALL],
-  retry: [1, { ...CALL, value: true }],
+  retry: [1, { ...CALL, value: true, from: true }],
   retryAll: [0, CALL, 'rejects'],
   delete: [1, CALL],
 }

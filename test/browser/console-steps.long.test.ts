@@ -74,6 +74,31 @@ describe('the console’s page of a job', { skip: missing('chromium') }, () => {
     await isSound(tab)
   })
 
+  test('the list of delayed jobs says what a run waits for', async () => {
+    const tab = await stage.opened('#queues/default/orders/delayed')
+    await shows(tab.page, 'Suspended: waits for “paid”')
+    await isSound(tab)
+  })
+
+  test('a dead run is retried from a step, with a new value', async (t) => {
+    const queue = stage.client.queue<number>('quotes')
+    const worker = queue.work(async (job) => (await job.step('price', () => 5 * job.value)) || assert.fail('free'), {
+      onError() {},
+    })
+    t.after(async () => worker.stop())
+    await assert.rejects(queue.result(await queue.push(0, { id: 'a', attempts: 1, keepResult: '1h' })), /free/)
+    const tab = await stage.opened('#queues/default/quotes/job-a')
+    const { page } = tab
+    await page.getByLabel('Retry from').selectOption('price')
+    await page.getByRole('button', { name: 'Edit and retry' }).click()
+    await page.getByLabel('New value').fill('2')
+    await screenshot(page, 'retry-from')
+    await page.getByRole('button', { name: 'Retry with this value' }).click()
+    await page.getByLabel('Retry from').waitFor({ state: 'detached' })
+    assert.equal(await queue.result('a'), 10)
+    await isSound(tab)
+  })
+
   test('of 10,000 steps, the failed and waiting ones are shown first, and any can be found', async () => {
     await padOrder(stage.client)
     const tab = await stage.opened(ORDER)

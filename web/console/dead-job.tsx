@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { fromHex, text, toHex, utf8 } from '../../src/platform/base/index.ts'
-import { codecs, type DeadJob } from '../../src/client/index.ts'
+import { codecs, type DeadJob, type StepStatus } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { editableText } from './format.ts'
@@ -58,14 +58,20 @@ export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): 
 type Props = { readonly queue: string; readonly job: Pick<Dead, 'id' | 'value'>; readonly onDone: () => void }
 
 /** The job's value, which can be edited, and the buttons. */
-export function DeadJobActions({ queue, job, onDone }: Props): JSX.Element {
+export function DeadJobActions({
+  queue,
+  job,
+  steps = [],
+  onDone,
+}: Props & { readonly steps?: readonly StepStatus[] }): JSX.Element {
   const { ask } = usePage()
   const { dead } = useClient().queue(queue, codecs.bytes)
   const [isChanged, setChanged] = useState(false)
+  const [from, setFrom] = useState('')
   const { id, value } = job
   const at = utf8(`${queue}/dead/${id}`)
   const retry = async (): Promise<void> => {
-    await dead.retry(id)
+    await dead.retry(id, from === '' ? {} : { from })
     onDone()
   }
   const remove = async (): Promise<void> => {
@@ -76,8 +82,9 @@ export function DeadJobActions({ queue, job, onDone }: Props): JSX.Element {
   }
   return (
     <>
+      {steps.length > 0 && <StepChoice steps={steps} from={from} onChange={setFrom} />}
       {isChanged ? (
-        <Changed queue={queue} job={job} onDone={onDone} onCancel={() => setChanged(false)} />
+        <Changed queue={queue} from={from} job={job} onDone={onDone} onCancel={() => setChanged(false)} />
       ) : (
         <>
           <Formatted bytes={value} />
@@ -92,21 +99,50 @@ export function DeadJobActions({ queue, job, onDone }: Props): JSX.Element {
               Delete
             </Action>
           </div>
-          <JobCommand queue={queue} verb="retry" id={id} />
+          <JobCommand queue={queue} verb="retry" id={id} from={from} />
         </>
       )}
     </>
   )
 }
 
-function Changed({ queue, job: { id, value: old }, onDone, onCancel }: Props & { readonly onCancel: () => void }) {
-  const { dead } = useClient().queue(queue, codecs.bytes)
+type ChoiceProps = {
+  readonly steps: readonly StepStatus[]
+  readonly from: string
+  readonly onChange: (from: string) => void
+}
+
+function StepChoice({ steps, from, onChange }: ChoiceProps): JSX.Element {
+  const choices = steps.filter(({ kind, state }) => kind !== 'race' && kind !== 'all' && state !== 'interrupted')
+  return (
+    <label>
+      Retry from{' '}
+      <select value={from} onChange={({ currentTarget }) => onChange(currentTarget.value)}>
+        <option value="">where it failed, keeping all finished steps</option>
+        {choices.map(({ name }) => (
+          <option key={name} value={name}>
+            {escapeText(name)}
+          </option>
+        ))}
+      </select>
+    </label>
+  )
+}
+
+type ChangedProps = Props & { readonly from: string; readonly onCancel: () => void }
+
+function Changed({ queue, job: { id, value: old }, from, onDone, onCancel }: ChangedProps) {
+  const { ask } = usePage()
+  const jobs = useClient().queue(queue, codecs.bytes)
   const written = editableText(old)
   const [typed, setTyped] = useState(written ?? toHex(old))
   const value = written === undefined ? fromHex(typed.replaceAll(/\s/g, '')) : utf8(typed)
   const retry = async (): Promise<void> => {
     if (value === undefined) return
-    await dead.retry(id, { value })
+    const keepsSteps = from === '' && (await jobs.get(id))?.run !== undefined
+    const detail = <p>Their results come from the old value. To repeat them, choose a step on the job’s page.</p>
+    if (keepsSteps && !(await ask({ title: 'Keep the finished steps?', action: 'Keep and retry', detail }))) return
+    await jobs.dead.retry(id, { value, ...(from !== '' && { from }) })
     onDone()
   }
   return (
@@ -129,7 +165,7 @@ function Changed({ queue, job: { id, value: old }, onDone, onCancel }: Props & {
           Cancel
         </button>
       </div>
-      {value !== undefined && <JobCommand queue={queue} verb="retry" id={id} value={value} />}
+      {value !== undefined && <JobCommand queue={queue} verb="retry" id={id} value={value} from={from} />}
     </div>
   )
 }
@@ -141,14 +177,19 @@ type CommandProps = {
   readonly id?: string
   /** The new value of the job. */
   readonly value?: Uint8Array
+  /** The first step to run again, unless it is empty. */
+  readonly from?: string
 }
 
-export function JobCommand({ queue, verb, id, value }: CommandProps): JSX.Element {
+export function JobCommand({ queue, verb, id, value, from = '' }: CommandProps): JSX.Element {
   const { space } = usePage().route
   const isLong = value !== undefined && value.length > MAX_COMMAND_VALUE_BYTES
   if (isLong || (value !== undefined && editableText(value) === undefined))
     return <p class="dim">There is no equivalent one-line command.</p>
-  const options = value === undefined ? [] : [['--value', text(value)] as const]
+  const options = [
+    ...(value === undefined ? [] : [['--value', text(value)] as const]),
+    ...(from === '' ? [] : [['--from', from] as const]),
+  ]
   const words = id === undefined ? ['queue', verb, '--all-dead'] : ['queue', verb]
   const keys = id === undefined ? [utf8(queue)] : [utf8(queue), utf8(id)]
   return <Command words={words} space={space} keys={keys} takesHex={false} options={options} />

@@ -1,7 +1,7 @@
 /** Lists a queue's waiting, active, delayed or completed jobs with their data. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { type CallOptions, codecs, type JobQueue, type JobStatus } from '../../src/client/index.ts'
+import { type CallOptions, codecs, describeSuspension, type JobQueue, type JobStatus } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 import { JobColumns, JobRow, type JobSummary } from './job-row.tsx'
 import { PendingJobActions } from './pending-job.tsx'
@@ -20,7 +20,7 @@ type ListedJob = JobSummary & { readonly note: string }
 const TABS = {
   waiting: { state: 'waiting', columns: { time: 'Waiting for' } },
   active: { state: 'active', columns: { detail: 'Worker', time: 'Running for' } },
-  delayed: { state: 'delayed', columns: { detail: 'Last error', time: 'Due at' } },
+  delayed: { state: 'delayed', columns: { detail: 'Reason', time: 'Due at' } },
   completed: { state: 'done', columns: { detail: 'Attempts', time: 'Completed at' } },
 } as const
 
@@ -50,13 +50,15 @@ function cellsOf(job: Job, claimedMs: number | undefined): Omit<JobSummary, 'id'
     return { detail, time: ageOf(claimedMs) }
   }
   if (job.state !== 'delayed') return { time: ageOf(job.pushedMs) }
-  const { failure, atMs } = job
-  const detail = failure && (
+  const { failure, atMs, run } = job
+  const error = failure && (
     <>
       <bdi class="error">{escapeText(failure.error)}</bdi>
       {failure.attempt !== undefined && <small>after {count(failure.attempt, 'attempt')}</small>}
     </>
   )
+  const isSuspended = run !== undefined && (run.waitsFor.length > 0 || failure === undefined)
+  const detail = isSuspended ? <bdi>Suspended: {escapeText(describeSuspension(run))}</bdi> : error
   return { failure, detail, time: atMs === undefined ? '' : formatTimestamp(atMs) }
 }
 

@@ -83,7 +83,7 @@ function Details({ queue, job, why, onDone }: Props): JSX.Element {
     <div class="stack">
       <section class="card">
         <p role="status">
-          <Badge tone={TONES[state]}>{state}</Badge> {why}
+          <Badge tone={TONES[state]}>{state === 'delayed' && job.run !== undefined ? 'suspended' : state}</Badge> {why}
         </p>
         {pushedMs !== undefined && <p class="dim">Pushed at {formatTimestamp(pushedMs)}.</p>}
         {parent !== undefined && (
@@ -106,7 +106,7 @@ function Details({ queue, job, why, onDone }: Props): JSX.Element {
         <section class="card">
           <h2>Data</h2>
           {state === 'dead' ? (
-            <DeadJobActions queue={queue} job={{ id, value }} onDone={onDone} />
+            <DeadJobActions queue={queue} job={{ id, value }} steps={steps} onDone={onDone} />
           ) : (
             <Formatted bytes={value} />
           )}

@@ -65,16 +65,20 @@ const SETTINGS: OptionSpecs = {
 const RETRY: Verb = {
   name: 'retry',
   summary: 'requeue dead-lettered jobs',
-  usage: 'NAME ID [--value TEXT] | NAME --all-dead',
-  options: { ...ALL_DEAD, value: option('TEXT', 'replace the job’s value (default: unchanged)') },
+  usage: 'NAME ID [--value TEXT] [--from STEP] | NAME --all-dead',
+  options: {
+    ...ALL_DEAD,
+    value: option('TEXT', 'replace the job’s value (default: unchanged)'),
+    from: option('STEP', 'run this step again, and all that began after it (default: only a failed one)'),
+  },
   details: ['A job that has exhausted its attempts stays in the dead-letter queue until you retry or delete it.'],
-  examples: ['retry mails --all-dead'],
+  examples: ['retry mails --all-dead', 'retry orders 42 --from price'],
   run: inQueue(async (context, id) => {
     const { queue, parsed, output } = context
-    const value = parsed.text('value')
-    if (value !== undefined && id === undefined) rejectUsage('queue', RETRY)
+    const [value, from] = [parsed.text('value'), parsed.text('from')]
+    if ((value ?? from) !== undefined && id === undefined) rejectUsage('queue', RETRY)
     await checkSelection(context, id, RETRY)
-    const changed = value === undefined ? {} : { value: utf8(value) }
+    const changed = { ...(value !== undefined && { value: utf8(value) }), ...(from !== undefined && { from }) }
     return forDeadJobs(queue, id, output, 'retried', async (dead) => queue.dead.retry(dead, changed))
   }),
 }
@@ -217,7 +221,7 @@ function translate(parsed: Parsed): Translation | undefined {
   const given = (options: object): readonly string[] => Object.keys(options).filter((one) => isGiven(parsed, one))
   const [actions, settings] = [given(FORMER_ACTIONS), given(SETTINGS)]
   const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD, ...JOB_OPTIONS, ...ACTIVE })
-  const [first] = [...actions, ...settings, ...newer, ...given({ value: true })]
+  const [first] = [...actions, ...settings, ...newer, ...given({ value: true, from: true })]
   if (name === undefined && first !== undefined) usage(`--${first} needs a verb and the name of a queue`)
   if (name === undefined || extra.length > 0 || newer.length > 0) return undefined
   if (actions.length + Math.min(settings.length, 1) > 1) usage(`usage: ${commandName()} queue VERB NAME, with one verb`)

@@ -30,6 +30,8 @@ test('an operator sees a run’s timeline, and cancels the run while it is activ
   const [, child] = /(\S+) is dead: no such address/.exec(shown) ?? []
   assert.match(await skein(`queue show parcels ${child}`), /its parent is order\/1 in orders/)
 
+  for (const verb of ['jobs', 'show']) assert.match(await skein(`queue ${verb} orders`), /order\/1 .*waits for “paid”/)
+
   await padOrder(client)
   assert.match(await skein('queue show orders order/1'), /^charge [^]*^paid [^]*^50 of 10000 steps/m)
   assert.equal((await skein('queue show orders order/1 --all-steps')).match(/█+/g)?.length, 10_000)
@@ -44,4 +46,12 @@ test('an operator sees a run’s timeline, and cancels the run while it is activ
   await skein('queue cancel orders order/1 --active')
   await skein('queue cancel orders order/1 --active', 1)
   assert.equal((await client.range({ prefix: 'orders/steps/', countOnly: true })).count, 0)
+
+  const quotes = client.queue<number>('quotes')
+  quotes.work(async (job) => (await job.step('price', () => 5 * job.value)) || assert.fail('free'), { onError() {} })
+  await assert.rejects(quotes.result(await quotes.push(0, { id: 'a', attempts: 1, keepResult: '1h' })), /free/)
+  assert.match(await skein('queue retry quotes a --from prize', 1), /no step prize/)
+  await skein('queue retry quotes --all-dead --from price', 2)
+  await skein('queue retry quotes a --value 2 --from price')
+  assert.equal(await quotes.result('a'), 10)
 })

@@ -1,6 +1,7 @@
 /** `skein queue jobs` and `schedules`. */
 import {
   bullmqSummaryOf,
+  describeSuspension,
   type JobQueue,
   type JobState,
   type JobStatus,
@@ -54,7 +55,14 @@ export async function listJobs(queue: JobQueue<Uint8Array>, parsed: Parsed, outp
     else rows.push(jobCells(job))
   }
   if (output.json) return
-  printRows(output, JOBS, rows, `there are no ${state === undefined ? '' : `${state} `}jobs`)
+  const hasRuns = rows.some((row) => row.at(-1) !== '')
+  const columns = hasRuns ? [...JOBS, { title: 'STEPS', leaveOut: 1 }] : JOBS
+  printRows(
+    output,
+    columns,
+    rows.map((row) => row.slice(0, columns.length)),
+    `there are no ${state === undefined ? '' : `${state} `}jobs`,
+  )
   if (count > limit) output.progress(`there are more than ${limit} jobs: list all with --limit 0`)
 }
 
@@ -62,7 +70,16 @@ function jobCells(job: JobStatus<Uint8Array>): readonly string[] {
   const value = job.value === undefined ? '' : (bullmqSummaryOf(job.value) ?? text(job.value))
   const error = job.state === 'done' ? '' : (job.error ?? '')
   const ms = stateTimeOf(job)
-  return [job.id, job.state, String(job.attempts), ms === undefined ? '' : timeOf(ms), cut(value), cut(error)]
+  const steps = job.state === 'delayed' && job.run !== undefined ? describeSuspension(job.run) : ''
+  return [
+    job.id,
+    job.state,
+    String(job.attempts),
+    ms === undefined ? '' : timeOf(ms),
+    cut(value),
+    cut(error),
+    cut(steps),
+  ]
 }
 
 function stateTimeOf(job: JobStatus<Uint8Array>): number | undefined {

@@ -1,4 +1,5 @@
 /** `skein queue list` and `show`: the state of all queues, and of one. */
+import { describeSuspension } from '../../client/index.ts'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type {
   ActiveJob,
@@ -29,6 +30,11 @@ const IDLE: readonly Column[] = [{ title: 'IDLE WORKER', leaveOut: 0 }]
 const DELAYED: readonly Column[] = [
   { title: 'DELAYED', leaveOut: 0 },
   { title: 'AT', leaveOut: 0 },
+]
+const SUSPENDED: readonly Column[] = [
+  { title: 'SUSPENDED', leaveOut: 0 },
+  { title: 'UNTIL', leaveOut: 1 },
+  { title: 'STEPS', leaveOut: 0 },
 ]
 const RETRYING: readonly Column[] = [
   { title: 'RETRYING', leaveOut: 0 },
@@ -185,7 +191,12 @@ function printJobs(output: Output, { active, idle, delayed, repeated, dead }: Li
   print(
     output,
     DELAYED,
-    delayed.flatMap(({ id, atMs, failure }) => (failure === undefined ? [[id, timeOf(atMs)]] : [])),
+    delayed.flatMap(({ id, atMs, failure, run }) => ((failure ?? run) === undefined ? [[id, timeOf(atMs)]] : [])),
+  )
+  print(
+    output,
+    SUSPENDED,
+    delayed.flatMap(({ id, atMs, run }) => (run === undefined ? [] : [[id, timeOf(atMs), describeSuspension(run)]])),
   )
   print(
     output,

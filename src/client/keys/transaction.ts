@@ -42,6 +42,8 @@ export type Operation<R> = {
   readonly prepare?: (options: CallOptions | undefined, whole?: TxnRequest) => Promise<void>
   /** What `prepare` has read. If these no longer hold, the commit prepares and tries again. @internal */
   readonly guards?: () => readonly Compare[]
+  /** The nested transactions of the commit that cannot succeed under those guards. @internal */
+  readonly excludes?: () => readonly RequestOp[]
 }
 
 /** The tuple of the results of a tuple of operations. */
@@ -182,6 +184,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
         ...(needsPreparation(steps) && {
           prepare: async (options, whole) => prepareAll(steps, options, whole),
           guards: () => guardsOf(steps),
+          excludes: () => excludedBy(steps),
         }),
       }
     },
@@ -237,13 +240,29 @@ async function prepareAll(
 const guardsOf = ({ done, otherwise }: Steps): readonly Compare[] =>
   [...done, ...otherwise].flatMap(({ guards }) => guards?.() ?? [])
 
+const excludedBy = ({ done, otherwise }: Steps): readonly RequestOp[] =>
+  [...done, ...otherwise].flatMap(({ excludes }) => excludes?.() ?? [])
+
+/** Servers refuse two writes of a key even if one of them cannot run. */
+function without(excluded: readonly RequestOp[], txn: TxnRequest): TxnRequest {
+  if (excluded.length === 0) return txn
+  const prune = (request: RequestOp): RequestOp =>
+    request.type === 'txn'
+      ? {
+          ...request,
+          txn: excluded.includes(request) ? { ...request.txn, success: [] } : without(excluded, request.txn),
+        }
+      : request
+  return { ...txn, success: txn.success.map(prune), failure: txn.failure.map(prune) }
+}
+
 const MAX_PREPARATIONS = 100
 
 /** Neither branch runs unless the guards hold, so a stale preparation has no effect. */
 async function commitPrepared(
   { call, transactions }: TransactionHost,
   steps: Steps,
-  request: TxnRequest,
+  whole: TxnRequest,
   given: CallOptions | undefined,
 ): Promise<TxnResponse> {
   const timing = transactions && {
@@ -257,7 +276,8 @@ async function commitPrepared(
       if (timing.deadline.isNear()) break
       options = { ...given, ...timing.deadline.limits() }
     }
-    await prepareAll(steps, options, request)
+    await prepareAll(steps, options, whole)
+    const request = without(excludedBy(steps), whole)
     const guards = guardsOf(steps)
     if (guards.length === 0) return call(request, options)
     const otherwise: RequestOp = { type: 'txn', txn: { compare: guards, success: request.failure, failure: [] } }

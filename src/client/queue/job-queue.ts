@@ -309,6 +309,7 @@ function adminCalls<T, R>(
 ): AdminQueue<T, R> {
   const { client, warnSparingly, time } = parts
   const { records, pusher } = known
+  const host = { client, records, warnSparingly }
   const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
   return {
     async push(value: T, given: SinglePushOptions & WithOutcome = {}) {
@@ -339,8 +340,8 @@ function adminCalls<T, R>(
     get: async (id, options) => getJob({ client, records }, codec, id, options),
     list: (options) => listJobs({ client, records }, codec, options) as never,
     promote: async (id, options) => promoteJob({ client, records, time }, id, options),
-    cancel: async (id, options) => cancelJob({ client, records, warnSparingly }, id, options),
-    purge: async (options) => purgeJobs({ client, records }, options),
+    cancel: async (id, options) => cancelJob(host, id, options),
+    purge: async (options) => purgeJobs(host, options),
     groups: async (options) => (await readFlowStatus(client, records, () => time.clusterMs(), options)).groups,
     result: async (id, options = {}) => (await awaitResult({ ...parts, records }, id, options)) as never,
     async size(options) {
@@ -356,10 +357,10 @@ function adminCalls<T, R>(
     delayed: async (options) => delayedJobs(client, records, options),
     dead: {
       list: (options) => deadJobs(client, records, codec, options),
-      async retry(id, { value, ...options } = {}) {
-        await retryDeadJob(client, records, { id, value: value === undefined ? undefined : encode(value) }, options)
+      async retry(id, { value, from, ...options } = {}) {
+        await retryDeadJob(host, { id, from, value: value === undefined ? undefined : encode(value) }, options)
       },
-      retryAll: async (options) => retryDeadJobs(client, records, options),
+      retryAll: async (options) => retryDeadJobs(host, options),
       delete: async (id, options) => deleteDeadJob(client, records, id, options),
     },
     done: {

@@ -9,7 +9,8 @@ import type { StoreCalls } from '../store-calls.ts'
 import { createWaitScope, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { isSuperseded, revisionOf } from './reused-ids.ts'
-import { followUpOf, stateOf } from './state/job-state.ts'
+import { followUpOf, isLater, stateOf } from './state/job-state.ts'
+import { runNamedBy } from './steps/format.ts'
 
 /** The limit on a job's result as JSON. It shares a size-limited request with the application's writes. */
 export const MAX_RESULT_BYTES = 262_144
@@ -51,7 +52,11 @@ export async function awaitResult(
       const reads = [about.op.get(id), why.op.get(id), results.op.get(id), ...places] as const
       const read = await scope.retry(async () => commitUnconditionally(client, reads, { signal: scope.signal }))
       const [live, dead, kept, readyAt, delayedAt, deadAt] = read.results
-      const state = stateOf({ ready: readyAt || undefined, later: delayedAt || undefined })
+      const state = stateOf({
+        ready: readyAt || undefined,
+        later: delayedAt || undefined,
+        hasRun: runNamedBy(live?.bytes) !== undefined,
+      })
       // A follow-up that was pushed before this call is the latest job with the id. A later one is not awaited.
       if (seenAt === 0 && followUpOf(state) !== undefined) {
         if (live?.value.keepResult === undefined)
@@ -68,7 +73,7 @@ export async function awaitResult(
         seenAt = read.revision
         if (live?.value.keepResult === undefined) throw none('it was pushed without keepResult')
         // The job leaves this key whenever its state changes.
-        const key = keyIn(state.type === 'delayed' ? later : jobs, id)
+        const key = keyIn(isLater(state) ? later : jobs, id)
         scope.beforeWaiting()
         await nextChange(client, { key }, read.revision, scope.signal, true)
         continue

@@ -94,7 +94,8 @@ export interface JobQueue<T, R = unknown> {
   promote(id: string, options?: CallOptions): Promise<boolean>
   /**
    * Cancels a waiting or delayed job, including one awaiting a retry, and resolves with whether there was one. An active
-   * job continues, and loses only the `afterActive` value that waits behind it.
+   * job continues, and loses only the `afterActive` value that waits behind it. A job between two steps is cancelled
+   * with a warning.
    *
    * With `active: true` it also cancels an active job, whose worker can then commit no step and no completion, and the
    * unfinished children of `job.map` with their descendants.
@@ -189,9 +190,9 @@ export interface JobQueue<T, R = unknown> {
     list(options?: CallOptions): AsyncIterable<DeadJob<T>>
     /**
      * Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found`, or with
-     * `already-exists` if its id is in use again.
+     * `already-exists` if its id is in use again. `from` names a step, which runs again with all that began after it.
      */
-    retry(id: string, options?: CallOptions & { readonly value?: T }): Promise<void>
+    retry(id: string, options?: CallOptions & { readonly value?: T; readonly from?: string }): Promise<void>
     /** Requeues all dead jobs in the order of their deaths, which keeps the order of a group. */
     retryAll(options?: CallOptions): Promise<{
       /** The ids of the requeued jobs. */

@@ -18,6 +18,7 @@ import { MAX_DUE_SEARCHED } from '../queue/inspection/observe-job.ts'
 import { CURSOR, readDueKey } from '../queue/key-layout.ts'
 import { stateOf, type LiveState } from '../queue/state/job-state.ts'
 import { hasLease, type Both, type KeyName, type Side, type Snapshots, type Versions } from './snapshots.ts'
+import { runNamedBy } from '../queue/steps/format.ts'
 
 /** The sections with a key for each job, other than claims. */
 export const SECTIONS = ['jobs', 'later', 'dead', 'about', 'why'] as const
@@ -43,6 +44,7 @@ export function stateAt(side: Side, { own, claim, waiting, held }: JobAtRevision
     ready: own.jobs?.[side]?.value,
     later: own.later?.[side]?.value,
     isClaimed: hasLease(claim[side]),
+    hasRun: runNamedBy(own.about?.[side]?.value) !== undefined,
     inSegment: waiting[side]?.value,
     inBatch: held[side]?.value,
   })

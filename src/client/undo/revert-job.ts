@@ -12,6 +12,7 @@ import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { attemptsOf, withAttempts, type JobMetadata } from '../queue/job-metadata.ts'
 import { dueKey } from '../queue/key-layout.ts'
+import { isLater } from '../queue/state/job-state.ts'
 import { revert } from '../queue/state/reverted.ts'
 import { keepsWaiting, SECTIONS, stateAt, type JobAtRevisions, type QueueReader, type Section } from './job-states.ts'
 import { differs, hasLease, type KeyName, type Side } from './snapshots.ts'
@@ -21,16 +22,23 @@ import type { KeyChange, Skip, UndoStep } from './step.ts'
 export async function revertJob(reader: QueueReader, job: JobAtRevisions): Promise<readonly UndoStep[]> {
   const { own, waiting } = job
   if (keepsWaiting(waiting.old, waiting.now)) return []
-  const reversal = revert(stateAt('old', job), stateAt('now', job))
+  const old = stateAt('old', job)
+  const isWoken = old.type === 'suspended' && mayHaveMissedWake(job)
+  const reversal = revert(isWoken ? { ...old, type: 'waiting', followUp: undefined } : old, stateAt('now', job))
   if (reversal.type === 'rewrite') {
     const { jobs, later } = reversal
     const records = { dead: own.dead?.old?.value, why: own.why?.old?.value }
-    return writeSteps(reader, job, { jobs, later, about: revertedMetadata(job), ...records })
+    return writeSteps(reader, job, { jobs, later, about: revertedMetadata(job, isWoken), ...records })
   }
   const skip = leaveToWorker(job, reversal.oldValue, reversal.activeValue)
   // The operator repeats the undo for a job that has failed, and gets its follow-up then.
   const followUp = skip?.outcome === 'failed' ? [] : await writeSteps(reader, job, { later: reversal.later })
   return skip === undefined ? followUp : [skip, ...followUp]
+}
+
+/** An event may have come while the run was removed or elsewhere, so it returns ready, and checks its waits again. */
+function mayHaveMissedWake({ own: { about, later } }: JobAtRevisions): boolean {
+  return metadataIn(about?.old)?.suspension?.isWakeable === true && later?.old?.modRevision !== later?.now?.modRevision
 }
 
 /** The step, if any, that gives the job's keys the `wanted` values. A section that is not named stays. */
@@ -95,7 +103,7 @@ export async function dueKeysOf({ jobs }: QueueReader, job: JobAtRevisions): Pro
   const { queue, id, own } = job
   const at = async (side: Side): Promise<readonly KeyName[]> => {
     if (own.later?.[side] === undefined) return []
-    const atMs = stateAt(side, job).type === 'delayed' ? metadataIn(own.about?.[side])?.atMs : undefined
+    const atMs = isLater(stateAt(side, job)) ? metadataIn(own.about?.[side])?.atMs : undefined
     if (typeof atMs === 'number') return [`${queue}due/${dueKey(atMs, id)}`]
     return jobs.findDueKeys(side, job)
   }
@@ -106,7 +114,10 @@ export async function dueKeysOf({ jobs }: QueueReader, job: JobAtRevisions): Pro
  * The value for `about/ID`. Attempts are counted by that key's version, which cannot be reverted, so `writes` makes up
  * for it. An attempt that was running at the target does not count, or a job on its last one would never run again.
  */
-function revertedMetadata({ own: { about, jobs }, claim, held, waiting }: JobAtRevisions): Uint8Array | undefined {
+function revertedMetadata(
+  { own: { about, jobs }, claim, held, waiting }: JobAtRevisions,
+  isWoken: boolean,
+): Uint8Array | undefined {
   // A packed job has not finished an attempt yet.
   const record = jobs?.old === undefined ? (held.old ?? waiting.old)?.record : undefined
   const old = metadataIn(about?.old ?? (record && { value: record }))
@@ -115,7 +126,9 @@ function revertedMetadata({ own: { about, jobs }, claim, held, waiting }: JobAtR
   const attempts =
     about.old === undefined ? 0 : Math.max(0, attemptsOf({ version: about.old.version, value: old }) - running)
   const version = about.now?.version ?? 0
-  const over = (before: number): Uint8Array => utf8(JSON.stringify(withAttempts(old, before, attempts)))
+  const { atMs: _atMs, suspension: _suspension, ...awake } = old
+  const over = (before: number): Uint8Array =>
+    utf8(JSON.stringify(withAttempts(isWoken ? awake : old, before, attempts)))
   const isReverted = about.now !== undefined && equalBytes(about.now.value, over(version - 1))
   return isReverted ? about.now.value : over(version)
 }

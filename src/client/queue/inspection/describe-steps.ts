@@ -5,7 +5,7 @@ import { describeFailure, failureIn } from '../job-failure.ts'
 import { recordsOf } from '../key-layout.ts'
 import { hasCode } from '../session.ts'
 import { metadataIn } from './inspect.ts'
-import { isPending, type StepStatus } from './timeline.ts'
+import { isPending, type RunStatus, type StepStatus } from './timeline.ts'
 
 const MAX_LISTED_CHILDREN = 10
 
@@ -24,6 +24,16 @@ export function describeStep(step: StepStatus, formatTime: (ms: number) => strin
   const last = failures.at(-1)
   if (last !== undefined) parts.push(`${state === 'failed' ? '' : 'last error: '}${describeFailure(last)}`)
   return parts.join('; ')
+}
+
+/** What a delayed job with steps waits for. */
+export function describeSuspension({ waitsFor }: RunStatus): string {
+  const verbs: Partial<Record<StepStatus['kind'], string>> = {
+    step: 'retries',
+    sleep: 'sleeps in',
+    map: 'awaits the jobs of',
+  }
+  return waitsFor.map(({ name, kind }) => `${verbs[kind] ?? 'waits for'} “${name}”`).join(', ') || 'has begun its steps'
 }
 
 /** A step's duration so far, and its start and end as fractions of the run's. */

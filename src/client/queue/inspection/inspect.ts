@@ -1,5 +1,5 @@
 /** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
-import { failure, SkeinError, text } from '../../../platform/base/index.ts'
+import { failure, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import { codecs, type Codec } from '../../codec.ts'
 import { entryOf, type Entry } from '../../keys/entry.ts'
 import { bullmqTraceIn, mayHaveBullmqTrace, refuseIfBullmq } from '../bullmq-queues.ts'
@@ -16,10 +16,13 @@ import { revisionOf } from '../reused-ids.ts'
 import { liveEntries, readSummary, type IndexReader } from './from-index.ts'
 import { batchingIn } from '../settings.ts'
 import { resumingPages } from '../resuming-scan.ts'
-import { hasCode } from '../session.ts'
+import { hasCode, type Session } from '../session.ts'
 import { removeDead, revive } from '../state/finished.ts'
 import { txnOf } from '../state/transition.ts'
 import { readOwned } from '../steps/cleanup.ts'
+import { runNamedBy } from '../steps/format.ts'
+import { planRewind } from '../steps/rewind.ts'
+import { suspensionIn, type RunStatus } from './timeline.ts'
 
 /** Jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
@@ -56,6 +59,8 @@ export type DelayedJob = {
   readonly id: string
   /** When the job is due, in Unix milliseconds. */
   readonly atMs: number
+  /** Present if the job has begun its steps. */
+  readonly run?: RunStatus
   /** The last failed attempt, with its stack and cause. Absent if there is none. */
   readonly failure?: JobFailure
 }
@@ -154,7 +159,8 @@ export async function delayedJobs(
     const reads = page.map(({ id }) => about.op.get(id))
     const read = await commitUnconditionally(client, reads, callOptions).catch(skipIfDenied)
     const withFailure = async (job: DelayedJob, i: number): Promise<DelayedJob> => {
-      const known = failureIn(metadataIn(read?.results[i]))
+      const metadata = metadataIn(read?.results[i])
+      const known = { ...failureIn(metadata), ...suspensionIn(metadata) }
       if (!mayHaveBullmqTrace(name, known.failure)) return { ...job, ...known }
       const value = await later.get(job.id, callOptions).catch(skipIfDenied)
       return { ...job, ...known, ...bullmqTraceIn(name, known.failure, value?.bytes) }
@@ -253,29 +259,47 @@ export async function repeatedJobs(
   })
 }
 
+type RetryHost = Pick<Session, 'client' | 'records' | 'warnSparingly'>
+
 /** Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found` if missing. */
 export async function retryDeadJob(
-  client: StoreCalls,
-  records: Records,
-  { id, value }: { readonly id: string; readonly value: Uint8Array | undefined },
+  { client, records, warnSparingly }: RetryHost,
+  {
+    id,
+    value,
+    from,
+  }: { readonly id: string; readonly value?: Uint8Array | undefined; readonly from?: string | undefined },
   options?: CallOptions,
 ): Promise<void> {
+  if (from !== undefined && typeof from !== 'string') refuse('invalid-request', 'from is the name of a step')
   await refuseIfBullmq(records, 'job.retry() or queue.retryJobs()', options)
   const { jobs, later, dead, why } = records
   const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
   const [job, reason] = results
   if (job === undefined) throw missing(id)
-  const outcome = await txnOf(client, revive(records, job, metadataIn(reason), value ?? job.bytes))
-    .else(revisionOf(jobs, id), revisionOf(later, id))
-    .commit(options)
-  if (outcome.succeeded) return
-  const [readyAt, delayedAt] = outcome.results
+  const run = runNamedBy(reason?.bytes)
+  const rewind = await planRewind(records, run, { from, hasNewValue: value !== undefined }, options)
+  const { guards, writes: revival } = revive(records, job, metadataIn(reason), value ?? job.bytes)
+  for (const writes of [...rewind.slice(0, -1), [...(rewind.at(-1) ?? []), ...revival]]) {
+    const outcome = await txnOf(client, { guards, writes })
+      .else(revisionOf(jobs, id), revisionOf(later, id))
+      .commit(options)
+    if (!outcome.succeeded) throw notRequeued(id, ...outcome.results)
+  }
+  if (run !== undefined && value !== undefined && from === undefined)
+    warnSparingly(
+      'replay-diverged',
+      `a retried job of the queue ${records.name} has a new value, but keeps the steps of its old one: name the first to repeat in from`,
+    )
+}
+
+function notRequeued(id: string, readyAt: number, delayedAt: number): SkeinError {
   const state = readyAt > 0 ? 'waiting or active' : 'delayed'
   const [cause, hint] =
     readyAt + delayedAt > 0
       ? [`another job with that id is ${state}`, 'Retry it once that job is done, or cancel that job.']
       : ['another client changed it at the same time', 'List the dead jobs again.']
-  throw new SkeinError({ ...failure('already-exists', `the dead job ${id} was not requeued: ${cause}`), hint })
+  return new SkeinError({ ...failure('already-exists', `the dead job ${id} was not requeued: ${cause}`), hint })
 }
 
 /** Errors after which a bulk action continues with the next dead job. */
@@ -292,14 +316,14 @@ export async function idsInOrderOfDeath(jobs: AsyncIterable<Death> | Iterable<De
 }
 
 export async function retryDeadJobs(
-  client: StoreCalls,
-  records: Records,
+  host: RetryHost,
   options?: CallOptions,
 ): Promise<Readonly<Record<'retried' | 'left', readonly string[]>>> {
+  const { client, records } = host
   const [retried, left]: [string[], string[]] = [[], []]
   for (const id of await idsInOrderOfDeath(deadJobs(client, records, codecs.bytes, options)))
     try {
-      await retryDeadJob(client, records, { id, value: undefined }, options)
+      await retryDeadJob(host, { id }, options)
       retried.push(id)
     } catch (error) {
       if (!isErrorOfOneJob(error)) throw error

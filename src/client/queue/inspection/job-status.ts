@@ -23,7 +23,7 @@ import { batchingIn, settingsOf } from '../settings.ts'
 import { followUpOf, stateOf, type LiveState } from '../state/job-state.ts'
 import { metadataIn } from './inspect.ts'
 import { heldJobsIn, waitingIn, type HeldJob, type WaitingPackedJob } from './packed-listing.ts'
-import type { JobTimeline } from './timeline.ts'
+import { suspensionIn, type JobTimeline } from './timeline.ts'
 
 /** What `JobQueue.get` reports about a job that has not completed. */
 export type JobDetails<T> = JobTimeline & {
@@ -238,9 +238,14 @@ async function withCreationTimes(
   }
 }
 
-function liveStateOf({ ready, claim, delayed, packed, held }: StoredJobKeys): LiveState<Uint8Array> {
+function liveStateOf({ ready, claim, delayed, known, packed, held }: StoredJobKeys): LiveState<Uint8Array> {
   const own = { ready: ready?.bytes, later: delayed?.bytes, isClaimed: claim !== undefined }
-  return stateOf({ ...own, inSegment: packed?.value, inBatch: held?.value })
+  return stateOf({
+    ...own,
+    hasRun: metadataIn(known)?.run !== undefined,
+    inSegment: packed?.value,
+    inBatch: held?.value,
+  })
 }
 
 /** Undefined unless the job is waiting, active or delayed. */
@@ -262,8 +267,9 @@ export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobS
     case 'waiting':
     case 'in-segment':
       return withValue(codec, job, { state: 'waiting', ...detailsOf(job, policy, started) } as const, state.value)
-    case 'delayed': {
-      const details = detailsOf(job, policy, started)
+    case 'delayed':
+    case 'suspended': {
+      const details = { ...detailsOf(job, policy, started), ...suspensionIn(policy) }
       return withValue(codec, job, { state: 'delayed', ...details, atMs: policy.atMs } as const, state.value)
     }
     default:
@@ -309,6 +315,7 @@ function detailsOf(
     id,
     ...(atMs !== undefined && { pushedMs: Math.floor(atMs) }),
     ...(policy.parent !== undefined && { parent: policy.parent }),
+    ...(policy.run !== undefined && { run: { waitsFor: [] } }),
     priority: policy.priority ?? priorityOf(id),
     group: policy.group,
     attempts,

@@ -6,8 +6,9 @@ import type { View } from '../../watches/view-types.ts'
 import { readDueKey } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { hasCode } from '../session.ts'
-import { laterValueOf, stateOf } from '../state/job-state.ts'
+import { isLater, laterValueOf, stateOf } from '../state/job-state.ts'
 import type { ObservedJob } from '../state/unclaimed.ts'
+import { runNamedBy } from '../steps/format.ts'
 import { sectionPages, type IndexReader } from './from-index.ts'
 
 type ObservedKey = { readonly modRevision: number; readonly bytes: Uint8Array } | undefined
@@ -38,8 +39,13 @@ export function observe({ client, records }: IndexReader, id: string, purpose?: 
     read(response) {
       const outcome = read(response)
       const [known, ready, delayed, claim] = outcome.succeeded ? outcome.results : []
-      const state = stateOf({ ready, later: delayed, isClaimed: claim !== undefined })
-      return { id, state, about: known, dueMs: state.type === 'delayed' ? known?.value.atMs : undefined }
+      const state = stateOf({
+        ready,
+        later: delayed,
+        isClaimed: claim !== undefined,
+        hasRun: runNamedBy(known?.bytes) !== undefined,
+      })
+      return { id, state, about: known, dueMs: isLater(state) ? known?.value.atMs : undefined }
     },
   }
 }

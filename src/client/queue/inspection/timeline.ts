@@ -2,6 +2,7 @@
 import { utf8 } from '../../../platform/base/index.ts'
 import type { JobFailure } from '../job-failure.ts'
 import type { StepRecord } from '../steps/format.ts'
+import type { RunMetadata } from '../steps/metadata.ts'
 
 /** One step on a job's timeline. Times are Unix milliseconds. Experimental. */
 export type StepStatus = {
@@ -73,6 +74,11 @@ const MAX_RETAINED_BYTES = 524_288
 const USUAL = { kind: 'step', state: 'completed', attempts: 1, failures: [] } as const
 
 type JobPhase = 'active' | 'waiting' | 'delayed' | 'dead' | 'done'
+
+/** The field `run` of a delayed job. A worker of 0.9.0 has not listed what it waits for. */
+export function suspensionIn(metadata: RunMetadata | undefined): Pick<JobTimeline, 'run'> {
+  return metadata?.run === undefined ? {} : { run: { waitsFor: metadata.suspension?.waitsFor ?? [] } }
+}
 
 export function timelineOf(records: Iterable<readonly [string, StepRecord]>, job: JobPhase): readonly StepStatus[] {
   const orderOf = ({ order }: StepRecord): number => order ?? Number.MAX_SAFE_INTEGER

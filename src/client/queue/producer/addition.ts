@@ -1,5 +1,5 @@
 /** Adds a job with keys of its own. */
-import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { failure, SkeinError, type Warn } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
@@ -14,6 +14,7 @@ export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
   readonly client: StoreCalls
   readonly records: Records
   readonly batching: Batching
+  readonly warnSparingly: Warn
 }
 
 /** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */

@@ -14,6 +14,7 @@ import { branch } from '../state/transition.ts'
 import { cancel, type ObservedJob } from '../state/unclaimed.ts'
 import { cancelWithDescendants, wakeParentOf } from '../steps/cancel-run.ts'
 import { withOwned } from '../steps/cleanup.ts'
+import { warnIfStarted } from '../steps/dropped-runs.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
 import { checkBoolean } from './push-options.ts'
 import { changeIn, commitPlanned, isPushOf, readFirst, type Plan, type Sibling } from './read-first.ts'
@@ -47,6 +48,7 @@ export async function cancelJob(
   }
   const outcome = await commitPlanned(client, id, plan, options)
   if (outcome?.result !== true) return false
+  if (owner !== undefined) warnIfStarted(host, 'cancel', owner)
   // The job is cancelled even if this fails, as it does for a role that lacks those keys.
   await dropEarlierRecords(host, [id], outcome.revision, options).catch(() => undefined)
   if (owner !== undefined) await wakeParentOf(host, owner)
@@ -71,9 +73,13 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
     const owner = results[0].state.type === 'active' ? results[0] : await withOwned(host, results[0], options, siblings)
     const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
+    const readAndWarn: typeof read = (response) => {
+      if (read(response)) warnIfStarted(host, 'cancel', owner)
+      return read(response) || change.wasPacked
+    }
     return {
       guards: [...guards, ...(packed?.guards ?? [])],
-      operation: { ...both, read: (response) => read(response) || change.wasPacked },
+      operation: { ...both, read: readAndWarn },
     }
   })
 }

@@ -5,9 +5,9 @@ import type { CallOptions } from '../../rpc/index.ts'
 import { observe, withDueTime } from '../inspection/observe-job.ts'
 import type { Session } from '../session.ts'
 import { followUpOf } from '../state/job-state.ts'
-import { branch, type JobTransition } from '../state/transition.ts'
+import type { JobTransition } from '../state/transition.ts'
 import { promote } from '../state/unclaimed.ts'
-import { commitPlanned, readFirst, type Plan } from './read-first.ts'
+import { commitPlanned, planMove, readFirst, type Plan } from './read-first.ts'
 
 type PromoteHost = Pick<Session, 'client' | 'records' | 'time'>
 
@@ -15,7 +15,9 @@ type PromoteHost = Pick<Session, 'client' | 'records' | 'time'>
 export async function promoteJob(host: PromoteHost, id: string, options?: CallOptions): Promise<boolean> {
   const plan = async (): Promise<Plan<boolean> | undefined> => {
     const promotion = await readPromotion(host, id, options)
-    return promotion.writes.length === 0 ? undefined : planOf(host, promotion)
+    return promotion.writes.length === 0
+      ? undefined
+      : planMove({ type: 'promote', records: host.records, id }, promotion)
   }
   return (await commitPlanned(host.client, id, plan, options)) !== undefined
 }
@@ -23,7 +25,9 @@ export async function promoteJob(host: PromoteHost, id: string, options?: CallOp
 /** `promoteJob` as a transaction operation. */
 export function promoteOperation(host: PromoteHost, id: string): Operation<boolean> {
   const change = { type: 'promote', records: host.records, id } as const
-  return readFirst(change, async (options) => planOf(host, await readPromotion(host, id, options)))
+  return readFirst(change, async (options, siblings) =>
+    planMove(change, await readPromotion(host, id, options), siblings),
+  )
 }
 
 async function readPromotion(host: PromoteHost, id: string, options: CallOptions | undefined): Promise<JobTransition> {
@@ -31,8 +35,4 @@ async function readPromotion(host: PromoteHost, id: string, options: CallOptions
   const [job] = (await commitUnconditionally(client, [observe(host, id, 'promotion')], options)).results
   if (followUpOf(job.state) !== undefined) await time.synced(options)
   return promote(records, await withDueTime(host, job, options), time.clusterMs())
-}
-
-function planOf({ records }: PromoteHost, { guards, writes }: JobTransition): Plan<boolean> {
-  return { guards, operation: { ...branch(records, [], writes), read: () => writes.length > 0 } }
 }

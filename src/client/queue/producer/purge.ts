@@ -13,9 +13,10 @@ import { removeSegment } from '../state/segments.ts'
 import { branch, type JobTransition } from '../state/transition.ts'
 import { purgeDelayed, purgeWaiting } from '../state/unclaimed.ts'
 import { readOwned } from '../steps/cleanup.ts'
+import { warnOfDroppedRun } from '../steps/dropped-runs.ts'
 
-type PurgedQueue = Pick<Session, 'client' | 'records'>
-type Removal = { readonly id: string; readonly transition: JobTransition }
+type PurgedQueue = Pick<Session, 'client' | 'records' | 'warnSparingly'>
+type Removal = { readonly id: string; readonly hasRun: boolean; readonly transition: JobTransition }
 
 const PAGE = 64
 /** Other keys under `due/` are an application's. */
@@ -35,6 +36,7 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
     const owned = await readOwned(host, 'about', [...byId.keys()], options)
     const removals = Array.from(byId, ([id, atMs]) => ({
       id,
+      hasRun: owned.has(id),
       transition: purgeDelayed(records, id, atMs, owned.get(id)),
     }))
     removed += await remove(host, removals, options)
@@ -47,6 +49,7 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
     const owned = await readOwned(host, 'about', ids, options)
     const removals = own.map(({ key: id, createRevision }) => ({
       id,
+      hasRun: owned.has(id),
       transition: purgeWaiting(records, id, createRevision, owned.get(id)),
     }))
     removed += await remove(host, removals, options)
@@ -59,6 +62,7 @@ async function remove(host: PurgedQueue, removals: readonly Removal[], options: 
   const operations = removals.map(({ transition: { guards, writes } }) => branch(host.records, guards, writes))
   const { results, revision } = await commitUnconditionally(host.client, operations, options)
   const removed = removals.filter((_, i) => results[i] === true)
+  if (removed.some(({ hasRun }) => hasRun)) warnOfDroppedRun(host, 'purge')
   // As in `cancel`, the jobs are gone even if this fails.
   await dropEarlierRecords(
     host,

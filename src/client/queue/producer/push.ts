@@ -2,7 +2,7 @@
  * Pushes jobs to a queue: immediately, delayed, or as part of a transaction. `push-plan.ts` divides them into
  * transactions, and `send` commits those.
  */
-import { refuse, SkeinError } from '../../../platform/base/index.ts'
+import { refuse, SkeinError, throttleWarnings } from '../../../platform/base/index.ts'
 import { locateJob, MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
 import { createBatcher } from '../../keys/batcher.ts'
 import { merged } from '../../keys/coalescing.ts'
@@ -65,7 +65,14 @@ export function createPusher(
   observed: () => ObservedRevision,
   eagerTakes?: EagerTakes,
 ): Pusher {
-  const host = { client, records, batching, clock: world.clock, random: world.random }
+  const host = {
+    client,
+    records,
+    batching,
+    clock: world.clock,
+    random: world.random,
+    warnSparingly: throttleWarnings(world.warn),
+  }
   const producer = { ...host, world, forms: new FormFinder(host), observed, eagerTakes }
   const replacements = createLatestWins<boolean>(world)
   const batcherOf = (isOrdered: boolean): ((push: Push) => Promise<Pushed>) =>

@@ -6,14 +6,19 @@ import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { keyIn, type Records } from '../key-layout.ts'
-import { placeholder } from '../state/transition.ts'
+import { branch, placeholder, type JobTransition } from '../state/transition.ts'
 
 /** `operation` is right as long as the `guards` hold. */
-export type Plan<R> = { readonly guards: readonly Comparison[]; readonly operation: Operation<R> }
+export type Plan<R> = {
+  readonly guards: readonly Comparison[]
+  readonly operation: Operation<R>
+  /** The nested transactions of the same commit whose compares fail if the guards hold. */
+  readonly excludes?: readonly RequestOp[]
+}
 
 /** What an operation is for, so that others in its transaction can take it into account. */
 export type JobChange = { readonly records: Records; readonly id: string } & (
-  | { readonly type: 'promote' }
+  | { readonly type: 'promote' | 'wake' }
   /** The first cancellation of a packed job in a branch removes those of the others too, and sets their `wasPacked`. */
   | { readonly type: 'cancel'; wasPacked: boolean }
   /** `addition` is the same push without `replace`. */
@@ -21,7 +26,12 @@ export type JobChange = { readonly records: Records; readonly id: string } & (
 )
 
 /** An operation that may run in the same commit as another. With `isInSameBranch`, both run or neither does. */
-export type Sibling = { readonly request: RequestOp; readonly isInSameBranch: boolean }
+export type Sibling = {
+  readonly request: RequestOp
+  readonly isInSameBranch: boolean
+  /** Whether it runs whenever the other does. */
+  readonly isImplied: boolean
+}
 
 const CHANGE: unique symbol = Symbol('change')
 type TaggedRequest = RequestOp & { readonly [CHANGE]?: JobChange }
@@ -77,11 +87,36 @@ export function readFirst<R>(
       Object.assign(request, planned?.operation.request)
     },
     guards: () => planned?.guards.map((guard) => guard.compare) ?? [],
+    excludes: () => planned?.excludes ?? [],
     read: (response) =>
       (
         planned ?? refuse('invalid-request', `the job ${id} was not changed: only a transaction can do that`)
       ).operation.read(response),
   }
+}
+
+const PRECEDENCE: readonly JobChange['type'][] = ['cancel', 'promote', 'wake']
+
+/**
+ * Plans a promotion or a wake-up beside other operations on its job. A transaction may write a key only once, so only the
+ * strongest of them writes, and a push, which is a duplicate if there is a job to move, loses its writes.
+ */
+export function planMove(
+  own: JobChange,
+  { guards, writes }: JobTransition,
+  siblings: readonly Sibling[] = [],
+): Plan<boolean> {
+  const { records, id } = own
+  // Among equals, an enclosing branch goes first.
+  const [strongest = own] = siblings
+    .toSorted((a, b) => Number(a.isInSameBranch) - Number(b.isInSameBranch))
+    .flatMap(({ request, isImplied }) => (isImplied ? (changeIn(request) ?? []) : []))
+    .filter((other) => other.id === id && equalBytes(other.records.nameBytes, records.nameBytes))
+    .toSorted((a, b) => PRECEDENCE.indexOf(a.type) - PRECEDENCE.indexOf(b.type))
+  if (strongest !== own) return { guards: [], operation: { ...branch(records, [], []), read: () => false } }
+  const isMoved = writes.length > 0
+  const excludes = siblings.map(({ request }) => request).filter((request) => isMoved && isPushOf(own, request))
+  return { guards, excludes, operation: { ...branch(records, [], writes), read: () => isMoved } }
 }
 
 /** For each conditional transaction around an operation, whether it is in `do`. */
@@ -109,6 +144,7 @@ function siblingsOf(own: RequestOp, whole: TxnRequest): readonly Sibling[] | und
     .filter(({ path }) => [...path].every(([txn, isDo]) => (ownPath.get(txn) ?? isDo) === isDo))
     .map(({ request, path }) => ({
       request,
+      isImplied: request === own || (ownPaths.size === 1 && [...path.keys()].every((txn) => ownPath.has(txn))),
       isInSameBranch: request === own || (path === ownPath && ownPaths.size === 1 && !isReused(request)),
     }))
 }

@@ -12,6 +12,7 @@ import type { Session } from '../session.ts'
 import { branch, txnOf } from '../state/transition.ts'
 import { add, replace, type NewJob, type ObservedJob, type Replacement } from '../state/unclaimed.ts'
 import { withOwned } from '../steps/cleanup.ts'
+import { warnIfStarted } from '../steps/dropped-runs.ts'
 import { newJobOf, type PushHost } from './addition.ts'
 import { inClusterTime } from './due-time.ts'
 import { checkOptions, type PushOutcome, type PushTimes } from './push-options.ts'
@@ -45,6 +46,7 @@ export async function replaceJob(host: PushHost, job: NewJob, options: CallOptio
       await createConflictBackoff(host)(attempt)
       continue
     }
+    warnIfStarted(host, 'replace', old)
     // If this fails, the next take promotes the job.
     if (promotion !== undefined)
       await txnOf(client, promotion(revision))
@@ -57,7 +59,7 @@ export async function replaceJob(host: PushHost, job: NewJob, options: CallOptio
 
 /** `replaceJob` as a transaction operation. A delay counts from the commit. */
 export function replaceOperation(
-  host: ReplaceHost & Pick<Session, 'time'>,
+  host: ReplaceHost & Pick<Session, 'time' | 'warnSparingly'>,
   value: Uint8Array,
   given: PushTimes,
 ): Operation<PushOutcome> {
@@ -80,8 +82,11 @@ export function replaceOperation(
     const [old] = (await commitUnconditionally(client, [observe(host, id)], options)).results
     const owner = await withOwned(host, old, options, siblings)
     const { guards, writes } = await planReplacement(host, owner, dated(), time.clusterMs(), options)
-    const outcome = { id, isNew: old.state.type === 'absent' }
-    return { guards, operation: { ...branch(records, [], writes), read: () => outcome } }
+    const read = (): PushOutcome => {
+      warnIfStarted(host, 'replace', old)
+      return { id, isNew: old.state.type === 'absent' }
+    }
+    return { guards, operation: { ...branch(records, [], writes), read } }
   })
 }
 

@@ -16,7 +16,10 @@
 /** The state of the unfinished job with some id. `V` is what the caller has read of its value. */
 export type LiveState<V> =
   | { readonly type: 'absent' }
-  | { readonly type: 'delayed' | 'in-segment' | 'in-batch'; readonly value: V }
+  /** A run between two steps. It is stored and reported like a delayed job, but has had effects. */
+  | { readonly type: 'suspended'; readonly value: V }
+  | { readonly type: 'delayed'; readonly value: V }
+  | { readonly type: 'in-segment' | 'in-batch'; readonly value: V }
   | {
       readonly type: 'waiting' | 'active'
       readonly value: V
@@ -31,16 +34,25 @@ type JobPlaces<V> = {
   /** `later/ID` */
   readonly later: V | undefined
   readonly isClaimed?: boolean
+  /** Whether `about/ID` names a run. */
+  readonly hasRun: boolean
   readonly inSegment?: V | undefined
   readonly inBatch?: V | undefined
 }
 
 /** A claim whose job was deleted counts for nothing. */
-export function stateOf<V>({ ready, later, isClaimed, inSegment, inBatch }: JobPlaces<V>): LiveState<V> {
+export function stateOf<V>({ ready, later, isClaimed, hasRun, inSegment, inBatch }: JobPlaces<V>): LiveState<V> {
   if (inBatch !== undefined) return { type: 'in-batch', value: inBatch }
   if (ready !== undefined) return { type: isClaimed === true ? 'active' : 'waiting', value: ready, followUp: later }
   if (inSegment !== undefined) return { type: 'in-segment', value: inSegment }
-  return later === undefined ? { type: 'absent' } : { type: 'delayed', value: later }
+  return later === undefined ? { type: 'absent' } : { type: hasRun ? 'suspended' : 'delayed', value: later }
+}
+
+/** Whether the job itself is in `later/`. */
+export function isLater<V>(
+  state: LiveState<V>,
+): state is { readonly type: 'delayed' | 'suspended'; readonly value: V } {
+  return state.type === 'delayed' || state.type === 'suspended'
 }
 
 export function followUpOf<V>(state: LiveState<V>): V | undefined {
@@ -49,10 +61,10 @@ export function followUpOf<V>(state: LiveState<V>): V | undefined {
 
 /** The value that is due at some time: that of a delayed job, or of a follow-up. */
 export function laterValueOf<V>(state: LiveState<V>): V | undefined {
-  return state.type === 'delayed' ? state.value : followUpOf(state)
+  return isLater(state) ? state.value : followUpOf(state)
 }
 
 /** The value of a job that is waiting or active, packed or not. */
 export function readyValueOf<V>(state: LiveState<V>): V | undefined {
-  return state.type === 'absent' || state.type === 'delayed' ? undefined : state.value
+  return state.type === 'absent' || isLater(state) ? undefined : state.value
 }

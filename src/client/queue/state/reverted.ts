@@ -22,6 +22,7 @@ export function revert<V>(old: LiveState<V>, now: LiveState<V>): Reversal<V> {
     case 'waiting':
     case 'in-segment':
     case 'delayed':
+    case 'suspended':
       return { type: 'rewrite', jobs: readyValueOf(old), later: laterValueOf(old) }
     default:
       return now satisfies never

@@ -3,7 +3,7 @@ import type { Operation } from '../../keys/transaction.ts'
 import type { Claim } from '../claims.ts'
 import type { JobMetadata } from '../job-metadata.ts'
 import type { Records } from '../key-layout.ts'
-import { isRunName, stepKey, type RunHeader } from '../steps/format.ts'
+import { isRunName, stepKey, type RunHeader, type StepRecord } from '../steps/format.ts'
 import { exists, type JobTransition, type Writes } from './transition.ts'
 
 /** Deletes a run's steps and header. A job without a run needs no writes. */
@@ -56,6 +56,10 @@ export function checkpoint(
     ],
   }
 }
+
+/** Changes a step of a dead job, which no worker has. */
+export const rewriteStep = ({ steps }: Records, run: string, name: string, record: StepRecord): Operation<unknown> =>
+  steps.op.put(stepKey(run, name), record)
 
 /** Deletes the results that children with this id prefix have left for their parent. */
 export const dropCollectedResults = ({ results }: Records, prefix: string): Operation<unknown> =>

@@ -3,7 +3,7 @@ import type { Entry } from '../../keys/entry.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { promoted, replaced, withAttempts, type JobMetadata, type StoredMetadata } from '../job-metadata.ts'
 import { dueKey, type Records } from '../key-layout.ts'
-import { laterValueOf, readyValueOf, type LiveState } from './job-state.ts'
+import { isLater, laterValueOf, readyValueOf, type LiveState } from './job-state.ts'
 import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
 
 /** Retry delay for promoting a value whose id is in use by another job. */
@@ -86,6 +86,7 @@ export function replace(records: Records, old: ObservedJob, job: NewJob, nowMs: 
       return add(records, job, nowMs)
     case 'waiting':
     case 'delayed':
+    case 'suspended':
       return overwrite(records, old, job, nowMs)
     case 'active':
       return job.metadata.afterActive === true ? addFollowUp(records, job, nowMs) : undefined
@@ -105,7 +106,7 @@ function overwrite(records: Records, old: ObservedJob, job: NewJob, nowMs: numbe
   const version = old.about?.version ?? 0
   const guards = [...isUnchanged(records, old), ...(old.state.type === 'waiting' ? [missing(claims, id)] : [])]
   const before = beforeAdding(records, job)
-  if (atMs <= nowMs && old.state.type === 'delayed') {
+  if (atMs <= nowMs && isLater(old.state)) {
     const removal = [...removeJob(records, id, ['later'], old.owned), ...dropDue(records, old)]
     const ready = [about.op.put(id, withAttempts(job.metadata, version, 0)), jobs.op.put(id, value)]
     return { guards, writes: [...before, ...removal, ...ready] }
@@ -137,7 +138,7 @@ export function promote(records: Records, job: ObservedJob, nowMs: number): JobT
   const { id, state } = job
   if (laterValueOf(state) === undefined) return { guards: [missing(records.later, id)], writes: [] }
   const guards = isUnchanged(records, job)
-  if (state.type === 'delayed') return { guards, writes: makeReady(records, job, state.value.bytes, job.about) }
+  if (isLater(state)) return { guards, writes: makeReady(records, job, state.value.bytes, job.about) }
   const atMs = Math.floor(nowMs)
   return { guards, writes: [...dropDue(records, job, atMs), records.due.op.put(dueKey(atMs, id), '')] }
 }

@@ -15,7 +15,7 @@ export function wake(records: Records, job: ObservedJob, lingering?: Lingering):
     guards: [records.later.when(id).modRevision.equals(laterValueOf(state)?.modRevision ?? 0)],
     writes: [],
   }
-  if (state.type !== 'delayed' || about?.value.suspension === undefined) return unchanged
+  if (state.type !== 'suspended' || about?.value.suspension === undefined) return unchanged
   const { suspension, ...metadata } = about.value
   if (lingering === undefined ? !suspension.isWakeable : lingering.run !== metadata.run) return unchanged
   const { version, modRevision } = about

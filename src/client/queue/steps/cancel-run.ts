@@ -23,8 +23,8 @@ import { dropCollectedResults, markCancelled, removeRun } from '../state/runs.ts
 import { cancelPacked } from '../state/segments.ts'
 import { branch, txnOf, type Writes } from '../state/transition.ts'
 import { terminate, type ObservedJob } from '../state/unclaimed.ts'
-import { checkChildAccess, headerIn, ignoreDenial, runNamedBy, type RunHost } from './cleanup.ts'
-import { childPrefix, runPrefix, type RunHeader } from './format.ts'
+import { checkChildAccess, headerIn, ignoreDenial, type RunHost } from './cleanup.ts'
+import { childPrefix, runNamedBy, runPrefix, type RunHeader } from './format.ts'
 import { wakeParent } from './wake.ts'
 
 type Children = { readonly queue: string; readonly prefix: string }

@@ -13,7 +13,7 @@ import { dropChildResults } from '../state/finished.ts'
 import { removeRun } from '../state/runs.ts'
 import { branch, exists, missing, type Writes } from '../state/transition.ts'
 import type { ObservedJob } from '../state/unclaimed.ts'
-import { childPrefix, isMarkedPushTime, isRunName, runPrefix, type RunHeader } from './format.ts'
+import { childPrefix, isMarkedPushTime, isRunName, runNamedBy, runPrefix, type RunHeader } from './format.ts'
 
 export type RunHost = Pick<Session, 'client' | 'records'>
 
@@ -33,12 +33,6 @@ export function headerIn(run: string, bytes: Uint8Array | undefined): Required<R
     childQueues: listed.filter((name) => typeof name === 'string'),
     isCancelled: isCancelled === true,
   }
-}
-
-/** The run that a value of `about/` or `why/` names. */
-export function runNamedBy(metadata: Uint8Array | undefined): string | undefined {
-  const run = metadata && jsonObjectIn(metadata)?.['run']
-  return isRunName(run) ? run : undefined
 }
 
 export function ignoreDenial(error: unknown): undefined {

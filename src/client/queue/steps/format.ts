@@ -8,7 +8,9 @@
  * Every checkpoint compares the claim and the header. So deleting them with the job cancels an active run.
  */
 import { crc32, toHex, utf8 } from '../../../platform/base/index.ts'
+import { jsonObjectIn } from '../../../protocol/wire/index.ts'
 import type { JobFailure } from '../job-failure.ts'
+import type { StepKind } from './metadata.ts'
 
 export type RunHeader = {
   readonly id: string
@@ -20,7 +22,7 @@ export type RunHeader = {
   readonly isCancelled?: boolean
 }
 
-export type StepKind = 'step' | 'sleep' | 'waitFor' | 'map' | 'race' | 'all'
+export type { StepKind }
 
 /** The record of `job.race` or `job.all` is their decision. */
 export const isDecision = ({ kind }: { readonly kind: StepKind }): boolean => kind === 'race' || kind === 'all'
@@ -79,6 +81,12 @@ export const runName = (id: string, random: Uint8Array): string => runPrefix(id)
 
 /** An application may have keys of its own in `steps/` and `workflows/`. */
 export const isRunName = (name: unknown): name is string => typeof name === 'string' && /^[0-9a-f]{32}$/.test(name)
+
+/** The run that a value of `about/` or `why/` names. */
+export function runNamedBy(metadata: Uint8Array | undefined): string | undefined {
+  const run = metadata && jsonObjectIn(metadata)?.['run']
+  return isRunName(run) ? run : undefined
+}
 
 /** A key of `steps/`, or without `name` the prefix of the run's keys there. */
 export const stepKey = (run: string, name = ''): string => `${run}/${name}`

@@ -1,5 +1,6 @@
 /** The fields that steps add to a job's metadata, `about/ID`. */
-import type { RunStatus } from '../inspection/timeline.ts'
+
+export type StepKind = 'step' | 'sleep' | 'waitFor' | 'map' | 'race' | 'all'
 
 export type RunMetadata = {
   readonly run?: string
@@ -20,7 +21,7 @@ type Suspension = {
   readonly timer?: { readonly name: string; readonly untilMs: number }
   readonly isPromoted?: boolean
   /** For listings. Missing before 0.10.0. */
-  readonly waitsFor?: RunStatus['waitsFor']
+  readonly waitsFor?: readonly { readonly name: string; readonly kind: StepKind }[]
   /** How many suspensions in a row have found that what their checks had read has changed. */
   readonly conflicts?: number
 }

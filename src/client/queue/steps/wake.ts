@@ -5,9 +5,9 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { observe } from '../inspection/observe-job.ts'
 import { recordsOf } from '../key-layout.ts'
-import { commitPlanned, readFirst, type Plan } from '../producer/read-first.ts'
+import { commitPlanned, planMove, readFirst, type Plan } from '../producer/read-first.ts'
 import type { Session } from '../session.ts'
-import { branch, missing } from '../state/transition.ts'
+import { missing, type JobTransition } from '../state/transition.ts'
 import { wake, type Lingering } from '../state/wake.ts'
 import type { RunMetadata } from './metadata.ts'
 
@@ -17,11 +17,14 @@ type WakeHost = Pick<Session, 'client' | 'records'>
 const NEIGHBOURS = [-1, 1, 8, 64, 512] as const
 
 export function wakeOperation(host: WakeHost, id: string): Operation<boolean> {
-  return readFirst({ type: 'promote', records: host.records, id }, async (options) => planWake(host, id, options))
+  const change = { type: 'wake', records: host.records, id } as const
+  return readFirst(change, async (options, siblings) => planMove(change, await readWake(host, id, options), siblings))
 }
 
 export async function wakeJob(host: WakeHost, id: string, lingering?: Lingering): Promise<void> {
-  await commitPlanned(host.client, id, async () => planWake(host, id, undefined, lingering), undefined)
+  const plan = async (): Promise<Plan<boolean>> =>
+    planMove({ type: 'wake', records: host.records, id }, await readWake(host, id, undefined, lingering))
+  await commitPlanned(host.client, id, plan, undefined)
 }
 
 /** Call it after a child of `host`'s queue has ended. Each looks after its own commit, so the last sees no sibling. */
@@ -42,13 +45,12 @@ export async function wakeParent(
     await wakeJob({ client, records: recordsOf(client, parent.queue) }, parent.id)
 }
 
-async function planWake(
+async function readWake(
   host: WakeHost,
   id: string,
   options: CallOptions | undefined,
   lingering?: Lingering,
-): Promise<Plan<boolean>> {
+): Promise<JobTransition> {
   const [job] = (await commitUnconditionally(host.client, [observe(host, id, 'promotion')], options)).results
-  const { guards, writes } = wake(host.records, job, lingering)
-  return { guards, operation: { ...branch(host.records, [], writes), read: () => writes.length > 0 } }
+  return wake(host.records, job, lingering)
 }
