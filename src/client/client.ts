@@ -30,6 +30,7 @@ import { createKeyCalls } from './keys/key-calls.ts'
 import type { KeyCalls } from './keys/key-types.ts'
 import { mergeCalls } from './keys/coalescing.ts'
 import { DeferredWrites } from './keys/deferred-writes.ts'
+import { DirectWrites } from './keys/transact/direct-writes.ts'
 import { storeOf } from './keys/transact/store.ts'
 import { transact, transactHostOf, type TransactHost } from './keys/transact/transact.ts'
 import { createLeases } from './leases/leases.ts'
@@ -114,7 +115,7 @@ export function connectClient(world: World, given: ClientOptions): Client {
     awaitJob,
     shared: new Map(),
   })
-  const publicClient = withNameChecks(client, warnThrottled)
+  const publicClient = withNameChecks(client, warnThrottled, core.transactions.awaited)
   return publicClient
 }
 
@@ -177,9 +178,14 @@ export function createCore(world: World, given: ClientOptions): Core {
   const { clock, warn } = world
   const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
-  const inOwnSpace = { warnOnce, space: spaceOf(options.metadata), hasQueue: createHasQueue(() => client) }
+  const inOwnSpace = {
+    warnOnce,
+    directWrites: new DirectWrites(world),
+    space: spaceOf(options.metadata),
+    hasQueue: createHasQueue(() => client),
+  }
   const store = storeOf(() => client, inOwnSpace.space)
-  const transactions = transactHostOf(calls, closing.signal, inOwnSpace.space, store)
+  const transactions = transactHostOf(calls, closing.signal, inOwnSpace, store)
   const deferredWrites = new DeferredWrites(transactions)
   const views = {
     ...inOwnSpace,
@@ -205,7 +211,7 @@ export function createCore(world: World, given: ClientOptions): Core {
     scaling: createScalingCalls(call),
     ...createBucketCalls(call),
   }
-  mergeCalls(world, client, time)
+  mergeCalls(world, client, time, inOwnSpace.directWrites)
   const keyCallsWith: Core['keyCallsWith'] = (persist) => {
     const persisting: Call = async (rpc, given) =>
       persist(async (limits) => call(rpc, { ...limits, ...given }), !rpc.writes)
@@ -297,7 +303,10 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
 function createShardedSpaces(calls: Calls, onCall: ClientOptions['onCall']): OpenedSpaces<ShardedSpace> {
   return openOnce((name) => {
     const sharded = openShardedSpace(calls, name, onCall)
-    return { ...sharded, space: shardedWithNameChecks(sharded.space, throttleWarnings(calls.world.warn)) }
+    return {
+      ...sharded,
+      space: shardedWithNameChecks(sharded.space, throttleWarnings(calls.world.warn), sharded.awaited),
+    }
   })
 }
 

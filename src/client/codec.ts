@@ -19,7 +19,7 @@ import {
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 import type { WarnOnce } from './pitfalls.ts'
-import { differences, lacksFields, repeatedTransforms, scalarsOf, type Validate } from './schema-round-trip.ts'
+import { differences, repeatedTransforms, scalarsOf, type Validate } from './schema-round-trip.ts'
 import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
 /**
@@ -80,9 +80,11 @@ function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
   return { name: 'json', encode: Object.assign(encode, { [VALIDATE]: validate }), decode }
 }
 
+export const hasSchema = <T>(codec: Codec<T>): boolean => VALIDATE in codec.encode
+
 /**
  * Checks a read-modify-write, which stores a schema's output as its next input. Throws `codec-failed` if that would
- * change a field that the caller left alone. Warns if it transforms another, or drops fields unknown to the schema.
+ * change a field that the caller left alone. Warns if it transforms another.
  */
 export function checkWriteBack<T>(
   codec: Codec<T>,
@@ -116,7 +118,6 @@ export function checkWriteBack<T>(
     throw new SkeinError({ ...refusal, hint: TRANSFORM_HINT })
   }
   if (transformed.length > 0) warnOnce('updateTransformsField')
-  if (lacksFields(oldOutput, stored) && lacksFields(value, stored)) warnOnce('updateStripsFields')
 }
 
 function decodeJson(raw: Uint8Array): unknown {

@@ -18,6 +18,7 @@ import type { Bucket } from './objects/types.ts'
 import type { Client } from './interface.ts'
 import type { DeleteOptions, Operations, PutOptions, ViewRange } from './keys/operations.ts'
 import type { ScanOptions } from './keys/scan.ts'
+import type { AwaitedOperations } from './keys/transact/awaited-operations.ts'
 import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import type { Election } from './locks/election.ts'
 import type { PushOptions } from './queue/producer/push-options.ts'
@@ -63,7 +64,7 @@ const RANGE: OptionNames<ViewRange> = { prefix: true, from: true, to: true }
 const PREVIOUS: OptionNames<DeleteOptions> = { previous: true }
 const EXPIRY = { ttlSeconds: true, keepTtl: true, lease: true, ignoreLease: true } as const
 const PUT: OptionNames<PutOptions> = { ...EXPIRY, previous: true }
-const WITH: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true }
+const WITH: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true, keepUnknownFields: true }
 const ATTEMPTS = {
   attempts: true,
   maxStalls: true,
@@ -396,12 +397,12 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
 }
 
 /** Wraps a client to warn about unknown options. Internal calls use the unwrapped client. */
-export function withNameChecks(client: Client, warn: Warn): Client {
+export function withNameChecks(client: Client, warn: Warn, awaited: AwaitedOperations): Client {
   const check = createNameCheck(warn)
   const overlaps = createOverlapCheck(warn)
   const view = <T>(target: View<T>, prefix: string | undefined): View<T> => {
     const checked = check('view', target, VIEW as Table<View<T>>)
-    const op = check('view.op', target.op, OPERATIONS as Table<Operations<T>>)
+    const op = check('view.op', awaited.tracking(target.op), OPERATIONS as Table<Operations<T>>)
     return { ...checked, op, with: (options) => view(checked.with(options), overlaps.useView(options, prefix)) }
   }
   const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
@@ -409,7 +410,7 @@ export function withNameChecks(client: Client, warn: Warn): Client {
     dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
     done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
     schedules: check('queue.schedules', target.schedules, SCHEDULES as Table<JobQueue<T>['schedules']>),
-    op: check('queue.op', target.op, PUSHES as Table<JobQueue<T>['op']>),
+    op: check('queue.op', awaited.tracking(target.op), PUSHES as Table<JobQueue<T>['op']>),
   })
   const checked = check('client', client, CLIENT)
   const { space } = client
@@ -506,7 +507,7 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
 }
 
 /** Wraps a sharded space to warn about unknown options. */
-export function shardedWithNameChecks(space: ShardedSpace, warn: Warn): ShardedSpace {
+export function shardedWithNameChecks(space: ShardedSpace, warn: Warn, awaited: AwaitedOperations): ShardedSpace {
   const check = createNameCheck(warn)
   const snapshot = <T>(target: ShardedSnapshot<T>): ShardedSnapshot<T> => {
     const checked = check('snapshot', target, SNAPSHOT as Table<ShardedSnapshot<T>>)
@@ -514,7 +515,7 @@ export function shardedWithNameChecks(space: ShardedSpace, warn: Warn): ShardedS
   }
   const view = <T>(target: ShardedSpace<T>): ShardedView<T> => {
     const checked = check('space', target, SHARDED_SPACE as Table<ShardedSpace<T>>)
-    const op = check('space.op', target.op, OPERATIONS as Table<Operations<T>>)
+    const op = check('space.op', awaited.tracking(target.op), OPERATIONS as Table<Operations<T>>)
     return {
       ...checked,
       op,

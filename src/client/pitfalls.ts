@@ -11,7 +11,23 @@ const PITFALLS = {
   ],
   updateStripsFields: [
     'value-incomplete',
-    'update drops stored fields that the schema strips: use z.looseObject or the like to keep them',
+    'update drops stored fields that the schema strips: give the view keepUnknownFields: true, or use z.looseObject or the like',
+  ],
+  transactStripsFields: [
+    'value-incomplete',
+    'transact drops stored fields that the schema strips: give the view keepUnknownFields: true, or use z.looseObject or the like',
+  ],
+  unknownFieldsLost: [
+    'value-incomplete',
+    'keepUnknownFields cannot keep some stored fields, as within a changed list: use z.looseObject or the like',
+  ],
+  lostUpdate: [
+    'lost-update',
+    'a transaction function read a key several times and then wrote it several times, as with Promise.all, so only the last change counts: await one change before the next',
+  ],
+  awaitedOperation: [
+    'operation-dropped',
+    'an operation was awaited during a transaction function, and not committed: pass it to tx.do',
   ],
   updateTransformsField: [
     'transform-repeats',

@@ -9,6 +9,7 @@ import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { World, Timer } from '../../platform/world/index.ts'
 import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
+import type { DirectWrites } from './transact/direct-writes.ts'
 import type { Operation } from './transaction.ts'
 
 export type Merged = {
@@ -62,8 +63,9 @@ export function mergeCalls(
   { clock, warn }: Pick<World, 'clock' | 'warn'>,
   { txn }: Pick<KeyCalls, 'txn'>,
   time?: Merging['time'],
+  directWrites?: DirectWrites,
 ): void {
-  const merging: Merging = { write: createMerged(clock, txn), read: createMerged(clock, txn), warn, time }
+  const merging: Merging = { write: createMerged(clock, txn, directWrites), read: createMerged(clock, txn), warn, time }
   Object.assign(txn, { [MERGING]: merging })
 }
 
@@ -75,7 +77,7 @@ export function merged({ txn }: Pick<KeyCalls, 'txn'>): Merging {
   return (txn as { readonly [MERGING]?: Merging })[MERGING] ?? { write: runAlone, read: runAlone }
 }
 
-function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
+function createMerged(clock: World['clock'], txn: KeyCalls['txn'], directWrites?: DirectWrites): Merged {
   let waiting: MergedCall[] = []
   let inFlight = 0
   let isFlushScheduled = false
@@ -94,11 +96,14 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
         begin()
       }
       timer = clock.setTimer(SLOW_TXN_MS, end)
-      void commit(txn, chosen).then(end)
+      const send = (): void => void commit(txn, chosen).then(end)
+      if (directWrites === undefined) send()
+      else directWrites.unrecorded(send)
     }
   }
-  return async (operation) =>
+  return async (given) =>
     new Promise((resolve, reject) => {
+      const operation = directWrites?.observing(given) ?? given
       const footprint = footprintOf([operation.request])
       const sizeBytes = footprint.sizeBytes + OPERATION_BYTES * footprint.operations
       waiting.push({ operation, sizeBytes, footprint, resolve: resolve as MergedCall['resolve'], reject })

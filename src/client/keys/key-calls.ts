@@ -29,19 +29,25 @@ import { createHistory, readBounds } from './history.ts'
 import { createScan } from './scan.ts'
 import { notifySent } from './send-listeners.ts'
 import { touch, type LeaseCaches } from './touch.ts'
+import type { DirectWrites } from './transact/direct-writes.ts'
 import { createTransaction, type SpaceContext } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { WriteResponse } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
-type KeyContext = SpaceContext & { readonly deferredWrites?: DeferredWrites }
+export type KeyContext = SpaceContext & {
+  readonly deferredWrites?: DeferredWrites
+  readonly directWrites?: DirectWrites
+}
 
 /** A `Call` that also gets the request's keys, as an operation. */
 type KeyCall = <T>(keys: RequestOp, rpc: Rpc<T>, options: ReadOptions | undefined) => Promise<T>
 
-function afterDeferredWrites(call: Call, { deferredWrites }: KeyContext): KeyCall {
-  return (keys, rpc, options) =>
-    deferredWrites?.before(keys, options)?.then((left) => call(rpc, left)) ?? call(rpc, options)
+function afterDeferredWrites(call: Call, { deferredWrites, directWrites }: KeyContext): KeyCall {
+  return (keys, rpc, options) => {
+    const response = deferredWrites?.before(keys, options)?.then((left) => call(rpc, left)) ?? call(rpc, options)
+    return rpc.writes && directWrites !== undefined ? directWrites.observe(keys, response) : response
+  }
 }
 
 export function createKeyCalls(

@@ -15,9 +15,9 @@ import {
   type ClientOptions,
   type WatchStreams,
 } from '../rpc/index.ts'
-import { createKeyCalls } from '../keys/key-calls.ts'
+import { createKeyCalls, type KeyContext } from '../keys/key-calls.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
-import { createTransaction, type SpaceContext } from '../keys/transaction.ts'
+import { createTransaction } from '../keys/transaction.ts'
 import { leaseId } from '../lease-types.ts'
 import type { Watch, WatchOptions } from '../types.ts'
 import { openWatch } from '../watches/watch.ts'
@@ -51,7 +51,7 @@ export function createRouting(
   calls: Calls,
   map: ShardMap,
   onCall: ClientOptions['onCall'],
-  context: SpaceContext,
+  context: KeyContext,
 ): Routing {
   const opened = new Map<string, OpenShard>()
 

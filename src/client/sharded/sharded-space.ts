@@ -10,6 +10,8 @@ import { codecs } from '../codec.ts'
 import { createConflictBackoff } from '../conflict-backoff.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
+import type { AwaitedOperations } from '../keys/transact/awaited-operations.ts'
+import { DirectWrites } from '../keys/transact/direct-writes.ts'
 import { transact, transactHostOf } from '../keys/transact/transact.ts'
 import type { TransactionFunction } from '../keys/transact/types.ts'
 import { createTransaction, type Transaction } from '../keys/transaction.ts'
@@ -116,12 +118,17 @@ export type ShardedBatch<T> = {
 
 const SLASH = 0x2f
 
-export type OpenedShardedSpace = { readonly space: ShardedSpace; readonly close: () => void }
+export type OpenedShardedSpace = {
+  readonly space: ShardedSpace
+  readonly awaited: AwaitedOperations
+  readonly close: () => void
+}
 
 export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedShardedSpace {
   const map = createShardMap(calls, name)
   const warnOnce = createWarnOnce(calls.world.warn)
-  const routing = createRouting(calls, map, onCall, { space: name, warnOnce })
+  const inSpace = { space: name, warnOnce, directWrites: new DirectWrites(calls.world) }
+  const routing = createRouting(calls, map, onCall, inSpace)
   const context = { calls, map, routing }
   const closing = new AbortController()
   const onClose = new Set([() => closing.abort(), routing.close])
@@ -131,10 +138,14 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     warn: throttleWarnings(calls.world.warn),
     warnOnce,
     space: name,
-    transactions: transactHostOf(calls, closing.signal, name, storeOfPartition(context, name)),
+    transactions: transactHostOf(calls, closing.signal, inSpace, storeOfPartition(context, name)),
   }
   const txnAcross = (): Transaction =>
-    createTransaction(async (request, given) => commitAcrossPartitions(context, request, given), dependencies)
+    createTransaction(
+      async (request, given) =>
+        inSpace.directWrites.observe({ type: 'txn', txn: request }, commitAcrossPartitions(context, request, given)),
+      dependencies,
+    )
   const across = { ...dependencies.transactions, store: storeAcrossPartitions(context, txnAcross) }
 
   const root: ViewScope<unknown> = scopeOf({ codec: codecs.text })
@@ -179,5 +190,9 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
       },
     }
   }
-  return { space: viewOf(root as ViewScope<string>, true), close: () => onClose.forEach((close) => close()) }
+  return {
+    space: viewOf(root as ViewScope<string>, true),
+    awaited: across.awaited,
+    close: () => onClose.forEach((close) => close()),
+  }
 }

@@ -12,6 +12,7 @@ import type { PutOptions } from '../keys/operations.ts'
 import { keyStateOf, LockHolder, type KeyState } from '../keys/transact/key-locks.ts'
 import { decodeCopy } from '../keys/transact/run.ts'
 import type { TransactHost } from '../keys/transact/transact.ts'
+import { writeBackOf } from '../keys/transact/write-back.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import type { ViewScope } from './view-scope.ts'
@@ -130,7 +131,11 @@ function decide<T>(
   if (isAwaitable(value)) throw asyncChange(value)
   if (value === undefined) return { value: before }
   if (bytes !== undefined) checkWriteBack(scope.codec, { keyBytes, bytes }, value, warnOnce)
-  return { value, put: view.op.put(key, value, putOptionsOf(bytes !== undefined, options)) }
+  const put = view.op.put(key, value, putOptionsOf(bytes !== undefined, options))
+  const writeBack = writeBackOf(scope, warnOnce, 'update')
+  if (bytes === undefined || writeBack === undefined || put.request.type !== 'put') return { value, put }
+  const kept = { ...put.request.put, value: writeBack(bytes, put.request.put.value) }
+  return { value, put: { ...put, request: { type: 'put', put: kept } } }
 }
 
 /** The key after the put, except for its revisions. */

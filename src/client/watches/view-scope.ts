@@ -11,6 +11,7 @@ export type ViewScope<T> = {
   /** The prefixes as they were given, outermost first. A string is checked for lone surrogates only by writes. */
   readonly prefixes: readonly Bytes[]
   readonly naming: Naming
+  readonly keepsUnknownFields: boolean
 }
 
 /** Returns the scope of a view inside `outer`. The codec defaults to that of `outer`, and without one to JSON. */
@@ -21,7 +22,9 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
     refuse('invalid-request', "with takes options, such as with({ prefix: 'user/', codec })")
   const { codec = (outer?.codec ?? codecs.json()) as Codec<T>, prefix } = options
   const prefixes = [...(outer?.prefixes ?? []), ...(prefix === undefined ? [] : [prefix])]
-  return { codec, prefixes, naming: createNaming(prefixes) }
+  const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields ?? false
+  if (typeof keepsUnknownFields !== 'boolean') refuse('invalid-request', 'keepUnknownFields must be true or false')
+  return { codec, prefixes, keepsUnknownFields, naming: createNaming(prefixes) }
 }
 
 function createNaming(prefixes: readonly Bytes[]): Naming {

@@ -16,6 +16,11 @@ export type ViewOptions<T> = {
   readonly codec: Codec<T>
   /** The view's key prefix. It is stripped from the keys that the view returns. */
   readonly prefix?: Bytes
+  /**
+   * When `update` or `transact` writes back a value that it has read through this view, keeps the stored fields that the
+   * schema strips, such as those of a newer release. Default: false, or as in the enclosing view.
+   */
+  readonly keepUnknownFields?: boolean
 }
 
 /** The options of `update`. */

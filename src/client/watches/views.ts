@@ -12,6 +12,7 @@ import type { KeyCalls } from '../keys/key-types.ts'
 import { createScan } from '../keys/scan.ts'
 import { withViewParts } from '../keys/transact/run.ts'
 import { transact, type TransactHost } from '../keys/transact/transact.ts'
+import { writeBackOf } from '../keys/transact/write-back.ts'
 import { when } from '../keys/transaction.ts'
 import { update } from './update.ts'
 import { scopeOf, type ViewScope } from './view-scope.ts'
@@ -90,7 +91,7 @@ export function createPartitionView<T>(
     txn: () => client.txn(),
     transact: async (body, options) => transact(transactions, body, options),
   }
-  return withViewParts(view, { space, codec, naming })
+  return withViewParts(view, { space, codec, naming, writeBack: writeBackOf(of, warnOnce, 'transact') })
 }
 
 /** Removes fields that are undefined, which TypeScript's exact optional types do not allow. */

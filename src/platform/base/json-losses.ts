@@ -1,6 +1,7 @@
 /**
  * Detects application values that `JSON.stringify` silently turns into `{}`: promises (a forgotten `await`), Maps,
- * Sets, errors and other objects whose content is not in enumerable fields.
+ * Sets, errors and other objects whose content is not in enumerable fields. NaN, the infinities and invalid dates
+ * become `null`.
  */
 import { refuse } from './failure.ts'
 import { handleRejection, isAwaitable } from './thenables.ts'
@@ -10,7 +11,7 @@ export type JsonLoss = {
   readonly name: string
   /** The field holding the object that JSON would lose, or undefined for the top-level value. */
   readonly field: string | undefined
-  readonly found: object
+  readonly found: object | number
   /** The fields of the object that `JSON.stringify` does keep. */
   readonly keptFields: readonly string[]
 }
@@ -37,8 +38,13 @@ export function jsonLossIn(value: unknown): JsonLoss | undefined {
   return lost
 }
 
+function becomesNull(found: unknown): found is number | Date {
+  return typeof found === 'number' ? !Number.isFinite(found) : found instanceof Date && Number.isNaN(found.getTime())
+}
+
 /** Reports `found` if `JSON.stringify` would drop its content. Otherwise queues it in `open` for traversal. */
 function lossAt(found: unknown, field: string | number | undefined, pending: object[]): JsonLoss | undefined {
+  if (becomesNull(found)) return { name: String(found), field: field?.toString(), found, keptFields: [] }
   if (typeof found !== 'object' || found === null) return undefined
   const at = field === undefined ? undefined : String(field)
   if (isAwaitable(found)) return { name: 'Promise', field: at, found, keptFields: [] }
@@ -53,8 +59,10 @@ function lossAt(found: unknown, field: string | number | undefined, pending: obj
 }
 
 /** Builds the warning about a value that JSON loses: what gets stored, and what to store instead. */
-export function describeLoss({ name, field, keptFields }: JsonLoss): string {
+export function describeLoss({ name, field, found, keptFields }: JsonLoss): string {
   const where = field === undefined ? 'a value is' : `the field ${field} of a value is`
+  if (becomesNull(found))
+    return `${where} ${name}, which JSON stores as null: check the values from which it is computed`
   const stored = keptFields.length === 0 ? '{}' : `an object with only ${keptFields.join(', ')}`
   const instead = name === 'Map' || name === 'Set' ? `Array.from(the ${name})` : 'what you need of it'
   return `${where} of the type ${name}, which JSON stores as ${stored}: store ${instead} instead`

@@ -2,14 +2,23 @@
 import { handleRejection, latin1, refuse, text, unknownOption } from '../../../platform/base/index.ts'
 import type { Bytes } from '../../bytes.ts'
 import { decodeValue, type Codec } from '../../codec.ts'
+import { contains, spanOf } from '../footprint.ts'
 import type { Naming } from '../operations.ts'
 import { checkOperations, isOperation, isUncommitted, type Operation } from '../transaction.ts'
 import type { LockHolder } from './key-locks.ts'
 import type { ReadSet } from './read-set.ts'
 import type { TransactionFunction, Tx, TxRange, TxView } from './types.ts'
+import type { WriteBack } from './write-back.ts'
 import { WriteBuffer } from './write-buffer.ts'
 
-type ViewParts<T> = { readonly space: string; readonly codec: Codec<T>; readonly naming: Naming }
+type ViewParts<T> = {
+  readonly space: string
+  readonly codec: Codec<T>
+  readonly naming: Naming
+  readonly writeBack: WriteBack | undefined
+}
+/** The latest reads of a key without a put between them, and the puts since. */
+type KeyAccess = { reads: number; puts: number }
 
 /** Enumerable, so that shallow copies of a view keep it. */
 const VIEW_PARTS: unique symbol = Symbol('viewParts')
@@ -27,6 +36,11 @@ export type RunOutcome<R> =
 export class Run {
   readonly reads: ReadSet
   readonly writes: WriteBuffer = new WriteBuffer()
+  /** Whether one read-modify-write of a key has overwritten another. */
+  hasLostUpdate = false
+  readonly #accesses = new Map<string, KeyAccess>()
+  /** For the keys that were read through a schema. */
+  readonly #writeBacks = new Map<string, (next: Uint8Array) => Uint8Array>()
   readonly #space: string
   readonly #locks: LockHolder
   #pendingReads = 0
@@ -79,14 +93,26 @@ export class Run {
     return reading
   }
 
-  async #get<T>({ codec, naming }: ViewParts<T>, given: Bytes): Promise<T | undefined> {
+  async #get<T>({ codec, naming, writeBack }: ViewParts<T>, given: Bytes): Promise<T | undefined> {
     const key = naming.keyOf(given)
-    const own = this.writes.get(key)
-    if (own !== undefined) return own.put && decodeCopy(codec, key, 0, own.put.value)
     const name = latin1(key)
+    const access = this.#accesses.get(name)
+    this.#accesses.set(name, { reads: access?.puts === 0 ? access.reads + 1 : 1, puts: 0 })
+    const own = this.writes.get(key)
+    if (own !== undefined) return own.put && this.#decode({ codec, writeBack }, key, 0, own.put.value)
     this.#locks.track(name)
     const { value, modRevision } = await this.reads.get(key, name)
-    return value && decodeCopy(codec, key, modRevision, value)
+    return value && this.#decode({ codec, writeBack }, key, modRevision, value)
+  }
+
+  #decode<T>(
+    { codec, writeBack }: Pick<ViewParts<T>, 'codec' | 'writeBack'>,
+    key: Uint8Array,
+    modRevision: number,
+    value: Uint8Array,
+  ): T {
+    if (writeBack !== undefined) this.#writeBacks.set(latin1(key), (next) => writeBack(value, next))
+    return decodeCopy(codec, key, modRevision, value)
   }
 
   async #getMany<T>(parts: ViewParts<T>, keys: readonly Bytes[]): Promise<(T | undefined)[]> {
@@ -94,7 +120,7 @@ export class Run {
     return Promise.all(keys.map(async (key: Bytes) => this.#get(parts, key)))
   }
 
-  async #range<T>({ codec, naming }: ViewParts<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
+  async #range<T>({ codec, naming, writeBack }: ViewParts<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
     checkRange(range)
     const limit = range.limit ?? Infinity
     const interval = naming.intervalOf(range)
@@ -103,7 +129,7 @@ export class Run {
     const pairs = await this.reads.range(interval, this.writes.overlay(interval), limit, range.reverse === true)
     return pairs.map(({ key, value, modRevision = 0 }) => ({
       key: text(key.subarray(naming.prefix.length)),
-      value: decodeCopy(codec, key, modRevision, value),
+      value: this.#decode({ codec, writeBack }, key, modRevision, value),
     }))
   }
 
@@ -115,12 +141,25 @@ export class Run {
         this.#checkSpace(operation.space ?? this.#space, 'an operation')
         if (operation.request.type === 'range')
           refuse('invalid-request', 'tx.do returns no results: read with tx.get or tx.range')
-        this.writes.add(operation)
+        const name = this.writes.add(operation)
+        if (name !== undefined) this.#onPut(name)
+        else if (operation.request.type === 'deleteRange') this.#onDeleted(spanOf(operation.request.deleteRange))
       }
     } catch (error) {
       this.#refusal ??= { type: 'threw', error }
       throw error
     }
+  }
+
+  #onPut(name: string): void {
+    const [access, writeBack] = [this.#accesses.get(name), this.#writeBacks.get(name)]
+    if (access !== undefined && ++access.puts > 1 && access.reads > 1) this.hasLostUpdate = true
+    if (writeBack !== undefined) this.writes.amend(name, writeBack)
+  }
+
+  /** A later put creates a new value, which inherits no fields. */
+  #onDeleted(span: ReturnType<typeof spanOf>): void {
+    for (const name of this.#writeBacks.keys()) if (contains(span, name)) this.#writeBacks.delete(name)
   }
 
   #partsOf<T>(view: TxView<T>): ViewParts<T> {

@@ -7,10 +7,23 @@
  * the caller only if its reads held at one instant during the call; (3) the function runs again only if no commit can
  * have taken effect. Source: Kung and Robinson (TODS 1981); FoundationDB's retry loop.
  */
-import { failure, jitteredBackoffMs, latin1, PHRASE, refuse, SkeinError } from '../../../platform/base/index.ts'
+import {
+  excerpt,
+  failure,
+  jitteredBackoffMs,
+  latin1,
+  PHRASE,
+  refuse,
+  SkeinError,
+  text,
+} from '../../../platform/base/index.ts'
 import { createConflictBackoff } from '../../conflict-backoff.ts'
+import type { WarnOnce } from '../../pitfalls.ts'
 import type { CallOptions, Calls } from '../../rpc/index.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
+import { spanOf, WriteSet } from '../footprint.ts'
+import { AwaitedOperations } from './awaited-operations.ts'
+import type { DirectWrites } from './direct-writes.ts'
 import { LockHolder, type KeyLocks } from './key-locks.ts'
 import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
 import { Run, type RunOutcome } from './run.ts'
@@ -18,11 +31,15 @@ import { MAX_TXN_ITEMS, type Commit, type Proposal, type Store } from './store.t
 import type { TransactionFunction } from './types.ts'
 
 /** What the transaction functions of one client and space share. */
-export type TransactHost = DeadlineHost & { readonly space: string; readonly locks: KeyLocks; readonly store: Store }
+export type TransactHost = DeadlineHost &
+  HostContext & { readonly locks: KeyLocks; readonly store: Store; readonly awaited: AwaitedOperations }
 
-export function transactHostOf(calls: Calls, closed: AbortSignal, space: string, store: Store): TransactHost {
+type HostContext = { readonly space: string; readonly warnOnce: WarnOnce; readonly directWrites: DirectWrites }
+
+export function transactHostOf(calls: Calls, closed: AbortSignal, context: HostContext, store: Store): TransactHost {
   const { world, signals, deadlineOf } = calls
-  return { world, signals, deadlineOf, closed, space, store, locks: new Map() }
+  const awaited = new AwaitedOperations(() => context.warnOnce('awaitedOperation'))
+  return { ...context, world, signals, deadlineOf, closed, store, awaited, locks: new Map() }
 }
 
 /** How long a function may run while others wait for it. It doubles with each overrun, or a slow one would starve. */
@@ -81,9 +98,12 @@ class RetryLoop<R> {
       for (let hint = NO_HINT; ;) {
         this.#checkTime()
         const run = new Run(space, new ReadSet(store, this.#deadline, hint), this.#locks)
-        const verdict = await this.#conclude(run, await this.#call(run))
+        // A function may write directly once, as to create a missing key, and succeed in its second run.
+        const direct = this.#obstacle === 'contention' ? new WriteSet() : undefined
+        const verdict = await this.#attempt(run, direct)
         if (verdict.type === 'returned') return verdict.result
         if (verdict.type === 'threw') throw verdict.error
+        if (direct !== undefined && verdict.type !== 'outage') refuseOwnConflict(run, direct)
         this.#obstacle = verdict.type === 'outage' ? verdict.error : 'contention'
         hint = verdict.type === 'stale' ? verdict.hint : { type: 'prefetch', keys: run.reads.keys }
         if (verdict.type === 'conflict') await this.#afterConflict()
@@ -92,6 +112,21 @@ class RetryLoop<R> {
     } finally {
       this.#locks.close()
     }
+  }
+
+  async #attempt(run: Run, direct: WriteSet | undefined): Promise<Verdict<R>> {
+    const { directWrites, awaited, warnOnce } = this.#host
+    let outcome: RunOutcome<R> | undefined
+    awaited.begin(run)
+    try {
+      outcome = await (direct === undefined
+        ? this.#call(run)
+        : directWrites.record(direct, async () => this.#call(run)))
+    } finally {
+      awaited.end(run, outcome?.type === 'returned')
+    }
+    if (run.hasLostUpdate) warnOnce('lostUpdate')
+    return this.#conclude(run, outcome)
   }
 
   /** A function that hangs, or awaits a transaction that is queued behind it, loses its locks. */
@@ -222,6 +257,17 @@ class RetryLoop<R> {
     const hint = 'Check that the cluster responds, and do slow work before the transaction, or raise timeoutMs.'
     return new SkeinError({ ...timedOut, retryable: true, hint }, { cause: obstacle })
   }
+}
+
+/** Each further run would repeat the write, and conflict with it again. */
+function refuseOwnConflict({ reads }: Run, direct: WriteSet): void {
+  const read = reads.compares().find((compare) => direct.overlaps(spanOf(compare)))
+  if (read === undefined) return
+  refuse(
+    'invalid-request',
+    `the transaction function conflicts with its own direct write to ${excerpt(text(read.key))}, which has taken effect in each run, although the transaction has not: write through tx.do(view.op.put(…))`,
+    'Pass tx to the functions that it calls, and check the key’s value.',
+  )
 }
 
 /** Rejections without effect that depend on what the run has written, and so on what it has read. */

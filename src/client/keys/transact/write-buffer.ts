@@ -27,7 +27,8 @@ export class WriteBuffer {
   readonly #plain = new WriteSet()
   readonly #opaque = new WriteSet()
 
-  add(operation: Operation<unknown>): void {
+  /** Returns the key in Latin-1, if the operation is a put. */
+  add(operation: Operation<unknown>): string | undefined {
     const { request } = operation
     const footprint = footprintOf([request])
     const write = keyWriteOf(operation)
@@ -39,6 +40,14 @@ export class WriteBuffer {
     if (write !== undefined) this.#writeKey(write)
     else if (request.type === 'deleteRange') this.#deleteRange(request.deleteRange)
     else this.#order.add(operation)
+    return write?.put && latin1(write.key)
+  }
+
+  /** Changes the value that a key is to get. */
+  amend(name: string, change: (value: Uint8Array) => Uint8Array): void {
+    const write = this.keys.get(name)
+    if (write?.put !== undefined)
+      this.keys.set(name, { ...write, put: { ...write.put, value: change(write.put.value) } })
   }
 
   /** The run's own write of this key, if any. */

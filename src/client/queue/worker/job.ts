@@ -18,7 +18,7 @@ import type { AttemptDriver } from './attempt-driver.ts'
 import type { WorkerEvent } from './events.ts'
 import { misplacedOperationIn } from './handler-result.ts'
 import { transactJob } from './job-transact.ts'
-import { keepUnknownFields } from './unknown-fields.ts'
+import { keepUnknownFields } from '../../unknown-fields.ts'
 import type { Work } from './slot.ts'
 
 type RequeueOptions = NonNullable<Parameters<Job<unknown>['requeue']>[0]>
@@ -26,6 +26,9 @@ const REQUEUE: OptionNames<RequeueOptions> = { delayMs: true, delay: true }
 
 type FailOptions = NonNullable<Parameters<Job<unknown>['fail']>[1]>
 const FAIL: OptionNames<FailOptions> = { final: true, delayMs: true, delay: true }
+
+const STRIPPED =
+  'job.setValue drops fields that the queue’s schema does not know, and that cannot be kept, as within a list. Let the schema pass unknown fields through.'
 
 /** What a worker calls for each attempt. The handler and the events get the same `Job`. */
 export function callbacksOf<T>(
@@ -101,7 +104,9 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
 }
 
 function encodeNext<T>({ claim: { job }, session }: AttemptDriver, codec: Codec<T>, value: T): Uint8Array {
-  return keepUnknownFields(codec, job.bytes, encodeValue(codec, job.keyBytes, value), session.warnSparingly)
+  return keepUnknownFields(codec, job.bytes, encodeValue(codec, job.keyBytes, value), () =>
+    session.warnSparingly('value-incomplete', STRIPPED),
+  )
 }
 
 async function complete(

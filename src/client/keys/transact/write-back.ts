@@ -1,0 +1,21 @@
+/** What `update` and `transact` do about the stored fields that a view's schema strips. */
+import { hasSchema, type Codec } from '../../codec.ts'
+import type { WarnOnce } from '../../pitfalls.ts'
+import { dropsUnknownFields, keepUnknownFields } from '../../unknown-fields.ts'
+
+/** Returns the bytes to write in place of `stored`. */
+export type WriteBack = (stored: Uint8Array, next: Uint8Array) => Uint8Array
+
+/** Undefined for a codec without a schema, which strips nothing. */
+export function writeBackOf<T>(
+  { codec, keepsUnknownFields }: { readonly codec: Codec<T>; readonly keepsUnknownFields: boolean },
+  warnOnce: WarnOnce,
+  method: 'update' | 'transact',
+): WriteBack | undefined {
+  if (!hasSchema(codec)) return undefined
+  return (stored, next) => {
+    if (keepsUnknownFields) return keepUnknownFields(codec, stored, next, () => warnOnce('unknownFieldsLost'))
+    if (dropsUnknownFields(codec, stored, next)) warnOnce(`${method}StripsFields`)
+    return next
+  }
+}
