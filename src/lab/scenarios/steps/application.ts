@@ -15,7 +15,7 @@ export type OrderService = {
   readonly parts: JobQueue<Part>
   /** `ORDER/STEP`. They are outside `PREFIX`, so that no undo hides a commit. */
   readonly effects: View<string>
-  /** `paid/ORDER`, `repaired/ORDER`, and `reserved`, which counts the reservations. */
+  /** `paid/ORDER`, `repaired/ORDER`, and the counters `reserved` and `completed`. */
   readonly facts: View<number>
 }
 
@@ -83,7 +83,13 @@ async function handleOrder(app: OrderService, outside: Outside, release: 1 | 2, 
   if (release === 1) await reserve().then(charge)
   else await Promise.all([effectStep(app, job, `${job.id}/audit`), charge(), reserve()])
   await followPlan(app, outside, job)
-  return job.transact((tx) => write(tx, 'done'))
+  return job.transact(async (tx) => {
+    const completed = (await tx.get(facts, 'completed')) ?? 0
+    // Gives other workers the time to conflict.
+    await outside.sleep(50)
+    tx.do(facts.op.put('completed', completed + 1))
+    write(tx, 'done')
+  })
 }
 
 async function effectStep(
@@ -121,7 +127,12 @@ async function followPlan(app: OrderService, outside: Outside, job: Job<Plan>): 
     case 'races': {
       const quotes = [150, 20].map(async (ms) => job.step(`quote ${ms}`, async () => outside.sleep(ms).then(() => ms)))
       outside.observe(id, 'winner', String(await Promise.race(quotes)))
-      await job.sleep('think', 300)
+      const { winner } = await job.race('bids', {
+        placed: async () => effectStep(app, job, `${id}/bid`),
+        withdrawn: async () => effectStep(app, job, `${id}/withdrawal`),
+      })
+      outside.observe(id, 'bid', winner)
+      await job.sleep('think', 1_100)
       return effectStep(app, job, `${id}/winner`)
     }
     case 'compensates':

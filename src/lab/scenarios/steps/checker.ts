@@ -17,14 +17,17 @@ export type StepsHistory = {
   readonly undos: readonly UndoneRange[]
   readonly effects: readonly Pick<Entry<string>, 'key' | 'value' | 'version' | 'createRevision' | 'modRevision'>[]
   readonly reserved: number
+  readonly completed: number
 }
 
-export function checkEffects({ orders, undos, effects, reserved }: StepsHistory): readonly string[] {
+export function checkEffects({ orders, undos, effects, reserved, completed }: StepsHistory): readonly string[] {
   const problems: string[] = []
   let reservations = 0
+  let completions = 0
   for (const { key, value, version, createRevision, modRevision } of effects) {
     const [order = '', step = ''] = key.split('/')
     if (step === 'reserve') reservations += version
+    if (step === 'done') completions += version
     // An undo repeats the steps between its revisions. One of them may push children again, whenever those first ran.
     const isUndone = undos.some(
       ({ revision, untilRevision }) =>
@@ -38,9 +41,12 @@ export function checkEffects({ orders, undos, effects, reserved }: StepsHistory)
   }
   if (reserved !== reservations)
     problems.push(`step-isolation: ${reservations} reservations have counted to ${reserved}`)
+  if (completed !== completions) problems.push(`job-isolation: ${completions} completions have counted to ${completed}`)
 
   const written = new Set(effects.map(({ key }) => key))
   for (const [order, { plan, isAcknowledged, removal }] of orders) {
+    if (undos.length === 0 && written.has(`${order}/bid`) && written.has(`${order}/withdrawal`))
+      problems.push(`step-race: both branches of a race of ${order} have committed`)
     const mustComplete = written.has(`${order}/done`) || (isAcknowledged && removal === undefined)
     const missing = ['reserve', 'charge', ...EFFECTS[plan], 'done'].filter((step) => !written.has(`${order}/${step}`))
     if (mustComplete && missing.length > 0) problems.push(`step-lost: ${order} has ended without ${missing.join(', ')}`)

@@ -201,8 +201,6 @@ export async function finishOrders(client: Client, state: StepsState): Promise<v
   for (const [id, { plan }] of orders) {
     if (plan !== 'waits') continue
     await pay(app, state, id)
-    // An undo also reverts a wake-up.
-    if (undos.length > 0) await client.txn().do(app.orders.op.wake(id)).commit()
   }
   for (const untilMs = simulation.nowMs + STALL_MS; ; await simulation.sleep(POLL_MS)) {
     const problem = await tidy(app, state)
@@ -216,7 +214,8 @@ export async function finishOrders(client: Client, state: StepsState): Promise<v
   await Promise.all(workers.map(async (worker) => worker.stop({ withinMs: POLL_MS })))
   const effects = await app.effects.scan().all()
   tally.completed += effects.filter(({ key }) => key.endsWith('/done')).length
-  problems.push(...checkEffects({ orders, undos, effects, reserved: (await app.facts.get('reserved'))?.value ?? 0 }))
+  const [reserved = 0, completed = 0] = (await app.facts.getMany(['reserved', 'completed'])).map((fact) => fact?.value)
+  problems.push(...checkEffects({ orders, undos, effects, reserved, completed }))
 }
 
 /** Retries dead orders, and in the end deletes dead parts. Resolves with the problem, should the queues stay as they are. */
