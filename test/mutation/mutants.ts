@@ -40,6 +40,7 @@ import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
 import { RUN_MUTANTS } from './mutants/runs.ts'
+import { WORKFLOW_MUTANTS } from './mutants/workflows.ts'
 import { STEP_INVARIANT_MUTANTS } from './mutants/step-invariants.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
@@ -87,6 +88,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMELINE_MUTANTS,
   ...EAGER_TAKE_MUTANTS,
   ...RUN_MUTANTS,
+  ...WORKFLOW_MUTANTS,
   ...STEP_INVARIANT_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,

@@ -260,8 +260,8 @@ class RetryLoop<R> {
 }
 
 /** Each further run would repeat the write, and conflict with it again. */
-function refuseOwnConflict({ reads }: Run, direct: WriteSet): void {
-  const read = reads.compares().find((compare) => direct.overlaps(spanOf(compare)))
+function refuseOwnConflict({ reads: readSet }: Run, direct: WriteSet): void {
+  const read = readSet.compares().find((compare) => direct.overlaps(spanOf(compare)))
   if (read === undefined) return
   refuse(
     'invalid-request',

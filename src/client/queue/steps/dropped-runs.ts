@@ -3,7 +3,7 @@ import type { Session } from '../session.ts'
 import type { ObservedJob } from '../state/unclaimed.ts'
 import { runNamedBy } from './format.ts'
 
-type Host = Pick<Session, 'records' | 'warnSparingly'>
+type WarningHost = Pick<Session, 'records' | 'warnSparingly'>
 
 const REMEDIES = {
   cancel: 'use cancel(id, { active: true }) if that is meant, or send the run an event',
@@ -11,12 +11,12 @@ const REMEDIES = {
   purge: 'cancel jobs one by one to spare those that have the field run',
 } as const
 
-export function warnOfDroppedRun({ records, warnSparingly }: Host, call: keyof typeof REMEDIES): void {
+export function warnOfDroppedRun({ records, warnSparingly }: WarningHost, call: keyof typeof REMEDIES): void {
   warnSparingly('run-dropped', `${call} drops a job of the queue ${records.name} between its steps: ${REMEDIES[call]}`)
 }
 
 /** `job` is what the call has read before its commit. */
-export function warnIfStarted(host: Host, call: 'cancel' | 'replace', { state, about }: ObservedJob): void {
+export function warnIfStarted(host: WarningHost, call: 'cancel' | 'replace', { state, about }: ObservedJob): void {
   if (state.type === 'absent' || runNamedBy(about?.bytes) === undefined) return
   // An active job stays, but yields to its follow-up when it is suspended. With `afterActive`, its worker warns of that.
   if (state.type === 'active' && (call === 'cancel' || about?.value.afterActive === true)) return

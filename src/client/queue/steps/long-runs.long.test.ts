@@ -201,3 +201,8 @@ stepsTest('a successful poll resets the job’s attempts', async ({ run }) => {
   )
   assert.equal(result, true)
 })
+
+stepsTest('operations beside job.continue are reported as dropped', async ({ data, errors, run }) => {
+  await run(async (job) => job.value ?? [data.op.put('key', 1), job.continue(1)])
+  assert.match(errors.join(), /were not committed/)
+})

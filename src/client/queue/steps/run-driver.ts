@@ -17,7 +17,7 @@ import { OPEN, transition } from './run.ts'
 import type { Occurrence, RunEffect, RunEnding, RunEvent, RunState, Wait } from './run.ts'
 import { BODY, BRANCH, isWithin, type Body, type Branch } from './scopes.ts'
 import { ShortWaits } from './short-waits.ts'
-import { StepPromise } from './step-promise.ts'
+import { StepPromise, type CalledReactions } from './step-promise.ts'
 import { outdatedWaits, watchDelayMs, watchWait } from './watch.ts'
 
 /** How long steps may still run after the handler has settled. The loser of a native race may hang. */
@@ -52,6 +52,7 @@ export class RunDriver {
   #state: RunState = OPEN
   readonly #pending = new Map<string, PendingStep>()
   readonly #tentativeOrders = new Map<string, number>()
+  readonly #reactions: CalledReactions = new WeakSet()
   readonly #bodies = new Set<Body>()
   /** A handler that a branch has started with `work` inherits a branch that is not among these. */
   readonly #branches = new WeakSet<Branch>()
@@ -60,6 +61,7 @@ export class RunDriver {
   #turn: Timer | undefined
   #gap: Timer | undefined
   #suspendedMs: number | undefined
+  #isContinued = false
 
   constructor(attempt: AttemptDriver, journal: Journal) {
     this.#attempt = attempt
@@ -76,7 +78,7 @@ export class RunDriver {
   /** Settles only with the step's outcome. */
   call(name: string, planOf: () => StepPlan | Combination): Promise<unknown> {
     const branch = this.#enclosingBranch()
-    const promise = StepPromise.following(this.#call(name, branch, planOf))
+    const promise = StepPromise.following(this.#call(name, branch, planOf), this.#reactions)
     this.#checks.track(name, promise)
     if (branch !== undefined) promise.onAwaited = () => this.#refuseIfInterrupted(name, branch)
     return promise
@@ -180,6 +182,10 @@ export class RunDriver {
   onSettled(ending: Ending): void {
     const error = ending.type === 'fail' ? ending.error : undefined
     this.#onLate(error)
+    if (this.#isContinued && ending.type === 'fail') this.#attempt.notify({ type: 'threw-late', error })
+    if (this.#isContinued && ending.type === 'complete' && ending.operations.length > 0)
+      this.#attempt.notify({ type: 'operations-dropped' })
+    this.#isContinued ||= ending.type === 'requeue'
     if (ending.type !== 'fail' && this.#state.status.type === 'open')
       this.#dispatch({ type: 'interrupted', names: this.#checks.onReturned(this.#state.calls) })
     // Another attempt would replay the same failure.

@@ -4,13 +4,14 @@
  * `Promise.race` passes the same two functions to all of its members, `Promise.all` the same second one, and
  * `Promise.any` the same first one. Once such a function has been called, the other members have lost.
  */
-const called = new WeakSet<object>()
+export type CalledReactions = WeakSet<object>
 
 export class StepPromise<V> extends Promise<V> {
   isAwaited = false
   onAwaited: (() => void) | undefined
   /** Those of the latest `then`. */
   #reactions: readonly object[] = []
+  #called: CalledReactions | undefined
 
   static {
     // `await` and the combinators read this. For any other value, they would hide behind a promise of their own.
@@ -23,15 +24,16 @@ export class StepPromise<V> extends Promise<V> {
   }
 
   /** A step may fail while the handler still awaits another, which must not end the process. */
-  static following<V>(outcome: Promise<V>): StepPromise<V> {
+  static following<V>(outcome: Promise<V>, called: CalledReactions): StepPromise<V> {
     const promise = new StepPromise<V>((resolve, reject) => void outcome.then(resolve, reject))
     promise.catch(() => undefined)
     promise.isAwaited = false
+    promise.#called = called
     return promise
   }
 
   hasLost(): boolean {
-    return this.#reactions.some((reaction) => called.has(reaction))
+    return this.#reactions.some((reaction) => this.#called?.has(reaction))
   }
 
   // oxlint-disable-next-line no-thenable -- the combinators call this.
@@ -43,8 +45,8 @@ export class StepPromise<V> extends Promise<V> {
     // A function that an application passes to several steps has a name.
     if (onResult?.name !== '' || onError?.name !== '') return next
     void super.then(
-      () => called.add(onResult),
-      () => called.add(onError),
+      () => this.#called?.add(onResult),
+      () => this.#called?.add(onError),
     )
     this.#reactions = [onResult, onError]
     return next

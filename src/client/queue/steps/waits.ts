@@ -54,8 +54,8 @@ export function planSleep(time: Parameters<JobSteps['sleep']>[1]): StepPlan {
 export function planSleepUntil(time: Parameters<JobSteps['sleepUntil']>[1]): StepPlan {
   // Without an offset, a time of day would depend on the worker's zone.
   const isText = typeof time === 'string' && /^\d{4}-\d\d-\d\d(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.test(time)
-  const ms = isText || time instanceof Date || typeof time === 'number' ? new Date(time).getTime() : Number.NaN
-  if (!(ms <= LATEST_DATE_MS))
+  const ms = isText ? Date.parse(time) : time instanceof Date || typeof time === 'number' ? Number(time) : Number.NaN
+  if (!(Number.isFinite(ms) && ms <= LATEST_DATE_MS))
     refuse(
       'invalid-request',
       `job.sleepUntil takes a name and a Date, Unix milliseconds or an ISO 8601 time with its offset, not ${String(time)}`,

@@ -17,7 +17,7 @@ export function errorOf({ job }: Claim, notice: AttemptNotice): { readonly error
     case 'lost':
       return { error: lost(job.key) }
     case 'operations-dropped': {
-      const message = `the operations that the handler of ${job.key} returned were not committed: it had already called complete, fail or requeue, or they were in a promise inside its result`
+      const message = `the operations that the handler of ${job.key} returned were not committed: it had already called complete, fail, requeue or continue, or they were in a promise inside its result`
       const hint = 'Pass them to job.complete, or commit them first in a transaction with the condition job.held.'
       return { error: new SkeinError({ ...failure('invalid-request', message), hint }) }
     }

@@ -1,11 +1,11 @@
 /** Runs random workflows with backlogs, crashes and a deploy. Their effects must be those of some run of the interpreter. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createSimCluster, createSimulation, type Simulation } from '../../../../lab/index.ts'
-import { messageOf } from '../../../../platform/base/index.ts'
-import { SEED } from '../../../../platform/base/property-seed.testkit.ts'
-import { asyncContext, yieldMacrotask } from '../../../../platform/world/node/index.ts'
-import { connectClient, StepError, type Client, type Job, type StepContext, type Tx } from '../../../index.ts'
+import { createSimCluster, createSimulation, type Simulation } from '../../../lab/index.ts'
+import { messageOf } from '../../../platform/base/index.ts'
+import { SEED } from '../../../platform/base/property-seed.testkit.ts'
+import { asyncContext, yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { connectClient, StepError, type Client, type Job, type StepContext, type Tx } from '../../index.ts'
 import { violationIn, type Observation } from './interpreter.testkit.ts'
 import { CHANNELS, Generator, type Program, type Workflow } from './programs.testkit.ts'
 
@@ -154,7 +154,7 @@ test('random workflows have the effects of a plain interpreter', async () => {
     const [shortest] = violations.toSorted((a, b) => a.length - b.length)
     assert.ok(
       shortest === undefined,
-      `SKEIN_SEED=${SEED} npm test -- steps/oracle\n${violations.length} violations, such as ${shortest}`,
+      `SKEIN_SEED=${SEED} npm test -- steps-oracle\n${violations.length} violations, such as ${shortest}`,
     )
     assert.ok(executions > 3 * WORKFLOWS, 'too few replays')
   })
