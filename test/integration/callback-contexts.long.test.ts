@@ -100,18 +100,21 @@ for (const [what, call] of Object.entries(CALLS))
 const STEPS: Readonly<Record<string, (job: Job<unknown>, probe: Probe) => unknown>> = {
   'a step': async (job, { name, see }) => job.step(name, see),
   'step.transact': async (job, { name, see }) => job.step(name, async (step) => step.transact(see)),
+  'a branch': async (job, { name, see }) => job.all(name, [async () => job.step(`in ${name}`, see)]),
+  'a clean-up': async (job, { see }) => tenant.run('other', job.defer(see)),
   'a check': async (job, { name, see }) => job.waitFor(name, () => see() ?? 1, { timeout: '1d' }),
   'a map’s each': (job, { name, see }) =>
     void job.map(name, client.queue('idle'), [1], { each: () => see() ?? {} }).then(nothing),
 }
 
-for (const [what, call] of Object.entries(STEPS))
-  test(`${what} has its caller’s context`, async (t) => {
+test('a step has its caller’s context', async (t) => {
+  for (const [what, call] of Object.entries(STEPS)) {
     const queue = client.queue(what)
     const worker = queue.work(async (job) => contextsOf((probe) => call(job, probe)))
     t.after(async () => worker.stop())
-    assert.deepEqual(await queue.result(await queue.push(1, { keepResult: '1h' })), TENANTS)
-  })
+    assert.deepEqual(await queue.result(await queue.push(1, { keepResult: '1h' })), TENANTS, what)
+  }
+})
 
 test('a job does not see the store that an earlier one has entered', async (t) => {
   const queue = client.queue<string>('entering')

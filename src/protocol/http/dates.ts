@@ -76,6 +76,18 @@ export function isoDate(ms: number): string {
   return `${date}T${timeOf(ofDayMs, ':')}.${padded(Math.floor(ofDayMs) % 1000, 3)}Z`
 }
 
+/** Parses an ISO 8601 time with its offset, or a date, which begins in UTC. */
+export function parseIsoDate(text: string): number | undefined {
+  const found = /^(\d{4})-(\d\d)-(\d\d)(?:T(\d\d):(\d\d)(?::(\d\d)(\.\d+)?)?(?:Z|([+-])([01]\d):([0-5]\d)))?$/.exec(
+    text,
+  )
+  if (found === null) return undefined
+  const [fraction = '0', sign, hours = '0', minutes = '0'] = found.slice(7)
+  const localMs = toEpochMs(found.slice(1, 7).map((field: string | undefined) => field ?? '0'))
+  const offsetMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(hours) + Number(minutes))
+  return localMs === undefined ? undefined : localMs + Math.round(1_000 * Number(fraction)) - offsetMs
+}
+
 /** Parses a SigV4 timestamp: `20130524T000000Z`. */
 export function parseBasicDate(text: string): number | undefined {
   const found = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(text)

@@ -21,7 +21,7 @@ export {
   type HttpRequest,
   type Metadata,
 } from './grpc-types.ts'
-export { httpDate, isoDate, parseBasicDate, parseHttpDate } from './dates.ts'
+export { httpDate, isoDate, parseBasicDate, parseHttpDate, parseIsoDate } from './dates.ts'
 export { createGrpcClient } from './grpc-client.ts'
 export { createHttpGetConnection } from './http-get.ts'
 export { decodeGrpcMessage, encodeGrpcMessage, parseTimeout } from './grpc-message.ts'

@@ -17,7 +17,8 @@ class TrackedOperation {
 
   // oxlint-disable-next-line no-thenable -- `await` looks for this, and finds no function.
   get then(): undefined {
-    return void this.#onAwaited(this as unknown as Operation<unknown>)
+    this.#onAwaited(this as unknown as Operation<unknown>)
+    return undefined
   }
 }
 

@@ -40,7 +40,7 @@ function movesOf(program: Program, isJoined: boolean): readonly Move[] {
     case 'sequence':
     case 'catch':
     case 'finally':
-      return movesOf(program.first, isJoined).map((move) => ({ ...move, next: afterFirst(program, move.next) }))
+      return Array.from(movesOf(program.first, isJoined), (move) => ({ ...move, next: afterFirst(program, move.next) }))
     case 'race':
     case 'all':
       return program.branches.flatMap((branch, i) =>

@@ -66,7 +66,11 @@ async function handle({ simulation, client, isDeployed }: Instance, job: Job<Wor
       case 'catch':
         return run(program.first).catch(async (error: unknown) => thrownBy(error) && run(program.second))
       case 'finally':
-        return run(program.first).finally(async () => run(program.second))
+        try {
+          return await run(program.first)
+        } finally {
+          await run(program.second)
+        }
       case 'race':
       case 'all':
         return combine(program)

@@ -32,11 +32,11 @@ stepsTest('of two events, the earlier wins, and the other is kept', async (scene
   assert.deepEqual([ran, (await data.get('first'))?.value, warnings], [[won, won], 'first', []])
 })
 
-for (const [eventMs, expected] of [
-  [1_000, 'in time'],
-  [10_000, 'late'],
+for (const [title, eventMs, expected] of [
+  ['behind a backlog, an event stays in time', 1_000, 'in time'],
+  ['behind a backlog, an event stays late', 10_000, 'late'],
 ] as const)
-  stepsTest(`behind a backlog, an event stays ${expected}`, async (scene) => {
+  stepsTest(title, async (scene) => {
     const { queue, data, simulation, work, push, reaches, send, waitForEvent, result } = scene
     work(async (job) => {
       const own = job.waitFor('own', async (tx) => tx.get(data, 'event'), { timeout: '5s' })

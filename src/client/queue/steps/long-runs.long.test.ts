@@ -4,8 +4,12 @@ import { StepError } from '../../index.ts'
 import { inEveryDispatchMode, numbers } from '../workers.testkit.ts'
 import { stepsSceneOf, stepsTest } from './steps.testkit.ts'
 
-for (const between of ['progress', 'I/O', 'added steps'])
-  stepsTest(`a replay keeps the winner of a native race across ${between}`, async ({ simulation, ran, note, run }) => {
+for (const [title, between] of [
+  ['a replay keeps the winner of a native race across progress', 'progress'],
+  ['a replay keeps the winner of a native race across I/O', 'I/O'],
+  ['a replay keeps the winner of a native race across added steps', 'added steps'],
+] as const)
+  stepsTest(title, async ({ simulation, ran, note, run }) => {
     let replays = -1
     await run(async (job) => {
       const isLater = ++replays > 1
@@ -70,7 +74,7 @@ stepsTest('short waits keep the stack, and a suspension runs the clean-ups', asy
       job.defer(() => ran.push('outer'))
       job.defer(() => ran.push('inner') && assert.fail('broken'))
       const release = job.defer(() => ran.push('released'))
-      await job.step('flaky', (step) => step.attempt > 3 || step.fail('busy')).finally(release)
+      await job.step('flaky', (step) => step.attempt > 3 || step.fail('busy')).then(release)
       await job.sleep('short', '1s')
       await job.sleep('long', '2s')
     },
@@ -114,7 +118,11 @@ stepsTest('sleepUntil takes what a step returns, and sleep warns of a timestamp'
   const { queue, simulation, warnings, work, push, reaches } = scene
   const dueMs = Math.round(simulation.process('clock').world.clock.wallMs()) + 86_400_000
   work(async (job) => {
-    const times = await job.step('due', () => [dueMs, new Date(dueMs)])
+    const times = await job.step('due', () => [
+      dueMs,
+      new Date(dueMs),
+      new Date(dueMs - 9_000_000).toISOString().replace('Z', '-02:30'),
+    ])
     await job.sleepUntil('seconds', dueMs / 1_000)
     await Promise.all([...times.map(async (time, i) => job.sleepUntil(`until ${i}`, time)), job.sleep('wrong', dueMs)])
   })
@@ -123,7 +131,7 @@ stepsTest('sleepUntil takes what a step returns, and sleep warns of a timestamp'
   const sleeps = (await queue.get('a'))?.steps?.filter(({ name }) => name.startsWith('until'))
   assert.deepEqual(
     sleeps?.map(({ deadlineMs = 0 }) => Math.abs(deadlineMs - dueMs) < 60_000),
-    [true, true],
+    [true, true, true],
   )
   assert.match(warnings.join(), /not seconds.*use job.sleepUntil/)
 })

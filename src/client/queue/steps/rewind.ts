@@ -83,7 +83,7 @@ function dependentsOf(steps: readonly NamedStep[], [rootName, root]: NamedStep):
     return []
   }
   const earlier = steps.filter(([, record]) => orderOf(record) <= order)
-  const independent = new Set(earlier.flatMap(([name, { concurrent = [] }]) => [name, ...concurrent]))
+  const independent = new Set(earlier.flatMap(([name, { concurrent = [] }]) => concurrent.concat(name)))
   const later = steps.filter(([, record]) => orderOf(record) > order && record.isReset !== true)
   // A race that is run again needs new deadlines.
   const losers = new Set(later.flatMap(([, record]) => (record.order === undefined ? [] : (record.interrupted ?? []))))

@@ -184,8 +184,11 @@ stepsTest('a child’s result lasts while its parent waits', async (scene) => {
   assert.deepEqual(await result(), [{ result: 'early' }, { result: 'late' }])
 })
 
-for (const finisher of ['a second call', 'the sweep'])
-  stepsTest(`${finisher} finishes an interrupted cancellation`, async (scene) => {
+for (const [title, isSwept] of [
+  ['a second call finishes an interrupted cancellation', false],
+  ['the sweep finishes one too', true],
+] as const)
+  stepsTest(title, async (scene) => {
     const { client, queue, simulation, work, push, until } = scene
     const [children, leaves] = [client.queue('children'), client.queue('leaves')]
     const fanOut =
@@ -205,7 +208,7 @@ for (const finisher of ['a second call', 'the sweep'])
       .then(() => interruption.abort())
     await assert.rejects(queue.cancel('a', { active: true, signal: interruption.signal }), /not all of its descendants/)
     assert.ok((await leaves.size()) > 0)
-    if (finisher === 'the sweep') await simulation.sleep(70_000)
+    if (isSwept) await simulation.sleep(70_000)
     else assert.equal(await queue.cancel('a', { active: true }), true)
     for (const prefix of ['q/workflows/', 'children/workflows/', 'children/about/', 'leaves/about/'])
       assert.equal((await client.range({ prefix })).count, 0, prefix)

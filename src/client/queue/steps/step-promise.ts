@@ -15,7 +15,7 @@ export class StepPromise<V> extends Promise<V> {
 
   static {
     // `await` and the combinators read this. For any other value, they would hide behind a promise of their own.
-    Object.defineProperty(this.prototype, 'constructor', {
+    Reflect.defineProperty(this.prototype, 'constructor', {
       get(this: StepPromise<unknown>) {
         if (#reactions in this) this.#noteAwait()
         return Promise

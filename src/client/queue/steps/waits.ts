@@ -1,5 +1,6 @@
 /** `job.sleep`, `job.sleepUntil` and `job.waitFor`. Each stores its deadline when it first waits, so a replay does not extend it. */
 import { durationMs, refuse } from '../../../platform/base/index.ts'
+import { parseIsoDate } from '../../../protocol/http/index.ts'
 import type { Proposal } from '../../keys/transact/store.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import { MAX_DELAY_MS } from '../producer/push-options.ts'
@@ -52,10 +53,8 @@ export function planSleep(time: Parameters<JobSteps['sleep']>[1]): StepPlan {
 }
 
 export function planSleepUntil(time: Parameters<JobSteps['sleepUntil']>[1]): StepPlan {
-  // Without an offset, a time of day would depend on the worker's zone.
-  const isText = typeof time === 'string' && /^\d{4}-\d\d-\d\d(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.test(time)
-  const ms = isText ? Date.parse(time) : time instanceof Date || typeof time === 'number' ? Number(time) : Number.NaN
-  if (!(Number.isFinite(ms) && ms <= LATEST_DATE_MS))
+  const ms = typeof time === 'string' ? parseIsoDate(time) : time instanceof Date ? time.getTime() : time
+  if (ms === undefined || !Number.isFinite(ms) || ms > LATEST_DATE_MS)
     refuse(
       'invalid-request',
       `job.sleepUntil takes a name and a Date, Unix milliseconds or an ISO 8601 time with its offset, not ${String(time)}`,
@@ -115,6 +114,7 @@ async function runCheck(
   }
   const isOver = ({ result }: Proposal<unknown>): boolean => isLast || result !== undefined
   let commits = 0
+  const mayCommit = (): boolean => commits < MAX_CONFLICTS
   const commit = async (proposal: Proposal<unknown>): Promise<StepCommit | undefined> => {
     commits++
     const wasNotWoken = record.state === 'waiting' && attempt.claim.about?.value.suspension?.isWakeable === true
@@ -123,14 +123,14 @@ async function runCheck(
       warnUnlessPolling('found its event only at the timeout: commit queue.op.wake(id) with the event')
     return written
   }
-  while (commits < MAX_CONFLICTS) {
+  while (mayCommit()) {
     const outcome = await transactStep(
       execution,
       async (tx) => (await runBody(() => check(tx))) ?? undefined,
       async (proposal) => {
         checkUnambiguous(name, proposal.result)
         // A commit waits for the run's other checks, which may need the key locks that this function holds.
-        return isOver(proposal) && others().length === 0 && commits < MAX_CONFLICTS ? commit(proposal) : 'declined'
+        return isOver(proposal) && others().length === 0 && mayCommit() ? commit(proposal) : 'declined'
       },
     )
     if (outcome.type === 'threw') return recordFailure(execution, outcome, {})
