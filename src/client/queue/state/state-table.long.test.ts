@@ -313,7 +313,7 @@ row('dead.delete', {
 
 row('undo', {
   calls: [undone(async ({ queue }) => queue.purge()), undone(pushes({ ...DEBOUNCED, delay: '2h' })[0] as Action)],
-  cells: mostly('-'),
+  cells: mostly('-', { suspended: '-: old' }),
   needsFeatureLevel: true,
 })
 
