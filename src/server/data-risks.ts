@@ -18,7 +18,7 @@ export type DataRisks = {
 export function createDataRisks(
   self: MemberId,
   viewOf: () => ReplicaView,
-  blobs: Pick<BlobReplicaSets, 'list'>,
+  blobs: Pick<BlobReplicaSets, 'list' | 'lagging'>,
 ): DataRisks {
   const risksWithout = (view: ReplicaView, isAbsent: (server: MemberId) => boolean): readonly DataRisk[] => {
     const assess = (set: ReplicaSet): DataRisk => {
@@ -47,13 +47,19 @@ export function createDataRisks(
     withoutReplaced() {
       const view = viewOf()
       if (view.awaitsVoters) return [VOTERS]
-      if (view.isNewcomer(self)) return [...risksWithout(view, view.isReplaced), VOTERS]
+      if (view.isNewcomer(self)) return [...withLagging(risksWithout(view, view.isReplaced), blobs.lagging()), VOTERS]
       // A server with a vote must not be unready, and so be discarded, because a later one copies.
       const eligible = view.eligible.filter((server) => !view.isNewcomer(server))
       return risksWithout({ ...view, eligible }, (server) => view.isReplaced(server) || view.isNewcomer(server))
     },
   }
 }
+
+/** Uploads do not wait for newcomers, so a blob that one has missed may be on a single disk. */
+const withLagging = (risks: readonly DataRisk[], lagging: readonly number[]): readonly DataRisk[] =>
+  risks.map((risk) =>
+    risk.repair === 'complete' && lagging.includes(risk.group ?? -1) ? { ...risk, repair: 'copying' } : risk,
+  )
 
 /** Stands for the placement groups until this server has read them. */
 const UNKNOWN_BLOBS: DataRisk = {

@@ -210,7 +210,7 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
     }),
     scrub: clusterScrubHandler({ ...context, peers, scrubHere }),
     inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
-    replicaSets: createReplicaSets(world, map, survey),
+    replicaSets: createReplicaSets(world, map, survey, (group) => reconciler?.tallies.get(group)),
     metrics: () => collectMetrics(map, reconciler, context),
     hasBlobs: map.isOn,
     mayHaveBlobs: map.mayBeOn,

@@ -2,6 +2,7 @@
 import type { Blocker, ReplicaSet } from '../../cluster/placement/index.ts'
 import { DEFAULT_REPLICAS, type MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
+import type { GroupStatsTable } from './group-stats.ts'
 import type { PlacementMap } from './placement-map.ts'
 import { pollAll, type Survey, type SurveyContext } from './poll-servers.ts'
 import { completeReplicas, type GroupReplica, type PlacementGroup } from './records.ts'
@@ -13,6 +14,8 @@ const TIMEOUT_MS = 3_000
 export interface BlobReplicaSets {
   /** Undefined while the placement map is not current. */
   list(): readonly ReplicaSet[] | undefined
+  /** The placement groups whose local replica has joined, but lacks blobs or was not checked since this server started. */
+  lagging(): readonly number[]
   /** Asks the servers with joining replicas whether they are stuck, which `list` then reports. */
   pollJoining(done: () => void): void
 }
@@ -24,6 +27,7 @@ export function createReplicaSets(
   { clock }: Pick<World, 'clock'>,
   map: Pick<PlacementMap, 'all' | 'current'>,
   context: SurveyContext,
+  statsOf: GroupStatsTable['get'],
 ): BlobReplicaSets {
   let survey: Survey = new Map()
   return {
@@ -44,6 +48,13 @@ export function createReplicaSets(
         }
       })
     },
+    lagging: () =>
+      map
+        .all()
+        .filter(
+          ({ number, copies }) => serversIn(copies, 'stays').includes(context.self) && statsOf(number)?.late !== 0,
+        )
+        .map(({ number }) => number),
     pollJoining(done) {
       const joining = new Set(map.all().flatMap(({ copies }) => serversIn(copies, 'joining')))
       const places: SurveyContext['places'] = () => context.places().filter(({ server }) => joining.has(server))
