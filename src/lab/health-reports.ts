@@ -21,7 +21,7 @@ export interface HealthChecker {
   /** Stops polling the servers' health endpoints. */
   stop(): void
   /** Waits until these servers report healthy. On timeout, returns what they report instead. */
-  awaitHealthy(servers: readonly SimServer[]): Promise<readonly string[]>
+  awaitHealthy(servers: readonly SimServer[], withSuccessor: readonly string[]): Promise<readonly string[]>
 }
 
 /** A successful readiness probe, timed on the server's own clock. */
@@ -84,10 +84,12 @@ export function createHealthChecker(
     stop() {
       isOver = true
     },
-    async awaitHealthy(servers) {
+    async awaitHealthy(servers, withSuccessor) {
       const endMs = simulation.nowMs + HEALTHY_TIMEOUT_MS
       for (;;) {
-        const reported = await Promise.all(servers.map(async (server) => complaintsOf(server, servers)))
+        const reported = await Promise.all(
+          servers.map(async (server) => complaintsOf(server, servers, withSuccessor.includes(server.name))),
+        )
         const kept = servers.flatMap((server) => checkIdentityFile(server, servers))
         const gone = cluster.servers.filter(({ removed }) => removed).flatMap(checkRemovalPersisted)
         const problems = [...reported.flat(), ...kept, ...gone]
@@ -97,12 +99,17 @@ export function createHealthChecker(
     },
   }
 
-  async function complaintsOf(server: SimServer, all: readonly SimServer[]): Promise<readonly string[]> {
+  async function complaintsOf(
+    server: SimServer,
+    all: readonly SimServer[],
+    hasSuccessor: boolean,
+  ): Promise<readonly string[]> {
     const ask = async (path: string): Promise<HttpReply | undefined> =>
       new Promise((resolve) => httpGet(world, server.address, path, resolve, tls))
     const [ready, metrics] = [await ask('/readyz'), await ask('/metrics')]
     const reported = `reports: ${server.name} reports after all faults were healed`
-    if (ready?.status !== 200) return [`${reported}: /readyz ${ready?.status} ${ready?.body.trim()}`]
+    const isReplaced = hasSuccessor && ready?.body.startsWith('replaced:') === true
+    if (ready?.status !== 200 && !isReplaced) return [`${reported}: /readyz ${ready?.status} ${ready?.body.trim()}`]
     const status = server.running?.status()
     if (metrics === undefined || status === undefined) return [`${reported} nothing`]
     return Object.entries(expectedMetrics(status, all.length))

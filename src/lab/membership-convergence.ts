@@ -18,10 +18,15 @@ const CONVERGENCE_TIMEOUT_MS = 60_000
 export async function awaitStableMembership(
   simulation: Simulation,
   cluster: SimCluster,
-): Promise<{ readonly servers: readonly SimServer[]; readonly problems: readonly string[] }> {
+): Promise<{
+  readonly servers: readonly SimServer[]
+  readonly withSuccessor: readonly string[]
+  readonly problems: readonly string[]
+}> {
   const { world } = simulation.process('settle')
   const end = simulation.nowMs + CONVERGENCE_TIMEOUT_MS
   let servers: readonly SimServer[] = []
+  let withSuccessor: readonly string[] = []
   let problems: readonly string[] = ['members-converge: no server returns the member list']
   const hasAskedOthers = new Set<string>()
   /**
@@ -54,6 +59,7 @@ export async function awaitStableMembership(
       cluster.servers.find((server) => server.name === name)?.member?.askOthers()
     }
     servers = cluster.servers.filter((server) => names.has(server.name))
+    withSuccessor = members.filter(({ id }) => members.some(({ replaces }) => replaces === id)).map(({ name }) => name)
     outside = cluster.servers.filter(({ name, removed }) => !removed && !names.has(name) && !joining.includes(name))
     problems = [
       ...unadvised,
@@ -75,7 +81,7 @@ export async function awaitStableMembership(
         .map(({ name }) => `members-converge: ${name} does not follow`),
     ]
   }
-  return { servers, problems }
+  return { servers, withSuccessor, problems }
 }
 
 /**

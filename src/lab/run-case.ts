@@ -161,7 +161,7 @@ export async function runCase(
     await play.settle?.(staying)
     await awaitChildShards(stage)
     stage.problems.push(...cluster.misplacedCopies())
-    stage.problems.push(...((await reporter?.awaitHealthy(staying)) ?? []))
+    stage.problems.push(...((await reporter?.awaitHealthy(staying, settled?.withSuccessor ?? [])) ?? []))
   }
   try {
     await simulation.runAsync(scenario, {
