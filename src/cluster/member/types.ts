@@ -77,7 +77,8 @@ export type ServerOptions = {
   /** Disarms the NOSPACE alarm once a space is below seven eighths of its quota. Default: true for an embedded server. */
   readonly autoDisarm?: boolean
   /**
-   * The memory of the process, from which the server sizes its heap, write buffers and caches. It is no hard limit.
+   * The memory of the process, from which the server sizes its heap, write buffers and caches. Its thread's heap may
+   * take half, and at least 256 MiB.
    * Default: the container's limit, or else the machine's memory. Minimum: 128 MiB.
    */
   readonly memoryBytes?: number

@@ -33,6 +33,8 @@ export type ThreadOptions = {
   readonly usesAddon?: boolean
   /** V8's default follows the machine's memory, up to 192 MiB. */
   readonly youngGenerationBytes?: number
+  /** A thread that exceeds it ends with an error. `--max-old-space-size` takes precedence. */
+  readonly oldGenerationBytes?: number | undefined
 }
 
 /** How long a thread that uses an addon may take to finish its turn before it is terminated anyway. */
@@ -43,15 +45,17 @@ type WorkerData = { readonly data: unknown; readonly exitPort: MessagePort; read
 
 /** Starts a thread. `module` is the URL of a compiled module, which gets `data` from `insideThread`. */
 export function startThread(module: URL, data: unknown, handlers: ThreadHandlers, options: ThreadOptions = {}): Thread {
-  const { youngGenerationBytes } = options
+  const { youngGenerationBytes, oldGenerationBytes } = options
   const { port1: exitRequests, port2: exitPort } = new MessageChannel()
   const exited = new Int32Array(new SharedArrayBuffer(4))
   // A test environment such as jsdom replaces the class URL by its own, which Node.js does not accept.
   const worker = new Worker(fileURLToPath(module.href), {
     workerData: { data, exitPort, exited } satisfies WorkerData,
     transferList: [exitPort],
-    resourceLimits:
-      youngGenerationBytes === undefined ? {} : { maxYoungGenerationSizeMb: youngGenerationBytes / 2 ** 20 },
+    resourceLimits: {
+      ...(youngGenerationBytes !== undefined && { maxYoungGenerationSizeMb: youngGenerationBytes / 2 ** 20 }),
+      ...(oldGenerationBytes !== undefined && { maxOldGenerationSizeMb: oldGenerationBytes / 2 ** 20 }),
+    },
   })
   const requestExit = (): void => exitRequests.postMessage(undefined, [])
   const whenExited = new Promise((resolve) => worker.once('exit', resolve))

@@ -99,10 +99,11 @@ export function startInThread(
         stopped.open(lost)
       },
     }
-    const { youngGenerationBytes } = memoryBudgetOf(options, { memoryBytes: memoryLimitBytes() })
+    const { youngGenerationBytes, oldGenerationBytes } = memoryBudgetOf(options, { memoryBytes: memoryLimitBytes() })
     const thread = startThread(new URL('./server-thread.js', moduleUrl), options, handlers, {
       usesAddon: true,
       youngGenerationBytes,
+      oldGenerationBytes,
     })
   })
 }
