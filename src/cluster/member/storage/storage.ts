@@ -134,13 +134,18 @@ function storageOf(
   const compactLogs = (): void => {
     for (const listener of listeners) listener.onEngineDurable()
   }
-  const abandon = (done: () => void): void => log.close(() => engine.close(() => reserve.whenIdle(done)))
+  let isClosed = false
+  const abandon = (done: () => void): void => {
+    isClosed = true
+    log.close(() => engine.close(() => reserve.whenIdle(done)))
+  }
   return {
     ...files,
     ...events,
     abandon,
     diskUsage() {
-      const space = diskSpace()
+      // The last checkpoint still asks, and LMDB crashes the process if it is asked for its size while it closes.
+      const space = isClosed ? undefined : diskSpace()
       return space && usageOf(files, space)
     },
     trimLog() {
