@@ -14,7 +14,7 @@ export type ReplicaView = ServerStates & {
   /** Whether this server is the only member. */
   readonly isAlone: boolean
   readonly isNewcomer: (server: MemberId) => boolean
-  /** Whether this is a data server that gets no replicas before the newcomers vote. */
+  /** Whether this is a data server or standby, and the home group is about to get the voters for a failure margin. */
   readonly awaitsVoters: boolean
   /** The names of the eligible servers that are down. */
   readonly downNames: () => readonly string[]
@@ -80,7 +80,8 @@ export function replicaView(
     spaces: replicaSets(context, hasCaughtUp),
     eligible,
     isNewcomer: (server) => newcomers.has(server),
-    awaitsVoters: sites.some(({ server, admits }) => server === member.self && admits === 'nothing'),
+    awaitsVoters:
+      lacksThirdVoter(context) || sites.some(({ server, admits }) => server === member.self && admits === 'nothing'),
     downNames: () => eligible.filter((id) => !isConnected(member, id)).map((id) => member.directory.nameOf(id)),
     isAlone: member.directory.known.length === 0,
     isUp: (server) => isConnected(member, server),
@@ -88,6 +89,14 @@ export function replicaView(
     isStopping: (server) => member.gracefulShutdown.isStopping(server),
     isReplaced: (server) => !staying.has(server),
   }
+}
+
+/** After one of three voters is removed, the leader needs a moment to give a data server its vote. */
+function lacksThirdVoter({ member, home }: SpacesContext): boolean {
+  const { config, membership } = home.status()
+  const wanted = membership.wantedVoters ?? member.settings.voters
+  const isCandidate = member.directory.own?.kind !== undefined && !home.drained().has(member.self)
+  return isCandidate && config.voters.length === 2 && wanted > 2
 }
 
 /** A member whose successor is only announced keeps its vote and replicas, unless its disk was declared lost. */

@@ -31,3 +31,4 @@ passes('an undone growth can be repeated under other names', JOIN, 1, 'undone-gr
 passes('an instance whose move is undone is not ready without a vote', USERS, 3, 'undone-move')
 passes('a move to a smaller disk is stuck until the disk grows', JOIN, 3, 'smaller-disk')
 passes('an instance under another name is not ready while the old member counts', JOIN, 3, 'other-name')
+passes('a data server is not ready before it has the removed member’s vote', 8 + JOIN, 3, 'other-name')
