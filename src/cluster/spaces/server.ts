@@ -172,6 +172,16 @@ function lifeCycleOf(
   }
 }
 
+const basicsOf = (
+  member: SpacesContext['member'],
+): Pick<Server, 'memberId' | 'keys' | 'clock' | 'tokenClock' | 'tasks'> => ({
+  memberId: member.self,
+  keys: member.keys,
+  clock: member.clocks.agreed.clock,
+  tokenClock: member.clocks,
+  tasks: member.tasks,
+})
+
 const homeServersOf = (member: SpacesContext['member']): readonly Address[] | undefined =>
   member.homeReplica() === undefined
     ? member.dataServer?.sources().flatMap((id) => member.directory.addressOf(id) ?? [])
@@ -232,8 +242,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
   })
   onSpaces()
   return {
-    memberId: member.self,
-    keys: member.keys,
+    ...basicsOf(member),
     requests: api.requests,
     homeServers: () => homeServersOf(member),
     spaces,
@@ -241,9 +250,6 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     relayed: member.traffic.relayed,
     loadMetrics: () => [...meter.metrics(), ...balancer.metrics()],
     laggingReplicas,
-    clock: member.clocks.agreed.clock,
-    tokenClock: member.clocks,
-    tasks: member.tasks,
     eventHistory: member.eventHistory,
     history: (query) => historyOf(member, query, (events) => shardHistoryOf(context, events)),
     sampleStats: createServerStats(context),
