@@ -42,6 +42,12 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     test: { file: COMBINATORS, name: 'of two events, the earlier wins, and the other is kept' },
   },
   {
+    name: 'workflow-checks-deadlock',
+    bug: 'a check keeps its key locks while it waits for another',
+    edits: edit('queue/steps/waits.ts', 'commit(alone, proposal)', 'commit(execution, proposal)'),
+    test: { file: COMBINATORS, name: 'a wait that holds key locks does not wait for a later check' },
+  },
+  {
     name: 'workflow-late-event-wins',
     bug: 'behind a backlog, an event beats a deadline that it has missed',
     edits: edit('queue/steps/occurrence.ts', 'Math.max(0, ...missed)', '0'),

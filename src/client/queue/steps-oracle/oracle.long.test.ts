@@ -11,6 +11,10 @@ import { CHANNELS, Generator, type Program, type Workflow } from './programs.tes
 
 const WORKFLOWS = 100
 const ROUNDS = 12
+const STOP_MS = 60_000
+const COMMAND = `SKEIN_SEED=${SEED} npm test -- steps-oracle`
+/** Longer than all waits of a workflow in a row. */
+const FINISH_MS = 600_000
 
 type Instance = { readonly simulation: Simulation; readonly client: Client; readonly isDeployed: boolean }
 
@@ -138,14 +142,21 @@ test('random workflows have the effects of a plain interpreter', async () => {
       const instance = startWorker(round)
       const sending = Promise.all(ids.filter(() => generator.pick(true, false)).map(send))
       await simulation.sleep(generator.pick(200, 4_000, 8_000) * random.fraction())
-      if (generator.pick(true, false)) await instance.worker.stop()
+      if (generator.pick(true, false))
+        assert.ok(
+          await Promise.race([instance.worker.stop().then(() => true), simulation.sleep(STOP_MS)]),
+          `${COMMAND}\na run hangs`,
+        )
       instance.client.close()
       await sending
     }
     const last = startWorker(ROUNDS)
+    const deadlineMs = simulation.nowMs + FINISH_MS
     const violations: string[] = []
     for (const [i, id] of ids.entries()) {
-      const ending = await queue.result(id, { timeoutMs: 600_000 }).catch(messageOf)
+      const ending = await queue
+        .result(id, { timeoutMs: Math.max(1_000, deadlineMs - simulation.nowMs) })
+        .catch(messageOf)
       const entries = (await viewsOf(client, id).history.scan().all()).toSorted((a, b) => a.modRevision - b.modRevision)
       const history = entries.flatMap(({ value, version }) => Array.from({ length: version }, () => value))
       const violation = violationIn(workflows[i] as Workflow, history, ending)
@@ -156,10 +167,7 @@ test('random workflows have the effects of a plain interpreter', async () => {
     }
     for (const one of [last.client, client]) one.close()
     const [shortest] = violations.toSorted((a, b) => a.length - b.length)
-    assert.ok(
-      shortest === undefined,
-      `SKEIN_SEED=${SEED} npm test -- steps-oracle\n${violations.length} violations, such as ${shortest}`,
-    )
+    assert.ok(shortest === undefined, `${COMMAND}\n${violations.length} violations, such as ${shortest}`)
     assert.ok(executions > 3 * WORKFLOWS, 'too few replays')
   })
 })

@@ -191,3 +191,16 @@ stepsTest('a native loser warns if it has effects', async ({ data, warnings, not
   const names = warnings.map((warning) => /^step-abandoned: .* its step (\w+)/.exec(warning)?.[1])
   assert.deepEqual([...new Set(names)], ['direct', 'hidden', 'retried'])
 })
+
+stepsTest('a wait that holds key locks does not wait for a later check', async ({ simulation, increment, run }) => {
+  const counts = await run(async (job) => {
+    let second: Promise<unknown> | undefined
+    const check: typeof increment = async (tx) => {
+      const count = await increment(tx)
+      second ??= simulation.sleep(0).then(async () => job.waitFor('second', increment, { timeout: '1d' }))
+      return count
+    }
+    return [await job.waitFor('first', check, { timeout: '1d' }), await second]
+  })
+  assert.deepEqual(counts, [1, 2])
+})

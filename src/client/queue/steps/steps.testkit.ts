@@ -66,7 +66,7 @@ export function stepsSceneOf(given: Scene): StepsScene {
       try {
         return await scene.result()
       } finally {
-        await worker.stop()
+        await worker.stop({ withinMs: 60_000 })
       }
     },
     send: async (value) => client.txn().do(data.op.put('event', value), queue.op.wake('a')).commit(),

@@ -113,12 +113,14 @@ async function runCheck(
     if (everyMs === Infinity) warn(execution, 'job.waitFor', `${problem}, or poll with the option every`)
   }
   const isOver = ({ result }: Proposal<unknown>): boolean => isLast || result !== undefined
+  // A check without rivals commits under its key locks, and so must not wait for those that are called meanwhile.
+  const alone: Execution = { ...execution, commit: async (outcome, effects) => execution.commit(outcome, effects) }
   let commits = 0
   const mayCommit = (): boolean => commits < MAX_CONFLICTS
-  const commit = async (proposal: Proposal<unknown>): Promise<StepCommit | undefined> => {
+  const commit = async (through: Execution, proposal: Proposal<unknown>): Promise<StepCommit | undefined> => {
     commits++
     const wasNotWoken = record.state === 'waiting' && attempt.claim.about?.value.suspension?.isWakeable === true
-    const written = await commitCheck(execution, proposal, deadlineMs)
+    const written = await commitCheck(through, proposal, deadlineMs)
     if (isLast && wasNotWoken && given.journal.get(name)?.state === 'completed')
       warnUnlessPolling('found its event only at the timeout: commit queue.op.wake(id) with the event')
     return written
@@ -130,7 +132,7 @@ async function runCheck(
       async (proposal) => {
         checkUnambiguous(name, proposal.result)
         // A commit waits for the run's other checks, which may need the key locks that this function holds.
-        return isOver(proposal) && others().length === 0 && mayCommit() ? commit(proposal) : 'declined'
+        return isOver(proposal) && others().length === 0 && mayCommit() ? commit(alone, proposal) : 'declined'
       },
     )
     if (outcome.type === 'threw') return recordFailure(execution, outcome, {})
@@ -140,7 +142,7 @@ async function runCheck(
       if (guards.length === 0) warnUnlessPolling('reads nothing through tx, so it can miss a wake-up: use tx.get')
       return block(execution, { name, untilMs: Math.min(deadlineMs, nowMsOf(execution) + everyMs), guards })
     }
-    const written = await commit(outcome.proposal)
+    const written = await commit(execution, outcome.proposal)
     if (written !== undefined) return finished(execution, written)
   }
   return block(execution, { name, untilMs: nowMsOf(execution) + backoffMs(attempt.session.world, commits), guards: [] })

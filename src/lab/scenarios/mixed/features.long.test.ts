@@ -38,3 +38,7 @@ test('a restored cluster keeps its leader zones, is not linked, and fails the no
 test('forms upload, their objects are read in public, and a lifecycle rule expires others', async () => {
   await reach({ workloads: ['files'], operators: ['compact'] }, ['files public', 'files expiring'])
 })
+
+test('runs race, read in job.transact, and miss no wake-up while an operator undoes their queues', async () => {
+  await reach({ workloads: ['steps'], operators: ['undo'] }, ['steps completed', 'steps undos'])
+})
