@@ -53,7 +53,7 @@ large-cluster [SERVERS... | planner | real | load | growth] [--write]
     Large simulated clusters, their planner, 40 real processes, a hot shard, autoscaling.
 sites [latency | blackout | loss | load | snapshot]
     A link between two clusters, against its targets.
-sizing [resources [WORD] | regions]
+sizing [resources [WORD] | embedded | regions]
     Memory, disk and descriptors of a server; elections on a slow network.
 compare-build DIRECTORY [keys | queues | objects | shards]
     This version against the one built in DIRECTORY.`

@@ -13,7 +13,7 @@ import { countStored } from './stored-bytes.ts'
 
 /** A deletion supersedes one version, and adds a tombstone that is at most as large. */
 const HISTORY_PER_SUPERSEDED_BYTE = 2
-/** A space is scanned again once its history may have grown by this fraction of its share of the budget. */
+/** The next scan waits until the history may have grown by this fraction of the budget. */
 const RESCAN_FRACTION = 1 / 8
 
 export type CompactableSpace = {
@@ -31,6 +31,14 @@ export type DiskCompactorHost = {
   readonly onCompacted: (name: string, revision: number) => void
 }
 
+type SpaceHistory = {
+  readonly space: CompactableSpace
+  readonly measuredBytes: number
+  /** An upper bound on what has been added since the scan. */
+  readonly unmeasuredBytes: number
+  /** The revision at which a compaction removes half of the measured bytes. */
+  readonly halfway: number
+}
 type Scan = { readonly sizes: HistorySizes; readonly supersededBytes: number }
 type State =
   | { readonly type: 'idle' | 'compacting' | 'closed' }
@@ -66,7 +74,7 @@ export class DiskCompactor {
     // The budget is too low until the last compaction has freed its pages.
     const collecting = spaces.find(({ replica: { store } }) => store.oldVersionsRemovedTo() < store.compactedRevision)
     if (collecting !== undefined) return this.#awaitRemoval(collecting)
-    const histories = spaces.map((space) => ({ space, ...this.#historyOf(space) }))
+    const histories = spaces.map((space) => this.#historyOf(space))
     const measuredBytes = histories.reduce((sum, history) => sum + history.measuredBytes, 0)
     const unmeasuredBytes = histories.reduce((sum, history) => sum + history.unmeasuredBytes, 0)
     if (measuredBytes >= budgetBytes) {
@@ -76,16 +84,15 @@ export class DiskCompactor {
       this.#scan(histories.reduce((a, b) => (b.unmeasuredBytes > a.unmeasuredBytes ? b : a)).space)
   }
 
-  /** The history that no pin protects. `unmeasuredBytes` is an upper bound. */
-  #historyOf({
-    replica: { store },
-  }: CompactableSpace): Record<'measuredBytes' | 'unmeasuredBytes' | 'halfway', number> {
+  /** The history that no pin protects. */
+  #historyOf(space: CompactableSpace): SpaceHistory {
+    const { store } = space.replica
     const scan = this.#scans.get(store)
-    if (scan === undefined) return { measuredBytes: 0, unmeasuredBytes: Number.POSITIVE_INFINITY, halfway: 0 }
+    if (scan === undefined) return { space, measuredBytes: 0, unmeasuredBytes: Number.POSITIVE_INFINITY, halfway: 0 }
     const through = oldestPin(store)?.revision ?? store.revision
     const { sizeBytes, halfway } = scan.sizes.between(store.compactedRevision, through)
     const unmeasuredBytes = (store.supersededBytes() - scan.supersededBytes) * HISTORY_PER_SUPERSEDED_BYTE
-    return { measuredBytes: sizeBytes, unmeasuredBytes, halfway }
+    return { space, measuredBytes: sizeBytes, unmeasuredBytes, halfway }
   }
 
   #scan({ space, replica: { store } }: CompactableSpace): void {
