@@ -62,6 +62,8 @@ test('the advice for a full space ends the fault, and doctor reports it until th
       dataDirectory: directory.path,
       listen,
       quotaBytes,
+      // The advice is for the operator of a standalone server.
+      autoDisarm: false,
       thread: false,
       autoCompaction: { mode: 'revision', revisions: 0 },
     })
