@@ -51,7 +51,7 @@ test('an operator sees a run’s timeline, and cancels the run while it is activ
   quotes.work(async (job) => (await job.step('price', () => 5 * job.value)) || assert.fail('free'), { onError() {} })
   await assert.rejects(quotes.result(await quotes.push(0, { id: 'a', attempts: 1, keepResult: '1h' })), /free/)
   assert.match(await skein('queue retry quotes a --from prize', 1), /no step prize/)
-  await skein('queue retry quotes --all-dead --from price', 2)
+  await skein('queue retry quotes --all-dead --from price', 3)
   await skein('queue retry quotes a --value 2 --from price')
   assert.equal(await quotes.result('a'), 10)
 })
