@@ -1,6 +1,6 @@
 'use server'
 import { redirect } from 'next/navigation'
-import { createTicket } from '../lib/tickets.ts'
+import { createTicket, decide } from '../lib/tickets.ts'
 
 function textOf(form: FormData, name: string, maxLength: number): string {
   const value = form.get(name)
@@ -13,4 +13,8 @@ export async function submitTicket(form: FormData): Promise<void> {
   const file = form.get('attachment')
   const attachment = file instanceof File && file.size > 0 ? file : undefined
   redirect(`/tickets/${await createTicket(textOf(form, 'subject', 200), textOf(form, 'message', 20_000), attachment)}`)
+}
+
+export async function submitVerdict(form: FormData): Promise<void> {
+  await decide(textOf(form, 'ticket', 20), form.get('verdict') === 'approved' ? 'approved' : 'rejected')
 }

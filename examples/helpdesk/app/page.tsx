@@ -1,12 +1,13 @@
 import Link from 'next/link'
 import { connection } from 'next/server'
 import type { ReactNode } from 'react'
-import { tickets } from '../lib/store.ts'
+import { account, FREE_CREDITS, tickets } from '../lib/store.ts'
 import { submitTicket } from './actions.ts'
 
 export default async function Tickets(): Promise<ReactNode> {
   await connection() // no prerendering: a build has no store
   const newestFirst = (await tickets.scan().all()).toSorted((a, b) => b.value.createdMs - a.value.createdMs)
+  const credits = (await account.get('credits'))?.value ?? FREE_CREDITS
   return (
     <>
       <section>
@@ -32,6 +33,7 @@ export default async function Tickets(): Promise<ReactNode> {
           Attachment <input name="attachment" type="file" />
         </label>
         <button type="submit">Submit</button>
+        <p>{credits} credits left</p>
       </form>
     </>
   )

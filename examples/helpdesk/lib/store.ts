@@ -1,32 +1,32 @@
 /** Everything that the help desk stores, and its worker. Importing this starts nothing. */
 import { Skein } from 'skein'
-import { draftReply } from './assistant.ts'
+import { answerTicket } from './workflow.ts'
 
 export type Ticket = {
   subject: string
   message: string
-  status: 'new' | 'answered'
+  status: 'new' | 'review' | 'answered' | 'escalated'
   createdMs: number
   attachment?: string
   reply?: string
 }
 
+export type Verdict = 'approved' | 'rejected'
+
+/** Each draft costs one. */
+export const FREE_CREDITS = 100
+
 export const skein = Skein.open({
   dataDirectory: process.env.DATA_DIRECTORY ?? 'data',
   listen: process.env.STORE_ADDRESS ?? '127.0.0.1:7711',
+  clusterToken: process.env.CLUSTER_TOKEN,
   awaitRestore: process.env.AWAIT_RESTORE === 'true',
 })
 export const tickets = skein.client.with<Ticket>({ prefix: 'tickets/' })
+export const verdicts = skein.client.with<Verdict>({ prefix: 'verdicts/' })
+export const account = skein.client.with<number>({ prefix: 'account/' })
 export const attachments = skein.client.bucket('attachments')
 export const replies = skein.client.queue<string>('replies')
 
 skein.onStart(() => skein.client.buckets.create('attachments'))
-skein.onStart(() =>
-  replies.work(async (job) => {
-    const ticket = (await tickets.get(job.value))?.value
-    if (ticket === undefined) return undefined
-    const reply = await draftReply(ticket.subject, job.signal)
-    // This write commits with the job's completion.
-    return tickets.op.put(job.value, { ...ticket, status: 'answered', reply })
-  }),
-)
+skein.onStart(() => replies.work(answerTicket))

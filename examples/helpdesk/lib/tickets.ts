@@ -1,5 +1,5 @@
 /** The changes that pages and scripts make. */
-import { attachments, replies, skein, tickets, type Ticket } from './store.ts'
+import { attachments, replies, skein, tickets, verdicts, type Ticket, type Verdict } from './store.ts'
 
 export async function createTicket(subject: string, message: string, file?: File): Promise<string> {
   const id = String(await skein.client.counter('ticket-ids').add())
@@ -13,6 +13,14 @@ export async function createTicket(subject: string, message: string, file?: File
     ...(file && { attachment: file.name }),
   }
   // The ticket and its job commit together.
-  await skein.client.transact(async (tx) => tx.do(tickets.op.put(id, ticket), replies.op.push(id)))
+  await skein.client.transact(async (tx) => tx.do(tickets.op.put(id, ticket), replies.op.push(subject, { id })))
   return id
+}
+
+/** Stores the first verdict on a draft, and wakes its workflow. */
+export async function decide(id: string, verdict: Verdict): Promise<void> {
+  await skein.client.transact(async (tx) => {
+    const isUndecided = (await tx.get(tickets, id))?.status === 'review' && (await tx.get(verdicts, id)) === undefined
+    if (isUndecided) tx.do(verdicts.op.put(id, verdict), replies.op.wake(id))
+  })
 }

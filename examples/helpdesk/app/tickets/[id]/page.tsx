@@ -1,6 +1,7 @@
 import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
 import { tickets } from '../../../lib/store.ts'
+import { submitVerdict } from '../../actions.ts'
 
 export default async function TicketPage({ params }: { params: Promise<{ id: string }> }): Promise<ReactNode> {
   const { id } = await params
@@ -16,6 +17,17 @@ export default async function TicketPage({ params }: { params: Promise<{ id: str
         </a>
       )}
       {ticket.reply && <blockquote>{ticket.reply}</blockquote>}
+      {ticket.status === 'review' && (
+        <form action={submitVerdict}>
+          <input type="hidden" name="ticket" value={id} />
+          <button name="verdict" value="approved">
+            Approve
+          </button>{' '}
+          <button name="verdict" value="rejected">
+            Reject
+          </button>
+        </form>
+      )}
     </section>
   )
 }
