@@ -38,8 +38,11 @@ export function internalsOf(client: unknown): ClientInternals | undefined {
   return (client as { readonly txn?: { readonly [INTERNALS]?: ClientInternals } } | undefined)?.txn?.[INTERNALS]
 }
 
-/** Reports an adapter's worker, which a hot reload stops with `stop`. The adapter calls the result when it closes. */
-export type TrackWorker = (queue: string, stop: () => void) => () => void
+/** Reports an adapter's worker to an embedded store's life cycle. The adapter calls the result when it closes. */
+export type TrackWorker = (
+  queue: string,
+  worker: { readonly setRetired: (isRetired: boolean) => void; readonly drain: (withinMs: number) => Promise<void> },
+) => () => void
 
 const TRACK_WORKER: unique symbol = Symbol('track worker')
 

@@ -20,6 +20,7 @@ test('the embedded recipes pass the type checker', async () => {
   await assertTypes(paths.filter((path) => path.endsWith('.ts')))
 })
 
+// The test's job listens for the signal, so the process runs out instead of dying of it.
 for (const heading of ['NestJS', 'Express'])
   test(`${heading} runs jobs, and stops after its requests and jobs`, async (t) => {
     const port = await freePortRange(2)
@@ -37,5 +38,5 @@ for (const heading of ['NestJS', 'Express'])
     const data = temporaryDirectory()
     const app = new Application(cwd, ['main.js'], { PORT: String(port), DATA_DIRECTORY: data.path })
     t.after(async () => app.kill().then(async () => data.remove()))
-    await assertDrains(app, port, 'SIGTERM')
+    await assertDrains(app, port)
   })

@@ -45,7 +45,10 @@ export class BackendCore {
     this.#events = new EventReader(this.bound)
     if (role.withBlockingConnection) void this.setName(this.clientName(options.name ? `:w:${options.name}` : ''))
     if (role.withBlockingConnection && options.connection && 'client' in options.connection)
-      this.#untrack = workerTrackingOf(options.connection.client)?.(this.qualifiedName, () => this.fetcher().retire())
+      this.#untrack = workerTrackingOf(options.connection.client)?.(this.qualifiedName, {
+        setRetired: (isRetired) => this.fetcher().setRetired(isRetired),
+        drain: async (withinMs) => this.fetcher().running.drain(withinMs),
+      })
   }
 
   get closing(): Promise<void> | undefined {

@@ -181,19 +181,21 @@ class Backend extends BackendReads implements IQueueBackend {
     checkDelay(delay)
     const failure = opts.skipAttempt ? undefined : (opts.fieldsToUpdate ?? {})
     return this.onJob(id, async () => {
-      await delayJob(this.#attempt(id, token), Math.max(0, delay), fromMs, failure)
+      await this.#ending(id, delayJob(this.#attempt(id, token), Math.max(0, delay), fromMs, failure))
       const next: Fetched | [] = opts.fetchNext ? await this.#fetchNext(token) : []
       return next[0] ? next : []
     })
   }
 
   async moveToWaitingChildren(id: string, token: string, opts: MoveToWaitingChildrenOpts = {}): Promise<boolean> {
-    return this.onJob(id, async () => awaitChildren(this.#attempt(id, token), opts.child))
+    const isWaiting = await this.onJob(id, async () => awaitChildren(this.#attempt(id, token), opts.child))
+    if (isWaiting) this.fetcher().running.delete(id)
+    return isWaiting
   }
 
   async moveJobFromActiveToWait(id: string, token: string = ANY_TOKEN): Promise<number> {
     return this.onJob(id, async (bound) => {
-      await requeueActive(this.#attempt(id, token))
+      await this.#ending(id, requeueActive(this.#attempt(id, token)))
       return Math.max(0, (await windowTtlMs(bound).catch(this.#report)) ?? 0)
     })
   }
@@ -202,7 +204,7 @@ class Backend extends BackendReads implements IQueueBackend {
     return this.onJob(id, async (bound) => {
       // Delayed jobs that are due already come before the retry.
       await promoteDue(bound).catch(this.#report)
-      await retryAtOnce(this.#attempt(id, token), lifo, opts.fieldsToUpdate ?? {})
+      await this.#ending(id, retryAtOnce(this.#attempt(id, token), lifo, opts.fieldsToUpdate ?? {}))
     })
   }
 
@@ -366,12 +368,20 @@ class Backend extends BackendReads implements IQueueBackend {
     return { ...this.bound, id: id ?? '', token, persists: this.#persists }
   }
 
+  /** The attempt is over for this worker, whether or not `call` succeeds. */
+  #ending<T>(id: string, call: Promise<T>): Promise<T> {
+    const forget = (): void => this.fetcher().running.delete(id)
+    call.then(forget, forget)
+    return call
+  }
+
   async #finish(attempt: Attempt, outcome: Outcome, retention: Retention, fetchNext: boolean): Promise<FinishResult> {
     return this.onJob(attempt.id, async (): Promise<FinishResult> => {
       await attempt.session.synced()
       const finishedOn = attempt.session.nowMs()
       const demand = fetchNext ? this.fetcher().demandFor(attempt.token) : undefined
-      const claimed = await finishJob(attempt, outcome, { finishedOn, isKept: retention.count !== 0 }, demand)
+      const finishing = finishJob(attempt, outcome, { finishedOn, isKept: retention.count !== 0 }, demand)
+      const claimed = await this.#ending(attempt.id, finishing)
       // The job has finished. BullMQ would take an error from here on for the job's failure.
       const recording = this.#aftermath.record({ state: outcome.state, finishedOn, retention }).catch(this.#report)
       const result: Fetched | [] = fetchNext ? await this.#fetchNext(attempt.token, claimed) : []

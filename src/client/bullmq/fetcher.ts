@@ -12,6 +12,7 @@ import { takeAlone, takeInGroup } from './group-commit.ts'
 import type { QueueKeys } from './keys.ts'
 import { allowance, rateOf } from './limiter.ts'
 import { promoteDue } from './requeue.ts'
+import { RunningJobs } from './running-jobs.ts'
 import type { Session } from './session.ts'
 import { readSettings, type Rate, type Settings } from './settings.ts'
 import { workerIdIn } from './start-marks.ts'
@@ -35,6 +36,7 @@ export class Fetcher {
   isPaused = false
   /** The jobs that were found to have lost their worker, until a stall check reports them. */
   readonly stalled: string[] = []
+  readonly running: RunningJobs
   readonly #connection: Connection
   readonly #session: Session
   readonly #queue: QueueKeys
@@ -58,6 +60,7 @@ export class Fetcher {
     this.#session = connection.session
     this.#queue = queue
     this.#options = options
+    this.running = new RunningJobs({ session: connection.session, queue })
     this.#fetch = createBatcher(async (wanted) => this.#fetchAll(wanted), MAX_TAKEN)
     this.#starter = new Starter(
       { session: this.#session, queue },
@@ -94,6 +97,7 @@ export class Fetcher {
     try {
       const late = await fetching
       if ('error' in late || late[1] === 0) return
+      this.running.delete(late[1])
       await requeueActive({ session: this.#session, queue: this.#queue, id: late[1], token, persists: () => false })
     } catch {
       // The stall check frees the job.
@@ -118,7 +122,7 @@ export class Fetcher {
     }
     const [taken] = claimed.jobs
     const started = taken && (await this.#starter.start(taken, claimed, { token, workerName }))
-    if (started !== undefined) return fetchedOf(started)
+    if (started !== undefined) return this.#handOver(started, token)
     const isEmpty = taken === undefined && !claimed.isPreparing && claimed.waiting === 0
     return isEmpty ? this.#afterLastJob(claimed) : this.fetch(token, workerName)
   }
@@ -145,7 +149,7 @@ export class Fetcher {
     const interrupted = this.#interruption.signal
     this.#hasEmptied = false
     if (this.#isRetired && !interrupted.aborted) await new Promise<void>((wake) => world.signals.on(interrupted, wake))
-    if (interrupted.aborted) return { member: '0', score: Infinity }
+    if (interrupted.aborted) return { member: '0', score: this.#interruption.signal.aborted ? Infinity : 0 }
     const over = new AbortController()
     const unsubscribe = world.signals.on(interrupted, () => over.abort())
     const untilMs = world.clock.monotonicMs() + timeoutMs
@@ -181,9 +185,9 @@ export class Fetcher {
     if (this.#interruption.signal.aborted) this.#interruption = new AbortController()
   }
 
-  /** Takes no more jobs, after a hot reload. A back end cannot close its worker, which idles until the application does. */
-  retire(): void {
-    this.#isRetired = true
+  /** A retired worker takes no jobs: before `skein.start()`, or after a hot reload. A back end cannot close it. */
+  setRetired(isRetired: boolean): void {
+    this.#isRetired = isRetired
     if (this.#interruption.signal.aborted) return
     // The current wait would use up a wake-up that the successor needs.
     this.interrupt()
@@ -248,7 +252,7 @@ export class Fetcher {
     const starts = claimed.jobs.map(async (taken, i) => {
       const slot = slots[i] as Wanted
       const started = await this.#starter.start(taken, claimed, slot)
-      if (started !== undefined) fetched.set(slot, fetchedOf(started))
+      if (started !== undefined) fetched.set(slot, this.#handOver(started, slot.token))
     })
     for (const outcome of await Promise.allSettled(starts)) if (outcome.status === 'rejected') throw outcome.reason
   }
@@ -271,6 +275,11 @@ export class Fetcher {
 
   #rate(): Rate | undefined {
     return rateOf(this.#settings, this.#options.limiter)
+  }
+
+  #handOver({ id, json }: StartedJob, token: string): Fetched {
+    this.running.add(id, token)
+    return [json, id, 0, 0]
   }
 
   #noJob(): Fetched {
@@ -336,5 +345,3 @@ export class Fetcher {
     if (isPreparing || (jobs.length === 0 && waiting > 0)) this.#lease = undefined
   }
 }
-
-const fetchedOf = ({ id, json }: StartedJob): Fetched => [json, id, 0, 0]

@@ -7,9 +7,9 @@ export interface SharedDirectory {
   readonly sockets: { readonly clients: Address; readonly status: Address }
   /**
    * Takes the right to start the server, and returns its release. Undefined if another process has it. The server still
-   * takes the directory lock.
+   * takes the directory lock. Rejects for a script of another user, whose files would lock the owner out.
    */
-  claim(): Promise<(() => void) | undefined>
+  claim(isApplication: boolean): Promise<(() => void) | undefined>
   /** Announces that this process takes over as soon as the server ends, and returns the withdrawal. */
   standBy(): Promise<() => void>
   hasStandby(): Promise<boolean>

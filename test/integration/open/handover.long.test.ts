@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { Skein } from '../../../src/index.ts'
 import { buildOlder, missing } from '../../compatibility/releases/older.testkit.ts'
 import { Application, isListening } from '../../docs/recipes.testkit.ts'
@@ -35,7 +36,7 @@ const WORKLOAD = `
     }
   }
   skein.onStart(() => client.spaces.create('other', { ifNotExists: true }))
-  jobs.work((job) => job.transact(async (tx) => tx.do(runs.op.put(job.value, ((await tx.get(runs, job.value)) ?? 0) + 1))), { concurrency: 8, ttlSeconds: 10 })
+  jobs.work((job) => job.transact(async (tx) => tx.do(runs.op.put(job.value, ((await tx.get(runs, job.value)) ?? 0) + 1))), { concurrency: 8, ttlSeconds: Number(process.env.TTL) })
   skein.onStart(() => {
     const writing = Promise.all([0, 1, 2].map(write))
     return () => writing
@@ -47,7 +48,9 @@ const PATIENT = { client: { timeoutMs: 60_000 } }
 async function replaceAtRandom(t: TestContext, signal: NodeJS.Signals): Promise<string[]> {
   t.diagnostic(`SKEIN_SEED=${SEED} npm test -- open/handover`)
   const site = await createSite(t)
-  const launch = () => site.run(WORKLOAD, { options: PATIENT })
+  // On a busy machine, a handover can outlast a short lease. The jobs of a killed process wait for it.
+  const TTL = signal === 'SIGKILL' ? '10' : '120'
+  const launch = () => site.run(WORKLOAD, { options: PATIENT, env: { TTL } })
   const live = [launch(), launch(), launch()]
   const ended: Application[] = []
   const serving = () => live.filter(({ output }) => output.includes('serves'))
@@ -185,11 +188,12 @@ test('a takeover that fails is reported, and retried', async (t) => {
   const site = await createSite(t)
   const listen = `127.0.0.1:${site.port}`
   const old = site.run(REPORTS_ROLE)
-  const blocker = await Skein.start({ dataDirectory: join(site.root, 'other'), listen, thread: false })
-  t.after(async () => blocker.stop())
   await old.prints('serves')
   const next = site.run("await skein.start(); console.log('started')", { options: { listen } })
   await next.prints('started')
+  const blocker = await Skein.start({ dataDirectory: join(site.root, 'other'), listen, thread: false })
+  t.after(async () => blocker.stop())
+  await assert.rejects(site.open({ listen }).start(), { code: 'address-in-use' })
   await old.kill()
   await next.prints('cannot start the server, and retries: cannot listen')
   await blocker.stop()
@@ -213,6 +217,5 @@ test('0.9.0 is not joined, and opens a directory that was shared', { skip: missi
   await assert.rejects(skein.start(), { code: 'data-in-use', message: /stop that first/ })
   await assert.rejects(skein.client.get('key'), { code: 'data-in-use' })
   await older.kill()
-  await skein.start()
-  assert.deepEqual(await skein.readiness(), { isReady: true })
+  await untilTrue('the start resumes', async () => (await skein.readiness()).isReady)
 })

@@ -1,8 +1,12 @@
 /** `Skein.open` from an import to its start, through hot reloads, and with users, TLS, a cluster and a restore. */
 import assert from 'node:assert/strict'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { once } from 'node:events'
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { withBackend } from 'bullmq'
+import { createSkeinBackend } from '../../../src/bullmq.ts'
 import { runHere, untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { Skein, SkeinError } from '../../../src/index.ts'
 import { lab } from '../../../src/lab.ts'
@@ -136,8 +140,8 @@ test('an edit replaces hooks and workers, and a second bundle repeats none', asy
     return linesOf(app)
   }
   for (const second of [module, bundle])
-    assert.deepEqual(await run('development', second), ['up ?1', 'down ?1', 'up ?2', 'ran ?2', 'down ?2', 'drain ?2'])
-  assert.deepEqual(await run('production', bundle), ['up ?1', 'ran ?1', 'down ?1', 'drain ?1'])
+    assert.deepEqual(await run('development', second), ['up ?1', 'down ?1', 'up ?2', 'ran ?2', 'drain ?2', 'down ?2'])
+  assert.deepEqual(await run('production', bundle), ['up ?1', 'ran ?1', 'drain ?1', 'down ?1'])
 })
 
 test('a module that only imports the store replaces its own hooks', async (t) => {
@@ -242,4 +246,73 @@ test('in the simulator, three instances outlast an outage, and one leaves', asyn
     },
     { seeds: 3, checks: { 'each job ran once': (ran) => ran.length === 3 && new Set(ran).size === 3 } },
   )
+})
+
+test('a second open keeps the hooks of the first, which have their context and clean up after the jobs', async (t) => {
+  const site = await createSite(t)
+  const tenant = new AsyncLocalStorage<string>()
+  t.after(() => tenant.disable())
+  const events: string[] = []
+  const note = (what: string): void => void events.push(`${what} ${tenant.getStore() ?? ''}`.trim())
+  const skein = site.open()
+  const jobs = skein.client.queue('jobs')
+  tenant.run('a', () => {
+    skein.onStart(async () => skein.start().then(() => (note('start'), () => note('clean-up'))))
+    skein.onDrain(async () => skein.stop().then(() => note('drain')))
+    jobs.work(async () => {
+      note('job')
+      await once(skein.signal, 'abort')
+      await assert.rejects(skein.client.queue('empty').take({ timeoutMs: 100 }), { code: 'timed-out' })
+      note('done')
+    })
+  })
+  await skein.start()
+  site.open().onDrain(() => note('second'))
+  await jobs.push(1)
+  await untilTrue('the job runs', () => events.length === 2)
+  await Promise.all([assert.rejects(skein.client.queue('idle').take(), { code: 'cancelled' }), skein.stop()])
+  assert.deepEqual(events, ['start a', 'job a', 'second', 'drain a', 'done a', 'clean-up'])
+})
+
+test('a BullMQ worker waits for start, and a stop awaits or requeues its jobs', async (t) => {
+  const site = await createSite(t)
+  const { Queue, Worker } = withBackend(createSkeinBackend)
+  const skein = site.open({ gracePeriodMs: 6_000 })
+  const connection = { client: skein.client }
+  let began = 0
+  const handle = async ({ name }: { name: string }): Promise<void> => {
+    began++
+    await once(name === 'hangs' ? new EventTarget() : skein.signal, 'abort')
+  }
+  const [worker, queue] = [
+    new Worker('mails', handle, { connection, concurrency: 2 }),
+    new Queue('mails', { connection }),
+  ]
+  skein.onStart(() => async () => Promise.all([worker.close(true), queue.close()]))
+  await worker.waitUntilReady()
+  for (const name of ['ends', 'hangs', 'waits']) await queue.add(name, {})
+  assert.deepEqual([await queue.getWaitingCount(), began], [3, 0])
+  await skein.start()
+  await untilTrue('two jobs run', () => began === 2)
+  await skein.stop()
+  const after = new Queue('mails', { connection: { client: site.open().client } })
+  assert.deepEqual([await after.getCompletedCount(), await after.getWaitingCount()], [1, 2])
+  await after.close()
+})
+
+test('a script of another user starts no server, and a long path needs no /proc', async (t) => {
+  const site = await createSite(t)
+  const options = { dataDirectory: join(site.root, 'a'.repeat(120)), thread: false }
+  const code =
+    "await client.put('a', 'x').then(() => console.log('stored'), ({ code }) => console.log(code)).finally(skein.stop)"
+  const withoutProc =
+    "import fs from 'node:fs'; const { existsSync } = fs; fs.existsSync = (path) => !path.startsWith('/proc') && existsSync(path)"
+  for (const [patch, result] of [
+    [withoutProc, /stored/],
+    ['process.geteuid = () => 54_321', /permission-denied/],
+  ] as const) {
+    const app = site.run(`${patch}; ${code}`, { options })
+    assert.equal(await app.exits(), 0, app.output)
+    assert.match(app.output, result)
+  }
 })

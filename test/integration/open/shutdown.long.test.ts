@@ -169,3 +169,11 @@ test('keep-alive connections and event streams do not hold up a server that clos
   assert.equal(await app.exits(), 'SIGTERM')
   assert.match((await Promise.all(responses)).join(), /whole/)
 })
+
+test('a process whose own handler never exits ends with the grace period', async (t) => {
+  const code = "process.once('SIGTERM', () => {}); setInterval(() => {}, 1_000); await skein.start(); console.log('up')"
+  const app = (await createSite(t)).run(code, { options: { gracePeriodMs: 1_000, thread: false } })
+  await app.prints('up')
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 'SIGTERM')
+})

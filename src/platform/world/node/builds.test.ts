@@ -17,11 +17,28 @@ test('a build is recognised by its variables or its command', () => {
 test('the output of a build is recognised, also through a link', (t) => {
   const root = mkdtempSync(join(tmpdir(), 'skein-builds-'))
   t.after(() => rmSync(root, { recursive: true }))
-  for (const folder of ['app/.output', 'app/custom']) mkdirSync(join(root, folder), { recursive: true })
-  for (const file of ['app/package.json', 'app/custom/BUILD_ID']) writeFileSync(join(root, file), '')
+  for (const folder of ['app/.output', 'app/custom', 'copy/.next']) mkdirSync(join(root, folder), { recursive: true })
+  for (const file of ['app/package.json', 'app/custom/BUILD_ID', 'copy/.next/BUILD_ID'])
+    writeFileSync(join(root, file), '')
+  writeFileSync(join(root, 'copy/server.js'), 'process.env.__NEXT_PRIVATE_STANDALONE_CONFIG = {}')
   symlinkSync(join(root, 'app/.output'), join(root, 'link'))
-  const inside = ['app/.next/standalone/data', 'app/dist', 'app/build/a/b', 'app/custom/standalone/data', 'link/data']
-  const outside = ['app/data', 'app/.next/../data', 'build/app/data', 'app/data/dist', 'app/.next-data']
+  symlinkSync(join(root, 'app'), join(root, 'copy/volume'))
+  const inside = [
+    'app/.next/standalone/data',
+    'app/dist',
+    'app/build/a/b',
+    'app/custom/standalone/data',
+    'link/data',
+    'copy/data',
+  ]
+  const outside = [
+    'copy/volume/data',
+    'app/data',
+    'app/.next/../data',
+    'build/app/data',
+    'app/data/dist',
+    'app/.next-data',
+  ]
   assert.deepEqual(
     [...inside, ...outside].filter((path) => buildOutputOf(`${root}/${path}`)),
     inside,

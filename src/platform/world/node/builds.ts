@@ -33,7 +33,7 @@ export function runningBuild({ env, argv }: Pick<NodeJS.Process, 'env' | 'argv'>
 /** The error for a data directory that a build would delete, or whose link it would. */
 export function buildOutputOf(dataDirectory: string): Failure | undefined {
   const path = resolve(dataDirectory)
-  const output = [path, withoutLinks(path)].flatMap(ancestorsOf).find(isOutput)
+  const output = [path, withoutLinks(path)].flatMap(ancestorsOf).find(isOutput) ?? copiedBuildAround(withoutLinks(path))
   if (output === undefined) return undefined
   return {
     ...failure('invalid-request', `the data directory ${path} is inside ${output}, which the next build deletes`),
@@ -48,6 +48,27 @@ function isOutput(folder: string): boolean {
   // Next.js with another `distDir`.
   if (name === 'standalone') return hasBeside('BUILD_ID')
   return PACKAGE_OUTPUTS.includes(name) && hasBeside('package.json')
+}
+
+/** The next deploy replaces a copy of a build, but not a volume that is mounted into it. */
+function copiedBuildAround(path: string): string | undefined {
+  const existing = ancestorsOf(path).filter((folder) => fs.existsSync(folder))
+  const build = existing.find((folder) => {
+    const has = (file: string): boolean => fs.existsSync(join(folder, file))
+    const isOfNext = has('.next/BUILD_ID') && isStandaloneServer(join(folder, 'server.js'))
+    return isOfNext || (has('nitro.json') && has('server/index.mjs'))
+  })
+  if (build === undefined) return undefined
+  return fs.statSync(build).dev === fs.statSync(existing.at(-1) ?? build).dev ? build : undefined
+}
+
+/** A project may have a custom server of that name. */
+function isStandaloneServer(file: string): boolean {
+  try {
+    return fs.readFileSync(file, 'latin1').includes('__NEXT_PRIVATE_STANDALONE_CONFIG')
+  } catch {
+    return false
+  }
 }
 
 const ancestorsOf = (path: string): readonly string[] =>

@@ -9,8 +9,8 @@ const FRAME = /^\s*at (?!async )(?:.*? \()?(.+):\d+:\d+\)?$/gm
 
 export const isProduction = (): boolean => process.env['NODE_ENV'] === 'production'
 
-/** Set while a job's handler runs. */
-export const jobContext: AsyncLocalStorage<true> = new AsyncLocalStorage()
+/** The kind of the application's function that Skein has called. */
+export const callContext: AsyncLocalStorage<'job' | 'onStart' | 'onDrain'> = new AsyncLocalStorage()
 
 export const absolutePath = (path: string): string => resolve(path)
 

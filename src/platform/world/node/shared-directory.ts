@@ -16,6 +16,7 @@ import { accepts, listen, lockBySocket, remove, shortPath } from './lock-socket.
 import { onNetwork, SOCKET_FOLDER, socketWeakness } from './lock.ts'
 
 const STANDBY = 'standby-'
+const SAME_USER = 'Run every process that opens this `dataDirectory` as the user who owns it.'
 const SERVER_SOCKETS = ['clients', 'status'] as const
 
 /** `directory` must exist. Rejects if its lock has a weakness. */
@@ -26,27 +27,45 @@ export async function openSharedDirectory(directory: string): Promise<SharedDire
   const fail = (error: unknown): never => {
     throw lockError(directory, error)
   }
-  const { path, close } = await openFolder(folder).catch(fail)
+  const owner = await otherOwnerOf(directory)
+  const { path, close } = await openFolder(folder, owner).catch(fail)
   return {
     sockets: { clients: `unix:${path}/clients`, status: `unix:${path}/status` },
-    claim: async () => claim(folder).catch(fail),
+    async claim(isApplication) {
+      if (owner === undefined || isApplication) return claim(path).catch(fail)
+      const message = `the server of ${directory} is not running, and belongs to the user ${owner}`
+      throw new SkeinError({ ...failure('permission-denied', message), hint: SAME_USER })
+    },
     standBy: async () => standBy(path).catch(fail),
     hasStandby: async () => sweepStandbys(path).catch(fail),
     close,
   }
 }
 
+/** The user id of the store's owner, if that is not this process's. */
+async function otherOwnerOf(directory: string): Promise<number | undefined> {
+  const stats = await fs.promises.stat(join(directory, 'identity.json')).catch(() => undefined)
+  return stats?.uid === process.geteuid?.() ? undefined : stats?.uid
+}
+
 /** Returns a path that is short enough for sockets, and valid until `close`. */
-async function openFolder(folder: string): Promise<{ readonly path: string; readonly close: () => void }> {
+async function openFolder(
+  folder: string,
+  owner: number | undefined,
+): Promise<{ readonly path: string; readonly close: () => void }> {
   await fs.promises.mkdir(folder, { recursive: true, mode: 0o700 })
+  if (owner !== undefined && process.geteuid?.() === 0) await fs.promises.lchown(folder, owner, -1)
   // A copy of the directory, or Kubernetes' fsGroup, may have widened the mode.
   await fs.promises.chmod(folder, 0o700)
   const fd = fs.openSync(folder, 'r')
   try {
     return { path: shortPath(folder, fd), close: () => fs.closeSync(fd) }
-  } catch (error) {
+  } catch {
     fs.closeSync(fd)
-    throw error
+    // macOS has no /proc, and a long TMPDIR.
+    const links = await fs.promises.mkdtemp('/tmp/skein-')
+    await fs.promises.symlink(folder, join(links, 'd'))
+    return { path: join(links, 'd'), close: () => fs.rmSync(links, { recursive: true, force: true }) }
   }
 }
 
@@ -88,7 +107,7 @@ function lockError(directory: string, error: unknown): SkeinError {
   if (cause.code !== 'permission-denied') return new SkeinError(cause)
   return new SkeinError({
     ...cause,
-    hint: 'Run every process that opens this `dataDirectory` as the user who owns it.',
+    hint: SAME_USER,
   })
 }
 

@@ -8,10 +8,12 @@ import process from 'node:process'
 import type { StopSignal } from '../index.ts'
 import type { Variables } from './environment.ts'
 import { HttpRequests } from './http-requests.ts'
+import { time } from './time.ts'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 /** npm and development servers forward a Ctrl-C that the terminal has already sent to the whole process group. */
 const DUPLICATE_SECONDS = 1
+const MIN_EXIT_MS = 500
 
 type Signal = (typeof SIGNALS)[number]
 type StopStore = (signal: StopSignal) => Promise<void>
@@ -26,8 +28,8 @@ const HANDLER: unique symbol = Symbol.for('skein.stopSignals')
 const globals = globalThis as { [HANDLER]?: SignalHandler | undefined }
 
 /** Calls `stop` at a signal, until the result is called. */
-export function handleStopSignals(stop: StopStore): () => void {
-  return (globals[HANDLER] ??= new SignalHandler()).add(stop)
+export function handleStopSignals(stop: StopStore, gracePeriodMs: number): () => void {
+  return (globals[HANDLER] ??= new SignalHandler()).add(stop, gracePeriodMs)
 }
 
 /** The time from the stop signal to SIGKILL, by the platform's default. That of Docker is the fallback. */
@@ -38,7 +40,8 @@ export function platformGracePeriodMs(variables: Variables = process.env): numbe
 }
 
 class SignalHandler {
-  readonly #stores = new Set<StopStore>()
+  /** With their grace periods. */
+  readonly #stores = new Map<StopStore, number>()
   readonly #requests = new HttpRequests()
   readonly #listeners = SIGNALS.map((signal) => ({ signal, listener: () => this.#onSignal(signal) }))
   #shutdown: Shutdown | undefined
@@ -48,8 +51,8 @@ class SignalHandler {
     for (const { signal, listener } of this.#listeners) process.prependListener(signal, listener)
   }
 
-  add(stop: StopStore): () => void {
-    this.#stores.add(stop)
+  add(stop: StopStore, gracePeriodMs: number): () => void {
+    this.#stores.set(stop, gracePeriodMs)
     return () => {
       if (this.#stores.delete(stop) && this.#stores.size === 0 && this.#shutdown === undefined) this.#uninstall()
     }
@@ -69,23 +72,31 @@ class SignalHandler {
       ending: undefined,
     })
     if (!hasOtherHandler(signal)) shutdown.ending ??= { type: 'signal', signal }
-    if (isFirst) void this.#stopStores(shutdown)
+    if (isFirst) void this.#stopStores(signal, shutdown)
     else if (signal === 'SIGINT' && process.uptime() - shutdown.sinceSeconds > DUPLICATE_SECONDS) shutdown.hurry.abort()
   }
 
-  async #stopStores(shutdown: Shutdown): Promise<void> {
+  async #stopStores(signal: Signal, shutdown: Shutdown): Promise<void> {
+    const gracePeriodMs = Math.max(...this.#stores.values())
     const exit = Reflect.get(process, 'exit')
     Reflect.set(process, 'exit', (code?: number): void => {
-      if (shutdown.ending?.type !== 'exit') shutdown.ending = { type: 'exit', code }
+      if (shutdown.ending?.type !== 'exit' || !shutdown.ending.code) shutdown.ending = { type: 'exit', code }
     })
     this.#requests.drain()
     // Next.js runs the callbacks of `after` between its last response and its exit.
     const awaitsExit = process.title.startsWith('next-server') && process.env['NEXT_MANUAL_SIG_HANDLE'] === undefined
     const isDrained = (): boolean => shutdown.ending?.type === 'exit' || (!awaitsExit && this.#requests.haveFinished())
-    await Promise.allSettled([...this.#stores].map(async (stop) => stop({ isDrained, hurry: shutdown.hurry.signal })))
+    await Promise.allSettled(
+      [...this.#stores.keys()].map(async (stop) => stop({ isDrained, hurry: shutdown.hurry.signal })),
+    )
     Reflect.set(process, 'exit', exit)
     this.#uninstall()
-    if (shutdown.ending !== undefined) end(shutdown.ending)
+    if (shutdown.ending !== undefined) return end(shutdown.ending)
+    // The other handler may have left the exit to this one. The process must not live on without its store.
+    const leftMs = gracePeriodMs - (process.uptime() - shutdown.sinceSeconds) * 1_000
+    return void time()
+      .setTimeout(() => end({ type: 'signal', signal }), Math.max(leftMs, MIN_EXIT_MS))
+      .unref()
   }
 }
 
@@ -101,7 +112,7 @@ function hasOtherHandler(signal: Signal): boolean {
 
 function end(ending: Ending): void {
   if (ending.type === 'exit') process.exit(ending.code ?? process.exitCode)
-  // Only passive listeners are left. A real signal would not reach them before an idle process exits.
+  // For passive listeners, which a real signal would not reach before the exit.
   process.emit(ending.signal, ending.signal)
   process.kill(process.pid, ending.signal)
   // The kernel takes no default action for the first process of a container.

@@ -10,8 +10,13 @@ const signals = createSignals()
 const WATCHING: readonly string[] = ['watch', 'follow', 'followAll']
 const DERIVING: readonly string[] = ['with', 'map', 'partition']
 
-/** `adaptQueue` wraps each queue once more. */
-export type Tracking = Evaluation & { readonly adaptQueue?: <T, R>(queue: JobQueue<T, R>) => JobQueue<T, R> }
+/** What `Skein.open` adds. */
+export type Tracking = Evaluation & {
+  readonly adaptQueue?: <T, R>(queue: JobQueue<T, R>) => JobQueue<T, R>
+  readonly onceStarted?: (begin: () => void) => void
+  /** Whether a wait ends by itself, and so may continue through a reload or a shutdown. */
+  readonly mayContinue?: (options: WaitOptions | undefined) => boolean
+}
 
 export function trackedClient(client: Client, evaluation: Tracking, space: string = 'default'): Client {
   const nameOf = (queue: Bytes): string =>
@@ -31,7 +36,14 @@ export function trackedClient(client: Client, evaluation: Tracking, space: strin
     close: evaluation.stopActivities,
     [Symbol.asyncDispose]: async () => evaluation.stopActivities(),
   }
-  return withWorkerTracking(tracked, (queue, stop) => evaluation.add({ name: `the worker of ${nameOf(queue)}`, stop }))
+  return withWorkerTracking(tracked, (queue, { setRetired, drain }) => {
+    let isStopped = false
+    const stop = (): void => setRetired((isStopped = true))
+    const remove = evaluation.add({ name: `the worker of ${nameOf(queue)}`, stop, drain })
+    if (evaluation.onceStarted !== undefined) setRetired(true)
+    evaluation.onceStarted?.(() => setRetired(isStopped))
+    return remove
+  })
 }
 
 function trackedQueue<T, R>(queue: JobQueue<T, R>, evaluation: Evaluation, name: string): JobQueue<T, R> {
@@ -89,15 +101,18 @@ function trackedElection(election: Election, evaluation: Evaluation): Election {
 
 /** Cancels a wait when its evaluation is retired. */
 async function untilRetired<T>(
-  { retired }: Evaluation,
+  { retired, signal: ended, mayContinue }: Tracking,
   options: (HoldOptions & WaitOptions) | undefined,
   wait: (options: (HoldOptions & WaitOptions) | undefined) => Promise<T>,
 ): Promise<T> {
+  if (mayContinue?.(options) === true) return wait(options)
   const { signal, release } = anyOf([options?.signal, retired])
   try {
     return await wait({ ...options, signal })
   } catch (error) {
-    return rethrowUnlessRetired(error, retired, options?.signal)
+    // An unhandled rejection must not end the process before its shutdown is complete.
+    const own = retired.reason === SHUTDOWN ? anyOf([options?.signal, ended]).signal : options?.signal
+    return rethrowUnlessRetired(error, retired, own)
   } finally {
     release()
   }

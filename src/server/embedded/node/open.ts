@@ -7,7 +7,7 @@ import {
   callingFiles,
   currentSandbox,
   handleStopSignals,
-  jobContext,
+  callContext,
   openSharedDirectory,
   platformGracePeriodMs,
   runningBuild,
@@ -39,12 +39,15 @@ export function openOnNode(
 ): OpenedSkein {
   const sandbox = currentSandbox()
   const callers = (): readonly string[] => callingFiles(callers).map(withoutQuery)
+  // The first caller is `Skein.open`.
+  const [file] = callingFiles(openOnNode, 1)
+  const mode = variable('NODE_ENV')
   const host: OpenHost = {
     runtime: nodeRuntime(connect),
     connectThrough,
-    mode: variable('NODE_ENV'),
-    // The first caller is `Skein.open`.
-    file: callingFiles(openOnNode, 1).map(withoutQuery)[0],
+    mode,
+    mayBeReload: mode === 'development' || (mode !== 'production' && file?.includes('?') === true),
+    file: file && withoutQuery(file),
     callers,
     gracePeriodMs: platformGracePeriodMs(),
     absolutePath,
@@ -53,7 +56,7 @@ export function openOnNode(
     openSharedDirectory,
     handleStopSignals,
     bind: (body) => bindContext(asyncContext, body),
-    jobContext,
+    callContext,
     ...(sandbox && IN_SANDBOX),
   }
   const holder = (sandbox?.world ?? globalThis) as { [DIRECTORIES]?: Map<string, OpenedDirectory> }

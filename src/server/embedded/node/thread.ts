@@ -93,6 +93,7 @@ export function startInThread(
         }
       },
       onEnd(why, hasStarted) {
+        signal?.removeEventListener('abort', cancel)
         if (!hasStarted && !isExitExpected) return resolve(fallback(why.message))
         fail(new InvariantViolation('thread-runs', why.message))
         for (const answer of asking.splice(0)) answer(undefined)

@@ -7,7 +7,7 @@ import { failure, jitteredBackoffMs, messageOf, SkeinError, throttleWarnings } f
 import type { SharedDirectory } from '../../../platform/world/index.ts'
 import type { OnEvent } from '../runtime.ts'
 import { sleep, within } from '../waiting.ts'
-import { findServer, NO_SERVER, prepareDirectory } from './find-server.ts'
+import { checkPort, findServer, NO_SERVER, prepareDirectory } from './find-server.ts'
 import type { OpenHost } from './host.ts'
 import { localLink, type Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
@@ -36,6 +36,7 @@ export class Attachment {
   readonly #host: OpenHost
   readonly #options: ResolvedOpenOptions
   readonly #onEvent: OnEvent
+  readonly #onLink: () => void
   readonly #closing = new AbortController()
   /** Only for its time and randomness, so it has nothing to stop. */
   readonly #world: ReturnType<OpenHost['runtime']['openWorld']>
@@ -47,10 +48,11 @@ export class Attachment {
   /** Of the last link. */
   clusterId = 0n
 
-  constructor(host: OpenHost, options: ResolvedOpenOptions, onEvent: OnEvent) {
+  constructor(host: OpenHost, options: ResolvedOpenOptions, onEvent: OnEvent, onLink: () => void) {
     this.#host = host
     this.#options = options
     this.#onEvent = onEvent
+    this.#onLink = onLink
     this.#world = host.runtime.openWorld()
   }
 
@@ -93,7 +95,7 @@ export class Attachment {
     if (this.#state.type === 'failed') this.#state = { type: 'unlinked' }
     this.#standby = signal
     try {
-      await this.link()
+      await checkPort(this.#host.runtime, this.#options.server.listen, await this.link())
       const withdraw = await this.#directory?.shared?.standBy()
       if (signal.aborted) return withdraw?.()
       signal.addEventListener('abort', () => withdraw?.())
@@ -143,6 +145,7 @@ export class Attachment {
       if (link.server === undefined) this.#state = { type: 'unlinked' }
       else this.#fail(new SkeinError(failure('unreachable', 'the server has stopped, and restarts')))
     })
+    this.#onLink()
     return link
   }
 

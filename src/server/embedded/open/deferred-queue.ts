@@ -7,14 +7,14 @@ export type Deferred = { readonly begin: () => void; readonly cancel: () => void
 /** `defer` calls one of the two functions, perhaps at once. */
 export function deferredQueue<T, R>(
   queue: JobQueue<T, R>,
-  { bind, jobContext }: OpenHost,
+  { bind, callContext }: OpenHost,
   defer: (deferred: Deferred) => void,
 ): JobQueue<T, R> {
   return {
     ...queue,
     work(handle, options) {
       const marked: typeof handle =
-        typeof handle === 'function' ? (job) => jobContext.run(true, () => handle(job)) : handle
+        typeof handle === 'function' ? (job) => callContext.run('job', () => handle(job)) : handle
       let worker: Worker | 'deferred' | 'cancelled' = 'deferred'
       let onStopped = (_stopped?: Promise<void>): void => {}
       const stopped = new Promise<void>((resolve) => (onStopped = resolve))

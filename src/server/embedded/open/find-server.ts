@@ -1,7 +1,7 @@
 /** Links a process to its directory's server, and starts that server if no other process does. */
 import { failure, SkeinError, type Result } from '../../../platform/base/index.ts'
-import type { SharedDirectory } from '../../../platform/world/index.ts'
-import { startError } from '../runtime.ts'
+import { parseAddress, type Address, type SharedDirectory } from '../../../platform/world/index.ts'
+import { startError, type Runtime } from '../runtime.ts'
 import { waitFor, type Obstacle } from '../waiting.ts'
 import type { OpenHost } from './host.ts'
 import { localLink, remoteLink, type Link, type LinkRequest } from './links.ts'
@@ -58,7 +58,7 @@ export async function findServer(
       if (remote !== undefined) return remote
       const isPatient = !isStandby() && clock.monotonicMs() - beganMs < STANDBY_LEAD_MS
       if (isPatient && (await directory.hasStandby())) continue
-      const release = await directory.claim()
+      const release = await directory.claim(isStandby())
       if (release === undefined) continue
       firstClaimMs ??= clock.monotonicMs()
       try {
@@ -70,6 +70,25 @@ export async function findServer(
       }
     }
   })
+}
+
+/** A new version with another port must fail while the old one still serves, and not at its takeover. */
+export async function checkPort(runtime: Runtime, listen: Address, link: Link): Promise<void> {
+  const port = parseAddress(listen)?.port
+  if (port === 0 || port === parseAddress(link.address)?.port) return
+  // Not by binding it, which the other processes of that version would take for a conflict.
+  const isTaken = await waitFor(
+    runtime,
+    'checking the port',
+    {},
+    async ({ world: { network } }) =>
+      new Promise<boolean>((done) => network.dial(listen, { timeoutMs: 1_000 }, ({ ok }) => void done(ok))),
+  )
+  const isSameServer = (await link.condition()) !== undefined
+  if (isTaken && isSameServer)
+    throw startError(
+      failure('address-in-use', `cannot listen on ${listen} after a takeover: the address is already in use`),
+    )
 }
 
 function unshared({ message, details }: SkeinError): SkeinError {

@@ -4,7 +4,7 @@
  */
 import { refuse } from '../../../platform/base/index.ts'
 import type { Evaluation } from '../hot-reload/activities.ts'
-import type { OpenHost } from './host.ts'
+import type { Callee, OpenHost } from './host.ts'
 
 /** One call of `Skein.open`. */
 export type Opening = {
@@ -30,11 +30,11 @@ type Count = { hooks: number; isOver: boolean }
 
 export class Hooks {
   readonly all: Set<Hook> = new Set()
-  readonly #name: string
+  readonly #name: Callee
   readonly #onRemoved: (hook: Hook, successor?: Hook) => void
   readonly #counts = new WeakMap<Opening, Map<string, Count>>()
 
-  constructor(name: string, onRemoved: (hook: Hook, successor?: Hook) => void = () => {}) {
+  constructor(name: Callee, onRemoved: (hook: Hook, successor?: Hook) => void = () => {}) {
     this.#name = name
     this.#onRemoved = onRemoved
   }
@@ -42,10 +42,10 @@ export class Hooks {
   /** Returns undefined if the same code is in force already. */
   add(opening: Opening, run: Hook['run'], isStarted: boolean): Hook | undefined {
     if (typeof run !== 'function') refuse('invalid-request', `skein.${this.#name} takes a function`)
-    const hook = { opening, place: this.#placeOf(opening, isStarted), source: String(run), run: opening.host.bind(run) }
-    const predecessor = [...this.all].findLast(
-      (other) => other.place === hook.place && (other.opening === opening || opening.isRepetition),
-    )
+    const { bind, callContext } = opening.host
+    const bound = bind((signal: AbortSignal) => callContext.run(this.#name, () => run(signal)))
+    const hook = { opening, place: this.#placeOf(opening, isStarted), source: String(run), run: bound }
+    const predecessor = [...this.all].findLast((other) => replaces(hook, other))
     if (opening.host.mode === 'production' && predecessor?.source === hook.source) return undefined
     if (predecessor !== undefined) this.#remove(predecessor, hook)
     this.all.add(hook)
@@ -76,3 +76,13 @@ export class Hooks {
     return `${module}#${count.hooks++}`
   }
 }
+
+function replaces({ opening, place, source }: Hook, other: Hook): boolean {
+  if (place !== other.place) return false
+  if (opening === other.opening) return true
+  // Without an edit, other code is that of another module which opens the same directory.
+  return opening.isRepetition && (opening.host.mayBeReload || unminified(source) === unminified(other.source))
+}
+
+/** Each bundle chooses its own short names. */
+const unminified = (source: string): string => source.replace(/(?<![\w$.'"])[a-z_$][\w$]?(?![\w$])/gi, '_')

@@ -4,6 +4,9 @@ import type { Failure } from '../../../platform/base/index.ts'
 import type { Network, SharedDirectory, StopSignal, World } from '../../../platform/world/index.ts'
 import type { Runtime } from '../runtime.ts'
 
+/** The kinds of the application's functions that Skein calls. */
+export type Callee = 'job' | 'onStart' | 'onDrain'
+
 export type OpenHost = {
   readonly runtime: Runtime
   /** Its identity is that of this copy of the package. */
@@ -14,6 +17,8 @@ export type OpenHost = {
   ) => Client
   /** `NODE_ENV`. */
   readonly mode: string | undefined
+  /** Whether the calling module's code may have changed since an earlier call. */
+  readonly mayBeReload: boolean
   /** The file that has called `Skein.open`. */
   readonly file: string | undefined
   /** The application's files on the stack. */
@@ -24,8 +29,10 @@ export type OpenHost = {
   readonly buildOutputOf: (directory: string) => Failure | undefined
   /** Undefined where a directory has only one process. */
   readonly openSharedDirectory: ((directory: string) => Promise<SharedDirectory>) | undefined
-  readonly handleStopSignals: ((stop: (signal: StopSignal) => Promise<void>) => () => void) | undefined
+  readonly handleStopSignals:
+    | ((stop: (signal: StopSignal) => Promise<void>, gracePeriodMs: number) => () => void)
+    | undefined
   /** Binds a function to the caller's asynchronous context. */
   readonly bind: <F>(body: F) => F
-  readonly jobContext: { run<T>(value: true, body: () => T): T; getStore(): true | undefined }
+  readonly callContext: { run<T>(callee: Callee, body: () => T): T; getStore(): Callee | undefined }
 }

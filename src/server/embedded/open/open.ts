@@ -4,7 +4,7 @@ import { changedSettings, refuseChanges } from '../hot-reload/shared-server.ts'
 import { trackedClient } from '../hot-reload/tracked-client.ts'
 import type { OnEvent } from '../runtime.ts'
 import { deferredQueue } from './deferred-queue.ts'
-import type { OpenHost } from './host.ts'
+import type { Callee, OpenHost } from './host.ts'
 import { OpenedDirectory } from './opened-directory.ts'
 import { resolveOpenOptions, type ResolvedOpenOptions } from './options.ts'
 import type { OpenedSkein, OpenOptions } from './types.ts'
@@ -24,27 +24,33 @@ export function openSkein(
   const options = resolveOpenOptions(host, host.runningBuild() === undefined ? given : BUILD_OPTIONS)
   const directory = directoryOf(host, directories, options)
   const shared = directory.clientFor(host)
-  Object.assign(directory.listeners, { onEvent: host.bind(onEvent), onCall: host.bind(options.client.onCall) })
+  if (onEvent !== undefined) directory.listeners.onEvent = host.bind(onEvent)
+  directory.listeners.onCall = host.bind(options.client.onCall)
   const isInOwnModule = ownModuleCheck(host)
   const evaluation = directory.activities.begin({
     file: host.file,
-    isProduction: host.mode === 'production',
+    isProduction: !host.mayBeReload,
     isInStartModule: () => host.mode !== 'development' || directory.isStartingUp || isInOwnModule(),
   })
   const opening = { host, evaluation, isRepetition: !directory.isIdle, isInOwnModule }
   evaluation.retired.addEventListener('abort', () => directory.retire(opening))
-  const stop = async (): Promise<void> => directory.stop()
+  const isIn = (callee: Callee): boolean => host.callContext.getStore() === callee
+  // A hook must not wait for itself.
+  const start = async (): Promise<void> => (isIn('onStart') && directory.isStartingUp ? undefined : directory.start())
+  const stop = async (): Promise<void> => (isIn('onDrain') && directory.signal.aborted ? undefined : directory.stop())
   return {
     client: trackedClient(shared, {
       ...evaluation,
       // A job may finish, and would take the end of its watch for a result.
-      addStream: (close) => (host.jobContext.getStore() ? () => undefined : evaluation.addStream(close)),
+      addStream: (close) => (isIn('job') ? () => undefined : evaluation.addStream(close)),
+      mayContinue: (limits) => isIn('job') || (!host.mayBeReload && limits?.timeoutMs !== undefined),
+      onceStarted: (begin) => directory.defer({ begin, cancel() {} }),
       adaptQueue: (queue) => deferredQueue(queue, host, (deferred) => directory.defer(deferred)),
     }),
     signal: directory.signal,
     onStart: (hook) => directory.onStart(opening, hook),
     onDrain: (hook) => directory.onDrain(opening, hook),
-    start: async () => directory.start(),
+    start,
     readiness: async () => directory.readiness(),
     async server() {
       const { address, server } = await directory.attachment.link()
@@ -69,7 +75,9 @@ function directoryOf(
   options: ResolvedOpenOptions,
 ): OpenedDirectory {
   const path = options.server.dataDirectory
-  const known = directories.get(path)
+  const { listen } = options.server
+  const hasPort = (other: OpenedDirectory): boolean => other.attachment.current?.address === listen
+  const known = directories.get(path) ?? (host.mayBeReload ? [...directories.values()].find(hasPort) : undefined)
   if (known !== undefined) {
     const { settings, server } = known.options
     if (changedSettings(settings, options.settings).length === 0) return known

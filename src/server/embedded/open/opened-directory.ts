@@ -23,7 +23,7 @@ import { StartHooks } from './start-hooks.ts'
 type State =
   | { readonly type: 'idle' }
   | { readonly type: 'starting'; readonly started: Promise<void> }
-  /** The next `start` or hook tries again. */
+  /** The next `start`, hook or link tries again. */
   | { readonly type: 'failed'; readonly reason: string }
   | { readonly type: 'started' }
   | { readonly type: 'stopping'; readonly stopped: Promise<void> }
@@ -58,7 +58,12 @@ export class OpenedDirectory {
     this.options = options
     this.#forget = forget
     this.activities = new Activities(host.runtime)
-    this.attachment = new Attachment(host, options, (event) => this.#emit(event))
+    this.attachment = new Attachment(
+      host,
+      options,
+      (event) => this.#emit(event),
+      () => this.#resumeStart(),
+    )
     this.#gate = new Gate(host.runtime, this.attachment, this.#address)
     this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn)
   }
@@ -169,9 +174,15 @@ export class OpenedDirectory {
   }
 
   async readiness(): Promise<Readiness> {
+    if (this.#state.type === 'failed') this.attachment.link().catch(() => undefined)
     const probed =
       this.#state.type === 'started' ? await within(this.#host.runtime, PROBE_MS, this.#probe()) : undefined
     return probed !== undefined && !this.signal.aborted ? probed : { isReady: false, reason: this.#whyUnready() }
+  }
+
+  /** A framework may only log a failed start. Its requests would then push jobs that no worker runs. */
+  #resumeStart(): void {
+    if (this.#state.type === 'failed') this.start().catch(() => this.signal.aborted || this.#warn(this.#whyUnready()))
   }
 
   async #probe(): Promise<Readiness | undefined> {
@@ -203,7 +214,10 @@ export class OpenedDirectory {
 
   async #start(): Promise<void> {
     if (this.options.handleSignals)
-      this.#releaseSignals ??= this.#host.handleStopSignals?.(async (signal) => this.stop(signal))
+      this.#releaseSignals ??= this.#host.handleStopSignals?.(
+        async (signal) => this.stop(signal),
+        this.options.gracePeriodMs,
+      )
     await this.attachment.standBy(this.signal)
     await this.#gate.open()
     await this.#setUp(async () => undefined)
@@ -240,6 +254,7 @@ export class OpenedDirectory {
     const report = exceptionReporter(runtime.warn, 'an onDrain hook')
     const drain = async ({ run }: Hook): Promise<unknown> => run(this.signal)
     for (const deferred of this.#deferred) deferred.cancel()
+    this.#startHooks.abort()
     try {
       await shutDown({
         runtime,
@@ -247,11 +262,8 @@ export class OpenedDirectory {
         activities: this.activities,
         attachment: this.attachment,
         signal,
-        drain: async () =>
-          Promise.all([
-            this.#startHooks.stop(),
-            ...[...this.#drainHooks.all].map(async (hook) => drain(hook).catch(report)),
-          ]),
+        drain: async () => Promise.all([...this.#drainHooks.all].map(async (hook) => drain(hook).catch(report))),
+        cleanUp: async () => this.#host.callContext.run('onDrain', async () => this.#startHooks.cleanUp()),
         hasCalls: () => this.#store.callsInFlight > 0,
         warn: (message) => this.#warn(message),
       })

@@ -9,7 +9,7 @@ import type { Attachment } from './attachment.ts'
 const RESERVE_MS = 3_000
 const POLL_MS = 10
 /** A request that arrived just before the stop may open its stream afterwards. */
-const STREAM_SWEEP_MS = 250
+const POLLS_PER_SWEEP = 25
 
 export type ShutdownSteps = {
   readonly runtime: Runtime
@@ -19,6 +19,8 @@ export type ShutdownSteps = {
   readonly signal: StopSignal | undefined
   /** Calls the application's hooks. Never rejects. */
   readonly drain: () => Promise<unknown>
+  /** Closes what jobs and requests have used. Never rejects. */
+  readonly cleanUp: () => Promise<unknown>
   readonly hasCalls: () => boolean
   readonly warn: (message: string) => void
 }
@@ -31,26 +33,35 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
     const leftMs = (reservedShares: number): number =>
       Math.max(0, endMs - reservedShares * shareMs - clock.monotonicMs())
 
-    const unfinished = new Set(['running jobs', 'a hook'])
-    void activities.drain(Number.POSITIVE_INFINITY).finally(() => unfinished.delete('running jobs'))
-    activities.endStreams()
-    void steps.drain().finally(() => unfinished.delete('a hook'))
+    const unfinished = new Set<string>()
+    const track = (what: string, work: Promise<unknown>): void => {
+      unfinished.add(what)
+      void work.finally(() => unfinished.delete(what))
+    }
     const awaited = (): readonly string[] => [
       ...unfinished,
       ...(signal?.isDrained() === false ? ['HTTP requests'] : []),
     ]
-    let sweptMs = clock.monotonicMs()
-    do {
-      await sleep(runtime, POLL_MS)
-      if (clock.monotonicMs() - sweptMs < STREAM_SWEEP_MS) continue
-      sweptMs = clock.monotonicMs()
-      activities.endStreams()
-    } while (awaited().length > 0 && leftMs(3) > 0 && signal?.hurry.aborted !== true)
-    if (awaited().length > 0 && leftMs(3) === 0)
-      steps.warn(`the stop waits no longer for ${awaited().join(' and ')}: gracePeriodMs is ${gracePeriodMs}`)
+    const untilDrained = async (): Promise<void> => {
+      let polls = 0
+      do {
+        await sleep(runtime, POLL_MS)
+        if (++polls % POLLS_PER_SWEEP === 0) activities.endStreams()
+      } while (awaited().length > 0 && leftMs(3) > 0 && signal?.hurry.aborted !== true)
+    }
 
+    track('running jobs', activities.drain(Number.POSITIVE_INFINITY))
+    activities.endStreams()
+    track('a hook', steps.drain())
+    await untilDrained()
+    const abandoned = awaited()
     // Requeueing may use the share of `keepQuorum`: a job that keeps its claim waits for its lease to expire.
     await within(runtime, leftMs(1), activities.drain(0))
+    track('a clean-up', steps.cleanUp())
+    await untilDrained()
+    const late = [...new Set([...abandoned, ...awaited()])]
+    if (late.length > 0 && leftMs(3) === 0)
+      steps.warn(`the stop waits no longer for ${late.join(' and ')}: gracePeriodMs is ${gracePeriodMs}`)
     const idleByMs = clock.monotonicMs() + Math.min(shareMs, leftMs(2))
     while (steps.hasCalls() && clock.monotonicMs() < idleByMs) await sleep(runtime, POLL_MS)
 

@@ -36,9 +36,14 @@ export class StartHooks {
     return running
   }
 
-  /** Resolves once the clean-ups have finished. */
-  async stop(): Promise<void> {
+  /** Runs no more hooks, and aborts the signals. */
+  abort(): void {
     this.hooks.all.clear()
+    for (const { cancel } of this.#runs.values()) cancel.abort()
+  }
+
+  /** Resolves once the clean-ups have finished. */
+  async cleanUp(): Promise<void> {
     for (const hook of [...this.#runs.keys()].reverse()) this.#end(hook)
     await this.#queue
     await Promise.all(this.#cleanUps)
@@ -65,7 +70,7 @@ export class StartHooks {
     } finally {
       this.running = undefined
       run.activities = running().filter((activity) => !before.has(activity))
-      if (run.cancel.signal.aborted) this.#cleanUp(run, true)
+      if (this.#runs.get(hook) !== run) this.#cleanUp(run, true)
     }
   }
 

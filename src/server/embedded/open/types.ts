@@ -28,7 +28,7 @@ export interface OpenedSkein {
   /**
    * Runs `hook` once `start` was called and the store is ready, after the earlier hooks. It must be idempotent: it runs
    * in each process, and again after a transient error or a hot reload. Before that, and at the stop, its signal aborts,
-   * and Skein calls the function that it returned, or the `close` of its result.
+   * and Skein calls the function that it returned, or the `close` of its result. A stop does that after jobs and requests.
    *
    * ```ts
    * const skein = Skein.open({ dataDirectory: 'data' })
@@ -50,7 +50,8 @@ export interface OpenedSkein {
    * now on this process takes over when the one that runs the server exits. Idempotent, and does nothing during a build.
    *
    * ```ts
-   * await Skein.open({ dataDirectory: 'data' }).start()
+   * const skein = Skein.open({ dataDirectory: 'data' })
+   * await skein.start()
    * ```
    */
   start(): Promise<void>
@@ -68,7 +69,8 @@ export interface OpenedSkein {
    * For the application's readiness probe: `start` has finished, no stop has begun, and the server passes `/readyz`.
    *
    * ```ts
-   * const { isReady, reason } = await Skein.open({ dataDirectory: 'data' }).readiness()
+   * const skein = Skein.open({ dataDirectory: 'data' })
+   * const { isReady, reason } = await skein.readiness()
    * ```
    */
   readiness(): Promise<Readiness>
@@ -76,7 +78,8 @@ export interface OpenedSkein {
    * Opens the store, and returns its server's `HOST:PORT`, and whether this process runs it.
    *
    * ```ts
-   * const { address, isLocal } = await Skein.open({ dataDirectory: 'data' }).server()
+   * const skein = Skein.open({ dataDirectory: 'data' })
+   * const { address, isLocal } = await skein.server()
    * ```
    */
   server(): Promise<{ readonly address: string; readonly isLocal: boolean }>
@@ -84,7 +87,8 @@ export interface OpenedSkein {
    * Removes the server from its cluster, as `EmbeddedServer.leave` does, and stops. Only the process that runs it may.
    *
    * ```ts
-   * await Skein.open({ dataDirectory: 'data' }).leave({ timeoutMs: 600_000 })
+   * const skein = Skein.open({ dataDirectory: 'data' })
+   * await skein.leave({ timeoutMs: 600_000 })
    * ```
    */
   leave(options?: WaitOptions): Promise<void>
