@@ -61,25 +61,28 @@ test('a later Ctrl-C requeues at once', async (t) => {
   assert.equal((await site.open().client.queue('jobs').counts()).waiting, 2)
 })
 
-const OTHER_HANDLERS: Record<string, [code: string, exit: number | string]> = {
-  'a job finishes beside a signal handler that exits at once': ["process.on('SIGTERM', () => process.exit(7))", 7],
-  'a job finishes beside a signal handler that raises the signal again': [
+const OTHER_HANDLERS: [name: string, code: string, exit: number | string][] = [
+  ['a job finishes beside a signal handler that exits at once', "process.on('SIGTERM', () => process.exit(7))", 7],
+  [
+    'a job finishes beside a signal handler that raises the signal again',
     "process.once('SIGTERM', () => process.kill(process.pid, 'SIGTERM'))",
     'SIGTERM',
   ],
-  'a job finishes beside a signal handler that lets the process run out': ["process.on('SIGTERM', () => {})", 0],
-  'a job finishes beside a signal handler that calls stop': [
+  ['a job finishes beside a signal handler that lets the process run out', "process.on('SIGTERM', () => {})", 0],
+  [
+    'a job finishes beside a signal handler that calls stop',
     "process.on('SIGTERM', () => skein.stop().then(() => process.exit(3)))",
     3,
   ],
-  'a job finishes beside a signal handler that acts only if it is the last': [
+  [
+    'a job finishes beside a signal handler that acts only if it is the last',
     `globalThis[Symbol.for('signal-exit emitter')] = { count: 1 }
     setInterval(() => {}, 1_000)
     process.on('SIGTERM', () => process.listenerCount('SIGTERM') === 1 && process.exit(9))`,
     9,
   ],
-}
-for (const [name, [code, exit]] of Object.entries(OTHER_HANDLERS))
+]
+for (const [name, code, exit] of OTHER_HANDLERS)
   test(name, async (t) => {
     const app = (await createSite(t)).run(`${code}; ${BUSY}`, { options: { thread: false } })
     await app.prints('began 1')

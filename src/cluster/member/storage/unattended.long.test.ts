@@ -147,9 +147,12 @@ clientTest('only a queue without keys, settings and history is swept, and it wor
   assert.equal((await finished.take()).value, 'again')
 })
 
-for (const beginsAsOlder of [false, true])
+for (const [name, beginsAsOlder] of [
+  ['cached responses are erased after their history', false],
+  ['an older feature level keeps cached responses', true],
+] as const)
   clientTest(
-    beginsAsOlder ? 'an older feature level keeps cached responses' : 'cached responses are erased after their history',
+    name,
     async (scene) => {
       const [client] = scene.clients
       const [{ process, address } = assert.fail()] = scene.cluster.servers

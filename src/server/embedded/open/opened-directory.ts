@@ -286,7 +286,7 @@ export class OpenedDirectory {
     const isFinal = event.type === 'failed' || event.type === 'removed'
     if (onEvent !== undefined)
       (isFinal ? guardExitHandler(onEvent) : callback(warn, 'the function onEvent', onEvent))(event)
-    else if (event.type === 'warning') warn('server-warning', event.message)
+    else if (event.type === 'warning') warn(event.code ?? 'server-warning', event.message)
     else if (event.type === 'failed')
       warn('server-failed', `the server has failed, and restarts: ${event.violation.message}`)
     else if (event.type === 'removed') warn(event.reason.code, `${event.reason.message}. ${event.reason.hint}`)
