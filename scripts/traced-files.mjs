@@ -13,7 +13,7 @@ function nativeFiles(root) {
   const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'node_modules', 'lmdb', 'package.json'), 'utf8'))
   const builds = ['node.napi.node', 'node.napi.glibc.node', 'node.napi.musl.node']
   const packages = Object.keys(optionalDependencies).filter((name) => !name.includes('win32'))
-  return ['@node-rs/crc32', ...packages.flatMap((name) => [name, ...builds.map((file) => `${name}/${file}`)])]
+  return ['@node-rs/crc32', ...packages, ...packages.flatMap((name) => builds.map((file) => `${name}/${file}`))]
 }
 
 export function declareTracedFiles(root) {

@@ -40,18 +40,18 @@ async function setUp(t: TestContext) {
     port,
     storePort,
     run,
-    async complete(...args: string[]) {
+    complete: async (...args: string[]) => {
       const command = run(args)
       assert.equal(await command.exited, 0, command.output)
       assert.doesNotMatch(command.output, /warning/i)
     },
-    async visit(path = '/') {
+    visit: async (path = '/') => {
       const { page } = await openTab(browser, { baseURL: `http://127.0.0.1:${port}` })
       await page.goto(path)
       await page.getByText('live', { exact: true }).waitFor()
       return page
     },
-    edit() {
+    edit: () => {
       const file = 'lib/assistant.ts'
       writeFiles(project, { [file]: readFileSync(join(project, file), 'utf8').replace('Thank you', 'Many thanks') })
     },

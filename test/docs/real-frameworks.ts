@@ -151,7 +151,8 @@ for (const framework of FRAMEWORKS) {
     // The directory of a development server, with its lock's socket, must not disturb the bundler.
     const dataDirectory = join(directory, 'data')
     const skein = Skein.open({ dataDirectory, listen: `127.0.0.1:${port + 1}`, thread: false })
-    await skein.server().then(skein.stop)
+    await skein.server()
+    await skein.stop()
     remove(join(dataDirectory, 'LOCK'))
     const build = run('production', cli, 'build')
     assert.equal(await build.exited, 0, build.output)

@@ -163,9 +163,9 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
 
     // The manual refers to these files, and runs the examples from the installed package.
     assert.ok(!own.includes('examples/helpdesk'))
-    const examples = filesIn('examples')
-      .filter((file) => !file.includes('helpdesk'))
-      .flatMap((file) => [file, join('dist', file.replace(/\.ts$/, '.js'))])
+    const examples = filesIn('examples').flatMap((file) =>
+      file.includes('helpdesk') ? [] : [file, join('dist', file.replace(/\.ts$/, '.js'))],
+    )
     assert.deepEqual(
       ['SECURITY.md', ...filesIn('deploy'), ...examples].filter((file) => !own.includes(file)),
       [],

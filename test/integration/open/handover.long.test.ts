@@ -61,7 +61,7 @@ async function replaceAtRandom(t: TestContext, signal: NodeJS.Signals): Promise<
     }
     assert.equal(serving().length, 1)
     const [draw = 0] = createHash('sha256').update(`${SEED} ${round}`).digest()
-    const victims = new Set([serving()[0]!, live[draw % live.length]!])
+    const victims = new Set([...serving(), live[draw % live.length] ?? assert.fail()])
     for (const victim of victims) victim.child.kill(signal)
     for (const victim of victims) {
       assert.equal(await victim.exits(), signal, victim.output)
@@ -75,7 +75,7 @@ async function replaceAtRandom(t: TestContext, signal: NodeJS.Signals): Promise<
   for (const id of ids) {
     assert.equal((await client.get(`keys/${id}`))?.version, 1, id)
     assert.equal((await client.space('other').get(id))?.version, 1, id)
-    await live[0]!.until(`the job ${id} has run`, async () => (await runs.get(id)) !== undefined)
+    await (live[0] ?? assert.fail()).until(`the job ${id} has run`, async () => (await runs.get(id)) !== undefined)
   }
   assert.deepEqual(
     (await runs.scan().all()).filter(({ value }) => value !== 1),

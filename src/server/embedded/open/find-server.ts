@@ -82,7 +82,11 @@ export async function checkPort(runtime: Runtime, listen: Address, link: Link): 
     'checking the port',
     {},
     async ({ world: { network } }) =>
-      new Promise<boolean>((done) => network.dial(listen, { timeoutMs: 1_000 }, ({ ok }) => void done(ok))),
+      new Promise<boolean>((done) =>
+        network.dial(listen, { timeoutMs: 1_000 }, ({ ok }) => {
+          done(ok)
+        }),
+      ),
   )
   const isSameServer = (await link.condition()) !== undefined
   if (isTaken && isSameServer)

@@ -101,7 +101,10 @@ class StatusConnection {
     this.closed = new Promise((resolve) => (this.#onClosed = resolve))
     this.#world = runtime.openWorld()
     this.#world.network.dial('localhost:0', { via, timeoutMs: DIAL_TIMEOUT_MS }, (dialled) => {
-      if (!dialled.ok) return void this.close()
+      if (!dialled.ok) {
+        this.close()
+        return undefined
+      }
       this.#state = dialled.value
       if (this.#waiting.length > 0) this.#send()
       return { onData: (bytes) => this.#receive(bytes), onDrain() {}, onClose: () => this.close() }
