@@ -265,7 +265,10 @@ function withStorageGuard(
     },
   })
   const compactable = compactor && { name, space, replica, compact }
-  const stopGuarding = storageGuard.add({ compactable, checkQuota: () => monitor.check() })
+  const stopGuarding = storageGuard.add({
+    compactable: () => (statusOf(member, served).isLearner ? undefined : compactable),
+    checkQuota: () => monitor.check(),
+  })
   return {
     limitBytes,
     admit(costBytes, done, write) {

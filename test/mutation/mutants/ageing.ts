@@ -142,8 +142,8 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/storage/unattended.long.test.ts',
-      name: 'a filling disk compacts neither a small history nor a pinned one',
+      file: 'src/cluster/member/storage/disk-budget.test.ts',
+      name: 'the budget of history is unlimited on a disk with room, and smallest on a full one',
     },
   },
   {

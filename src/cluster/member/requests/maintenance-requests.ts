@@ -85,10 +85,12 @@ function purgeAndDefragment(member: MemberState, done: Done<void>): void {
   return member.storage.purgeLog((purged) => (purged.ok ? defragmentNow(member, done) : done(purged)))
 }
 
-function defragmentNow({ world, storage: { engine }, isClosed }: MemberState, done: Done<void>): void {
+function defragmentNow({ world, storage: { engine }, storageGuard, isClosed }: MemberState, done: Done<void>): void {
   if (isClosed) return done(err(STOPPING))
   const beforeBytes = engine.stats().diskBytes
+  const onEnd = storageGuard.beginDefragmentation()
   engine.defragment((result) => {
+    onEnd()
     const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
     world.diagnostics.log('info', 'defragmented', {
       before: beforeBytes,

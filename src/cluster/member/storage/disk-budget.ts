@@ -18,6 +18,8 @@ const LARGE_HISTORY_FRACTION = 1 / 16
 const LARGE_HISTORY_BYTES = { least: 4 * MIB, most: 256 * MIB } as const
 const WARNING_FRACTION = 1 / 5
 const MAX_WARNING_BYTES = 1_024 * MIB
+/** Compactions begin before the warning, which they usually avert. */
+const PRESSURE_FACTOR = 5 / 3
 
 export type DiskUsage = Pick<DiskSpace, 'freeBytes' | 'sizeBytes'> & {
   /** Free pages of the database file, which only the database can use. */
@@ -38,9 +40,15 @@ export const walBudgetBytes = (freeBytes: number, walBytes: number): number =>
 export const availableBytes = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
   Math.max(0, freeBytes + reusableBytes - dirtyBytes)
 
-/** History may take as much as remains available beside it. */
-export const historyBudgetBytes = (usage: DiskUsage): number =>
-  Math.max(availableBytes(usage), clamp(usage.sizeBytes * LARGE_HISTORY_FRACTION, LARGE_HISTORY_BYTES))
+/** History may take as much as remains available beside it, and any amount while the disk is far from full. */
+export function historyBudgetBytes(usage: DiskUsage): number {
+  const leftBytes = availableBytes(usage)
+  // One mistaken `deleteRange` can turn half of the disk into history, which an undo needs.
+  if (leftBytes >= warningBytes(usage) * PRESSURE_FACTOR) return Number.POSITIVE_INFINITY
+  // Otherwise a server would reject writes for ever after a small backlog has drained.
+  if (leftBytes + usage.reservedBytes < 2 * reserveBytes(usage)) return reserveBytes(usage) / 2
+  return Math.max(leftBytes, clamp(usage.sizeBytes * LARGE_HISTORY_FRACTION, LARGE_HISTORY_BYTES))
+}
 
 /** The available space below which the application is warned. */
 export const warningBytes = ({ sizeBytes }: DiskUsage): number =>

@@ -26,8 +26,8 @@ const MIN_FLUSHED_BYTES = 1_048_576
 const HYSTERESIS_FACTOR = 5 / 4
 
 export type GuardedSpace = {
-  /** Undefined if the user has set a retention. */
-  readonly compactable: CompactableSpace | undefined
+  /** Undefined if the user has set a retention, and on a learner, whose deploy may yet be undone. */
+  readonly compactable: () => CompactableSpace | undefined
   /** Called every few seconds. */
   readonly checkQuota: () => void
 }
@@ -42,6 +42,9 @@ export class StorageGuard {
   readonly #reserving: Task
   readonly #stopListening: () => void
   #waitingCount = 0
+  #defragmentations = 0
+  /** The measurement of the free disk lags, so it includes a defragmentation's copy until then. */
+  #staleUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(host: WarningHost & { readonly storage: Storage }, tasks: Tasks) {
     const { world, storage } = host
@@ -50,7 +53,7 @@ export class StorageGuard {
     this.#warnings = createWarnings(host)
     this.#compactor = new DiskCompactor(world, {
       engine: storage.engine,
-      spaces: () => Array.from(this.#spaces).flatMap(({ compactable }) => compactable ?? []),
+      spaces: () => Array.from(this.#spaces).flatMap(({ compactable }) => compactable() ?? []),
       budgetBytes: () => this.#historyBudgetBytes(),
       onCompacted: (name, revision) => this.#onCompacted(name, revision),
     })
@@ -92,6 +95,15 @@ export class StorageGuard {
     return this.#fit(costBytes) === 'full' ? this.#refuse() : undefined
   }
 
+  /** The copy of the database takes room only for a while, which must cost no history. Call the result at its end. */
+  beginDefragmentation(): () => void {
+    this.#defragmentations++
+    return () => {
+      this.#defragmentations--
+      this.#staleUntilMs = this.#world.clock.monotonicMs() + 2 * POLL_MS
+    }
+  }
+
   close(): void {
     this.#stopListening()
     this.#compactor.close()
@@ -104,6 +116,8 @@ export class StorageGuard {
   }
 
   #historyBudgetBytes(): number {
+    if (this.#defragmentations > 0 || this.#world.clock.monotonicMs() < this.#staleUntilMs)
+      return Number.POSITIVE_INFINITY
     const usage = this.#storage.diskUsage()
     const budgetBytes = usage === undefined ? Number.POSITIVE_INFINITY : historyBudgetBytes(usage)
     return this.#storage.engine.sizeBytes() < budgetBytes ? Number.POSITIVE_INFINITY : budgetBytes

@@ -71,10 +71,10 @@ clusterTest('a filling disk compacts neither a small history nor a pinned one', 
   const client = connect(it)
   const { disk } = (await it.leader()).process
   await it.simulation.sleep(3_000)
-  const oldestWith = async (otherBytes: number): Promise<number> => {
+  const oldestWith = async (otherBytes: number, forMs = 20_000): Promise<number> => {
     disk.countStoreAs(() => otherBytes)
     disk.capacityBytes = disk.usedBytes + 3_000_000
-    await it.simulation.sleep(20_000)
+    await it.simulation.sleep(forMs)
     disk.capacityBytes = Number.POSITIVE_INFINITY
     return (await client.historyBounds()).oldestRevision
   }
@@ -86,6 +86,8 @@ clusterTest('a filling disk compacts neither a small history nor a pinned one', 
   assert.ok((await oldestWith(12_000_000)) <= revision)
   assert.equal(it.count('history-not-cleared'), 0)
   await pin.revoke()
+  await client.maintenance.defragment(it.cluster.endpoints[0] ?? '')
+  assert.ok((await oldestWith(12_000_000, 7_000)) <= revision, 'a defragmentation has filled the disk')
   assert.ok((await oldestWith(12_000_000)) > revision)
 })
 
