@@ -2,6 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const CLEANUP = 'src/client/queue/steps/cleanup.long.test.ts'
+const INTERFERENCE = 'src/client/queue/steps/interference.long.test.ts'
 const SWEEP = 'src/client/queue/steps/sweep.long.test.ts'
 const UNDO = 'src/client/undo/runs.long.test.ts'
 
@@ -196,5 +197,31 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     scenario: 'steps',
     check: 'step-isolation',
     seeds: 4,
+  },
+  {
+    name: 'runs-loser-repeats-update',
+    bug: 'a replayed loser overwrites the job’s value',
+    edits: [
+      { file: 'src/client/queue/worker/job.ts', text: '? Promise.resolve() :', replacement: '? setValue(value) :' },
+    ],
+    test: { file: INTERFERENCE, name: 'a replayed loser passes its updates without repeating them' },
+  },
+  {
+    name: 'runs-keep-key-locks',
+    bug: 'a commit without a permit blocks other transactions',
+    edits: [
+      {
+        file: 'src/client/queue/steps/run-driver.ts',
+        text: 'LOCKED_WAIT_MS = 250',
+        replacement: 'LOCKED_WAIT_MS = 250_000',
+      },
+    ],
+    test: { file: INTERFERENCE, name: 'a step that waits for its turn to commit gives up its key locks' },
+  },
+  {
+    name: 'runs-polls-starve-deadline',
+    bug: 'overlapping polls keep every wait from ending',
+    edits: [{ file: 'src/client/queue/steps/run.ts', text: 'withMiss(state, event.wait.name)', replacement: 'state' }],
+    test: { file: INTERFERENCE, name: 'polls that always overlap do not starve a deadline' },
   },
 ]

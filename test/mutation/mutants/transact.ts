@@ -158,8 +158,8 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
     bug: 'a job completes without a job.transact that was not awaited',
     edits: edit(
       'queue/worker/slot.ts',
-      'while (attempt.transaction !== undefined) await attempt.transaction',
-      'void attempt.transaction?.catch(() => undefined)',
+      'while (attempt.awaitTransaction !== undefined) await attempt.awaitTransaction()',
+      'void attempt.awaitTransaction?.().catch(() => undefined)',
     ),
     test: inJobs('a job waits for a job.transact that is not awaited, and fails with it'),
   },

@@ -19,6 +19,8 @@ export type Proposal<R> = {
   readonly result: R
   /** Whether the reads have held at one instant, even if the compares fail. */
   readonly isSnapshot?: boolean
+  /** Lets the client's other transactions pass a commit that has to wait. */
+  readonly releaseLocks?: () => void
   /** Undefined if the client's defaults will do. */
   readonly limits: CallOptions | undefined
 }

@@ -158,7 +158,8 @@ class RetryLoop<R> {
     this.#checkTime()
     const compares = reads.compares().map((compare) => ({ compare, space }))
     const limits = this.#deadline.limits()
-    return this.#commit(run, { compares, operations, result: outcome.result, isSnapshot: reads.isSnapshot(), limits })
+    const proposal = { compares, operations, result: outcome.result, isSnapshot: reads.isSnapshot(), limits }
+    return this.#commit(run, { ...proposal, releaseLocks: () => this.#locks.release() })
   }
 
   /** If the run is stale by then, resolves with a hint for the next. */

@@ -17,7 +17,7 @@ export type Execution = {
   /** The stored record without its backoff, or a new one. */
   readonly record: StepRecord
   /** Runs the application's code, inside which no step may be called. */
-  readonly runBody: <R>(body: () => R) => Promise<Awaited<R>>
+  readonly runBody: <R>(body: () => R, signal?: AbortSignal) => Promise<Awaited<R>>
   /** Ends the attempt with an error that the application must not catch. Never settles. */
   readonly fault: (error: unknown) => Promise<never>
   /** Aborted once the call has lost a race, or the attempt has ended. */

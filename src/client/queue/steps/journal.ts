@@ -28,7 +28,7 @@ const MAX_RUN_BYTES = 16 * 1024 * 1024
 const FIRST_PAGE = 32
 
 /** What commits with a record. */
-export type Effects = Pick<Proposal<unknown>, 'compares' | 'operations'>
+export type Effects = Pick<Proposal<unknown>, 'compares' | 'operations' | 'releaseLocks'>
 export type StepCommit = { readonly order: number; readonly revision: number }
 
 export const NO_EFFECTS: Effects = { compares: [], operations: [] }

@@ -13,6 +13,7 @@ import { execute, type StepPlan } from './execution.ts'
 import { isDecision, type StepKind, type StepRecord } from './format.ts'
 import { Withheld, type Effects, type Journal, type StepCommit } from './journal.ts'
 import { resumeLateHandler } from './late-handler.ts'
+import { never, stopLoser, type Loss } from './losers.ts'
 import { OPEN, transition } from './run.ts'
 import type { Occurrence, RunEffect, RunEnding, RunEvent, RunState, Wait } from './run.ts'
 import { BODY, BRANCH, isWithin, type Body, type Branch } from './scopes.ts'
@@ -23,6 +24,8 @@ import { outdatedWaits, watchDelayMs, watchWait } from './watch.ts'
 /** How long steps may still run after the handler has settled. The loser of a native race may hang. */
 const DRAIN_MS = 10_000
 const STALLED_REPLAY_MS = 10_000
+/** How long a commit keeps its key locks without a permit, which may wait for a body that needs them. */
+const LOCKED_WAIT_MS = 250
 
 type StepRequest = {
   readonly name: string
@@ -40,9 +43,6 @@ type PendingStep = StepRequest & {
   unwatch?: () => void
 }
 
-/** A shared promise would keep every suspended handler in memory. */
-const never = async (): Promise<never> => new Promise(() => undefined)
-
 export class RunDriver {
   readonly #attempt: AttemptDriver
   readonly #journal: Journal
@@ -53,7 +53,7 @@ export class RunDriver {
   readonly #pending = new Map<string, PendingStep>()
   readonly #tentativeOrders = new Map<string, number>()
   readonly #reactions: CalledReactions = new WeakSet()
-  readonly #bodies = new Set<Body>()
+  readonly #bodies = new Map<Body, AbortSignal>()
   /** A handler that a branch has started with `work` inherits a branch that is not among these. */
   readonly #branches = new WeakSet<Branch>()
   /** Cancel the timers and listeners that end with the run. */
@@ -145,11 +145,20 @@ export class RunDriver {
     return this.#deferred.add(cleanup, this.#enclosingBranch())
   }
 
+  callersLoss(): Loss | undefined {
+    const [branch, body] = [this.#enclosingBranch(), this.#enclosingBody()]
+    const signal = body && this.#bodies.get(body)
+    // An attempt that is aborted as a whole answers for itself.
+    if (signal?.aborted === true && signal.reason !== this.#attempt.signal().reason)
+      return { type: 'aborted', reason: signal.reason }
+    if (isWithin(branch, 'ended')) return { type: 'ended' }
+    return isWithin(branch, 'replaying') ? { type: 'replaying' } : undefined
+  }
+
   /** In a body or a lost branch, a call that completes the job would silently skip all later steps. Undefined elsewhere. */
   refuseInStep(method: string): Promise<never> | undefined {
-    const [branch, body] = [this.#enclosingBranch(), this.#enclosingBody()]
-    if (isWithin(branch, 'ended') || isWithin(branch, 'replaying')) return never()
-    if (body === undefined) return undefined
+    const [loss, body] = [this.callersLoss(), this.#enclosingBody()]
+    if (loss !== undefined || body === undefined) return stopLoser(loss)
     const problem = `the step ${body.name} called ${method}, which completes the whole job`
     return this.#fault(mistake(problem, 'Call it from the handler, or return step.transact(…).'), body.name)
   }
@@ -268,7 +277,7 @@ export class RunDriver {
         name,
         signal: step.controller.signal,
         others: () => [...this.#pending.keys()].filter((other) => other !== name),
-        runBody: (body) => this.#runBody(name, body),
+        runBody: (body, signal = step.controller.signal) => this.#runBody(name, body, signal),
         commit: async (...outcome) => this.#commit(step, ...outcome),
         fault,
       },
@@ -295,12 +304,12 @@ export class RunDriver {
     step.unwatch = watchWait(session, wait, () => this.#dispatch({ type: 'woken', name }), watchDelayMs(step.checks++))
   }
 
-  async #runBody<R>(name: string, run: () => R): Promise<Awaited<R>> {
+  async #runBody<R>(name: string, run: () => R, signal: AbortSignal): Promise<Awaited<R>> {
     const { session, claim } = this.#attempt
     const body = { name, queue: session.records.name, id: claim.job.key }
     // Bodies that compute would keep the keep-alives from going out.
     claim.lease.renewIfBlocked?.()
-    this.#bodies.add(body)
+    this.#bodies.set(body, signal)
     try {
       return await BODY.run(session.world, body, run)
     } finally {
@@ -316,7 +325,9 @@ export class RunDriver {
   ): Promise<StepCommit | undefined> {
     const { name } = step
     if (step.kind === 'waitFor') this.#checks.onRead(name, effects.compares)
-    await this.#awaitPermit(step, occurrence)
+    const unlock =
+      effects.releaseLocks && this.#attempt.session.world.clock.setTimer(LOCKED_WAIT_MS, effects.releaseLocks)
+    await this.#awaitPermit(step, occurrence).finally(() => unlock?.cancel())
     // Another wait may have been checked just before its event, which then precedes this outcome.
     const rivals =
       occurrence === undefined ? [] : this.#state.calls.flatMap(({ phase }) => ('wait' in phase ? phase.wait : []))
@@ -386,7 +397,7 @@ export class RunDriver {
   #onAborted(): void {
     this.#cleanUp()
     this.#dispatch({ type: 'aborted' })
-    const inBody = new Set(Array.from(this.#bodies, ({ name }) => name))
+    const inBody = new Set(Array.from(this.#bodies.keys(), ({ name }) => name))
     for (const name of this.#pending.keys()) if (!inBody.has(name)) this.#dispatch({ type: 'dropped', name })
   }
 

@@ -30,7 +30,8 @@ type Phase =
   | { readonly type: 'queued'; readonly dueMs: number; readonly isNew: boolean }
   /** It has an `order` between its commit and the return of its body. */
   | { readonly type: 'running'; readonly order?: number }
-  | { readonly type: 'proposed'; readonly occurrence: Occurrence | undefined }
+  /** `misses` names a call for each time that it has blocked since. */
+  | { readonly type: 'proposed'; readonly occurrence: Occurrence | undefined; readonly misses: readonly string[] }
   | { readonly type: 'committing' }
   | { readonly type: 'waiting'; readonly wait: Wait; readonly isShort: boolean }
   | ({ readonly type: 'decided' } & StepDecision)
@@ -136,7 +137,7 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
     case 'finished':
       return leaveRunning(state, event.name, { type: 'decided', order: event.order, isTentative: event.isTentative })
     case 'blocked':
-      return leaveRunning(state, event.wait.name, {
+      return leaveRunning(withMiss(state, event.wait.name), event.wait.name, {
         type: 'waiting',
         wait: event.wait,
         isShort: event.isShort === true,
@@ -196,6 +197,18 @@ function withPhases(state: RunState, phaseOf: (call: StepCall) => Phase): RunSta
   return { ...state, calls }
 }
 
+function withMiss(state: RunState, name: string): RunState {
+  return withPhases(state, ({ phase }) =>
+    phase.type === 'proposed' && !isRuledOut(name, phase.misses)
+      ? { ...phase, misses: [...phase.misses, name] }
+      : phase,
+  )
+}
+
+/** The second of these checks began after the proposal, so whatever a further one finds has come later. */
+const isRuledOut = (name: string, misses: readonly string[]): boolean =>
+  misses.indexOf(name) !== misses.lastIndexOf(name)
+
 function leaveRunning(state: RunState, name: string, phase: Phase): RunTransition {
   return [withPhases(state, (call) => (call.name === name && isRunning(call) ? phase : call.phase))]
 }
@@ -209,7 +222,7 @@ function onCalled(state: RunState, event: Extract<RunEvent, { type: 'called' }>)
 }
 
 function onProposed(before: RunState, { name, occurrence }: Extract<RunEvent, { type: 'proposed' }>): RunTransition {
-  const [state] = leaveRunning(before, name, { type: 'proposed', occurrence })
+  const [state] = leaveRunning(before, name, { type: 'proposed', occurrence, misses: [] })
   return state.status.type === 'draining' ? drain(state, state.status.ending) : [state]
 }
 
@@ -251,18 +264,21 @@ function onTurn(state: RunState, expected: number | undefined): RunTransition {
 function nextToCommit(calls: readonly StepCall[]): StepCall | undefined {
   // A decision belongs to the outcome that has caused it, so nothing commits in between.
   if (calls.some(isDecision)) return calls.find((call) => isDecision(call) && isProposed(call))
-  const waits: (Occurrence & { readonly call: StepCall })[] = []
+  const waits: (Occurrence & { readonly call: StepCall; readonly misses: readonly string[] })[] = []
   for (const call of calls) {
     if (call.phase.type !== 'proposed') continue
     if (call.phase.occurrence === undefined) return call
-    waits.push({ ...call.phase.occurrence, call })
+    waits.push({ ...call.phase.occurrence, call, misses: call.phase.misses })
   }
+  const [first] = waits.toSorted((a, b) => a.atMs - b.atMs || a.revision - b.revision)
+  if (first === undefined) return undefined
   // A wait that is still being checked may have ended earlier.
   const isChecking = calls.some(
-    ({ kind, phase }) => kind !== 'step' && (phase.type === 'queued' || phase.type === 'running'),
+    ({ name, kind, phase }) =>
+      kind !== 'step' && (phase.type === 'queued' || phase.type === 'running') && !isRuledOut(name, first.misses),
   )
   if (isChecking) return undefined
-  return waits.toSorted((a, b) => a.atMs - b.atMs || a.revision - b.revision)[0]?.call
+  return first.call
 }
 
 function onIdle(state: RunState, isAtGap: boolean): RunTransition {

@@ -106,7 +106,7 @@ class StepAttempt {
     const timer = clock.setTimer(SHOWN_AFTER_MS, show)
     const unsubscribe = signals.on(signal, () => this.#controller.abort(signal.reason))
     try {
-      const running = this.#withTransaction(runBody(() => body(step)))
+      const running = this.#withTransaction(runBody(() => body(step), step.signal))
       return { result: await (timeLimitMs === undefined ? running : this.#within(timeLimitMs, running)) }
     } catch (error) {
       return { error }

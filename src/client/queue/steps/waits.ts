@@ -162,7 +162,7 @@ async function commitCheck(
     return execution.commit(timedOut, readOnly, { atMs: deadlineMs, revision: 0 })
   }
   const completed = completedRecord(execution, asJson(execution.name, result))
-  return execution.commit(completed, operations.length > 0 ? { compares, operations } : readOnly, occurrence)
+  return execution.commit(completed, operations.length > 0 ? proposal : readOnly, occurrence)
 }
 
 /** These may mean that the event has not come, or be the event, such as a rejection. Either guess would harm some. */

@@ -5,6 +5,7 @@ import { lost, metadataOf, type Claim } from '../claims.ts'
 import { ClaimWriter, type PendingCompletion } from '../commit/committer.ts'
 import { explainMalformed } from '../commit/completion.ts'
 import { backoffMs, hasCode, pause, release, retain, type Session } from '../session.ts'
+import type { Loss } from '../steps/losers.ts'
 import { wakeParent } from '../steps/wake.ts'
 import { watchWait } from '../steps/watch.ts'
 import { CLAIMED, isReleased, transition } from './attempt.ts'
@@ -37,6 +38,7 @@ export interface AttemptOwner {
 /** The steps of an attempt (`../steps/run-driver.ts`), which then decide when its handler counts as settled. */
 type AttemptRun = {
   hold(call: Promise<unknown>): void
+  callersLoss(): Loss | undefined
   refuseInStep(method: string): Promise<never> | undefined
   onSettled(ending: Completion | FailedEnding): void
 }
@@ -54,8 +56,8 @@ export class AttemptDriver {
   owner: AttemptOwner | undefined
   /** Why the store has rejected the handler's own `complete` for good. Another attempt would meet the same. */
   malformed: SkeinError | undefined
-  /** The call of `job.transact` that is under way. */
-  transaction: Promise<unknown> | undefined
+  /** Awaits the call of `job.transact` that is under way. Rejects with its error, unless its branch has lost. */
+  awaitTransaction: (() => Promise<unknown>) | undefined
   /** Exists once the job has steps. */
   run: AttemptRun | undefined
   #state: AttemptState = CLAIMED

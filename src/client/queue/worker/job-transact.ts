@@ -5,6 +5,8 @@ import { isOverLimit, transact } from '../../keys/transact/transact.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { hasCode } from '../session.ts'
+import { Withheld } from '../steps/journal.ts'
+import { never } from '../steps/losers.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
 import { misplacedOperationIn } from './handler-result.ts'
 
@@ -15,11 +17,17 @@ export function transactJob<R>(
   body: TransactionFunction<R>,
   options: CallOptions | undefined,
 ): Promise<R> {
-  const running: Promise<R> = attempt.holding(run(attempt, body, options)).finally(() => {
-    if (attempt.transaction === running) attempt.transaction = undefined
+  const running = attempt.holding(run(attempt, body, options)).finally(() => {
+    if (attempt.awaitTransaction === awaitEnd) attempt.awaitTransaction = undefined
   })
-  attempt.transaction ??= running
-  return running
+  const isWithheld = running.then(
+    () => false,
+    () => attempt.run?.callersLoss() !== undefined,
+  )
+  const outcome = isWithheld.then(async (stops) => (stops ? never() : running))
+  const awaitEnd = async (): Promise<unknown> => (await isWithheld) || outcome
+  attempt.awaitTransaction ??= awaitEnd
+  return outcome
 }
 
 async function run<R>(
@@ -42,6 +50,8 @@ async function commit(
   attempt: AttemptDriver,
   { compares, operations, result, limits }: Proposal<unknown>,
 ): Promise<number | undefined> {
+  // Its branch may have lost while the function ran.
+  if (attempt.run?.callersLoss() !== undefined) throw new Withheld()
   const misplaced = misplacedOperationIn([result], () => attempt.notify({ type: 'operations-dropped' }))
   if (misplaced !== undefined) throw misplaced
   let revision = 0

@@ -10,6 +10,7 @@ import { pushedMs } from '../key-layout.ts'
 import { checkBoolean, checkDelay } from '../producer/push-options.ts'
 import { callStep, continueRun, runOf } from '../steps/calls.ts'
 import { planCombination } from '../steps/combinators.ts'
+import { stopLoser } from '../steps/losers.ts'
 import { planMap } from '../steps/map.ts'
 import { planStep } from '../steps/step.ts'
 import { planSleep, planSleepUntil, planWait } from '../steps/waits.ts'
@@ -54,6 +55,10 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
   const { job, held } = claim
   const { pushedMs: storedMs } = pushTimeField(claim)
   let decoded: { readonly value: T } | undefined
+  const setValue = async (value: T): Promise<void> => {
+    await attempt.setValue(encodeNext(attempt, codec, value))
+    decoded = undefined
+  }
   return {
     id: job.key,
     token: claim.token,
@@ -67,14 +72,16 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     completeWith: async (result, ...operations) =>
       attempt.run?.refuseInStep('job.completeWith') ?? complete(attempt, result, operations),
     transact: (body, options) => attempt.run?.refuseInStep('job.transact') ?? transactJob(attempt, body, options),
-    requeue: async (options = {}) => requeue(attempt, 'job.requeue', options),
-    giveBack: async (options = {}) => requeue(attempt, 'job.giveBack', options),
-    fail: async (error, options) => fail(attempt, error, options ?? {}),
-    async setValue(value) {
-      await attempt.setValue(encodeNext(attempt, codec, value))
-      decoded = undefined
+    requeue: (options = {}) => stopLoser(attempt.run?.callersLoss()) ?? requeue(attempt, 'job.requeue', options),
+    giveBack: (options = {}) => stopLoser(attempt.run?.callersLoss()) ?? requeue(attempt, 'job.giveBack', options),
+    fail: (error, options) => stopLoser(attempt.run?.callersLoss()) ?? fail(attempt, error, options ?? {}),
+    setValue(value) {
+      const loss = attempt.run?.callersLoss()
+      // A replayed loser must still reach its stored steps.
+      return loss?.type === 'replaying' ? Promise.resolve() : (stopLoser(loss) ?? setValue(value))
     },
     async progress(progress) {
+      if (attempt.run?.callersLoss() !== undefined) return
       const json = checkedCodec('progress', codecs.json(), session.warnSparingly)
       await attempt.reportProgress(
         progress === undefined ? undefined : text(encodeValue(json, held.compare.key, progress)),

@@ -177,7 +177,7 @@ async function runHandler(work: Work, attempt: AttemptDriver): Promise<void> {
     const returned = await work.handle(attempt)
     if (typeof returned === 'function') attempt.session.warnSparingly('operation-dropped', RETURNED_FUNCTION)
     // Completing the job would drop the writes of a `job.transact` that the handler has not awaited.
-    while (attempt.transaction !== undefined) await attempt.transaction
+    while (attempt.awaitTransaction !== undefined) await attempt.awaitTransaction()
     ending = await endingOf(returned, () => attempt.notify({ type: 'operations-dropped' }))
   } catch (error) {
     ending = { type: 'fail', error, isFinal: error !== undefined && error === attempt.malformed }
