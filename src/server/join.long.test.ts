@@ -252,3 +252,12 @@ for (const [code, founders, neverStarted] of [
     await sleep(10_000)
     await assert.rejects(start('S9', { join: ['S1:2379'], ...ALL_VOTE }), { code })
   })
+
+inCluster('endpoints that do not listen yet hide no refusal of the cluster', ['S1'], 1, async (harness) => {
+  await harness.replace(0n, 'http://typo:2379')
+  for (const join of [
+    ['S1:2379', 'S3:2379', 'S4:2379'],
+    ['S3:2379', 'S4:2379', 'S1:2379'],
+  ])
+    await assert.rejects(harness.start('S2', { join }), { code: 'not-enough-started', hint: /skein member remove/ })
+})

@@ -78,6 +78,7 @@ export function askToJoin(
     let lastBusyMs = world.clock.monotonicMs()
     let callMs = FIRST_CALL_TIMEOUT_MS
     const memory: JoinMemory = { predecessors: undefined }
+    const lastFailures = new Map<Address, Failure>()
     const attempt = (attemptIndex: number): void => {
       const endpoint = endpoints[attemptIndex % endpoints.length] as Address
       const connection = wrap(createServerConnection(world, endpoint, tls, DIAL_MS), keys.signing)
@@ -86,22 +87,30 @@ export function askToJoin(
         connection.close()
         if ('ok' in response) return done(response)
         const { code, message } = response.again
-        const mayPersist = PERSISTENT_ERRORS.has(code)
-        if (!mayPersist) lastBusyMs = world.clock.monotonicMs()
+        if (!PERSISTENT_ERRORS.has(code)) lastBusyMs = world.clock.monotonicMs()
         if (code === 'timed-out' || code === 'outcome-unknown')
           callMs = Math.min(callMs + FIRST_CALL_TIMEOUT_MS, MAX_CALL_TIMEOUT_MS)
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
+        lastFailures.set(endpoint, response.again)
+        // Servers that join together do not listen yet either, so a member's response says more.
+        const cause = Array.from(lastFailures.values()).find((last) => last.code !== 'unreachable') ?? response.again
         // Warn that the server has not joined yet only once, after every endpoint has been tried.
-        const limit = mayPersist ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
+        const limit = PERSISTENT_ERRORS.has(cause.code) ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
         if (attemptIndex + 1 === endpoints.length)
-          warn(`this server has not joined yet, and keeps trying${limit}: ${message}`)
-        if (world.clock.monotonicMs() - lastBusyMs >= JOIN_TIMEOUT_MS) return done(err(response.again))
+          warn(`this server has not joined yet, and keeps trying${limit}: ${cause.message}`)
+        if (world.clock.monotonicMs() - lastBusyMs >= JOIN_TIMEOUT_MS) return done(err(withRemedy(cause)))
         world.clock.setTimer(attemptIndex + 1 < endpoints.length ? 0 : PAUSE_MS, () => attempt(attemptIndex + 1))
         return undefined
       })
     }
     attempt(0)
   }
+}
+
+function withRemedy(cause: Failure): Failure {
+  if (cause.code !== 'not-enough-started') return cause
+  const hint = 'Start the members that skein member list shows as not started, or remove them: skein member remove ID'
+  return { ...cause, hint }
 }
 
 type JoinMemory = {
