@@ -47,6 +47,9 @@ export async function withDirectories<T>(
       )
     })
 
+  const stopAll = async (): Promise<unknown> =>
+    Promise.all(Array.from(servers.values(), async (server) => new Promise<void>((stopped) => server.stop(stopped))))
+
   /** Unlike an endpoint, a directory is never skipped. */
   const useAll = async (survivors: Survivors): Promise<T> => {
     for (const [{ original }, { address }] of servers)
@@ -72,12 +75,12 @@ export async function withDirectories<T>(
       }
       return await withSurvivors({ ...host, network }, options, useAll)
     } catch (error) {
+      // A server closes its listener first, and reports its removal only once it has stopped.
+      await stopAll()
       for (const [copy, reason] of removals) blameOriginal(copy, new SkeinError(reason))
       throw error
     } finally {
-      await Promise.all(
-        Array.from(servers.values(), async (server) => new Promise<void>((stopped) => server.stop(stopped))),
-      )
+      await stopAll()
     }
   })
 }

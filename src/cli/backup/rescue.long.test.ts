@@ -131,3 +131,22 @@ test('a refused directory gives up the spaces that only it has, and stays refuse
       assert.equal(await client.space(`${name}-carts`, { kind: 'available' }).counter('items').get(), 1)
   })
 })
+
+test('a rescue names the directory of a removed member, and the reason', async (t) => {
+  const { root, endpoints, servers } = await twoServers(t)
+  // A leader is sure to log its own removal.
+  let leader = 0
+  await withWorld(async (connect) => {
+    const client = connect({ endpoints, timeoutMs: 60_000 })
+    const status = await client.status(endpoints[0] ?? assert.fail())
+    leader = status.leader === status.header?.memberId ? 0 : 1
+    await client.memberRemove(status.leader)
+  })
+  await servers[leader]?.ended()
+  await stop('SIGTERM', ...servers)
+  const data = join(root, `S${leader + 1}`)
+  const { code, stderr } = await skein(['backup', 'create', join(root, 'rescue'), ...ALL, '--from-directory', data])
+  assert.notEqual(code, 0)
+  assert.ok(stderr.includes(`cannot read ${data}: `), stderr)
+  assert.match(stderr, /removed[^]*Leave that directory out/)
+})
