@@ -13,6 +13,8 @@ export interface SharedDirectory {
   /** Announces that this process takes over as soon as the server ends, and returns the withdrawal. */
   standBy(): Promise<() => void>
   hasStandby(): Promise<boolean>
+  /** Calls `listener` once, within seconds, if the directory is deleted or replaced before `close`. */
+  onRemoved(listener: () => void): void
   /** Call it after the server has closed its sockets. */
   close(): void
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { withBackend } from 'bullmq'
@@ -315,4 +315,20 @@ test('a script of another user starts no server, and a long path needs no /proc'
     assert.equal(await app.exits(), 0, app.output)
     assert.match(app.output, result)
   }
+})
+
+test('a store whose directory is deleted stops, and says so', async (t) => {
+  const site = await createSite(t)
+  const events: string[] = []
+  const skein = site.open({}, ({ type }) => void events.push(type))
+  await skein.start()
+  rmSync(site.options.dataDirectory, { recursive: true, maxRetries: 5 })
+  await untilTrue('it notices', () => events.includes('removed'))
+  assert.match((await skein.readiness()).reason ?? '', /was deleted/)
+  await untilTrue('writes fail', async () =>
+    skein.client.put('a', 'x').then(
+      () => false,
+      ({ code }) => code === 'data-mismatch',
+    ),
+  )
 })

@@ -7,14 +7,17 @@
  */
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { failure, SkeinError } from '../../base/index.ts'
 import type { SharedDirectory } from '../index.ts'
-import { diskFailure } from './failures.ts'
+import { diskFailure, errnoOf } from './failures.ts'
 import { networkFileSystemOf } from './file-systems.ts'
 import { accepts, listen, lockBySocket, remove, shortPath } from './lock-socket.ts'
 import { onNetwork, SOCKET_FOLDER, socketWeakness } from './lock.ts'
+import { time } from './time.ts'
 
+const REMOVAL_POLL_MS = 2_000
 const STANDBY = 'standby-'
 const SAME_USER = 'Run every process that opens this `dataDirectory` as the user who owns it.'
 const SERVER_SOCKETS = ['clients', 'status'] as const
@@ -29,6 +32,8 @@ export async function openSharedDirectory(directory: string): Promise<SharedDire
   }
   const owner = await otherOwnerOf(directory)
   const { path, close } = await openFolder(folder, owner).catch(fail)
+  const { ino } = await fs.promises.stat(folder).catch(fail)
+  let poll: NodeJS.Timeout | undefined
   return {
     sockets: { clients: `unix:${path}/clients`, status: `unix:${path}/status` },
     async claim(isApplication) {
@@ -38,7 +43,22 @@ export async function openSharedDirectory(directory: string): Promise<SharedDire
     },
     standBy: async () => standBy(path).catch(fail),
     hasStandby: async () => sweepStandbys(path).catch(fail),
-    close,
+    onRemoved(listener) {
+      const check = (error: Error | null, stats: fs.Stats): void => {
+        const isRemoved = error === null ? stats.ino !== ino : errnoOf(error) === 'ENOENT'
+        if (poll === undefined) return
+        if (isRemoved) listener()
+        else poll.refresh()
+      }
+      poll = time()
+        .setTimeout(() => fs.stat(folder, check), REMOVAL_POLL_MS)
+        .unref()
+    },
+    close() {
+      time().clearTimeout(poll)
+      poll = undefined
+      close()
+    },
   }
 }
 
@@ -62,8 +82,8 @@ async function openFolder(
     return { path: shortPath(folder, fd), close: () => fs.closeSync(fd) }
   } catch {
     fs.closeSync(fd)
-    // macOS has no /proc, and a long TMPDIR.
-    const links = await fs.promises.mkdtemp('/tmp/skein-')
+    // macOS has no /proc.
+    const links = await fs.promises.mkdtemp(join(tmpdir(), 'skein-'))
     await fs.promises.symlink(folder, join(links, 'd'))
     return { path: join(links, 'd'), close: () => fs.rmSync(links, { recursive: true, force: true }) }
   }

@@ -123,8 +123,20 @@ export class Attachment {
     this.#directory?.shared?.close()
   }
 
+  async #prepare(): Promise<SharedDirectory | undefined> {
+    const shared = await prepareDirectory(this.#host, this.#options)
+    // The server would acknowledge writes to files that no restart finds.
+    shared?.onRemoved(() => {
+      const message = `the data directory ${this.#options.server.dataDirectory} was deleted or replaced while it was open`
+      const reason = { ...failure('data-mismatch', message), hint: 'Restart the process.' }
+      void this.current?.close()
+      this.#onServerEvent({ type: 'removed', reason })
+    })
+    return shared
+  }
+
   async #find(): Promise<Link> {
-    const { shared } = (this.#directory ??= { shared: await prepareDirectory(this.#host, this.#options) })
+    const { shared } = (this.#directory ??= { shared: await this.#prepare() })
     const onEvent: OnEvent = (event) => this.#onServerEvent(event)
     const request = { runtime: this.#host.runtime, options: this.#options, onEvent, signal: this.#closing.signal }
     return shared === undefined
