@@ -24,6 +24,7 @@ type Source<T> = FollowDependencies & {
 
 /** Passed as the attempt number to the backoff function, so that list-then-watch retries have a constant backoff. */
 const PAUSE = 50
+const MAX_COPIED_KEYS = 100_000
 
 async function* updatesOf<T>(
   { view, range, key, pause }: Source<T>,
@@ -86,63 +87,82 @@ function follow<T, State>(
   const onError = callback(source.warn, 'the function onError', options.onError ?? (() => undefined))
   const controller = new AbortController()
   const { signal } = controller
-  let current = stateOf(new Map())
+  const latest = new Map<string, T>()
+  // Copied on demand, or each write would cost as much as the whole range.
+  let current: { readonly state: State } | undefined
 
-  async function* states(report: (error: unknown) => void): AsyncGenerator<State, void, void> {
-    const values = new Map<string, T>()
-    for await (const update of updatesOf(source, signal)) yield* applied(values, update, stateOf, report)
-  }
-  const followUpdates = async (all: AsyncIterable<State>): Promise<void> => {
-    try {
-      for await (const state of all) current = state
-    } catch (error) {
-      onError(error)
+  /** Pauses whenever `values` is the state at a revision. */
+  async function* revisions(
+    values: Map<string, T>,
+    report: (error: unknown) => void,
+  ): AsyncGenerator<void, void, void> {
+    for await (const update of updatesOf(source, signal)) {
+      for (const part of partsOf(update, values.size)) {
+        if (values === latest) current = undefined
+        apply(values, part, report)
+        yield
+      }
     }
   }
+  async function* states(): AsyncGenerator<State, void, void> {
+    const values = new Map<string, T>()
+    for await (const _ of revisions(values, () => undefined)) yield stateOf(values)
+  }
+  const followUpdates = async (all: AsyncIterator<void>): Promise<void> => {
+    while ((await all.next()).done !== true) continue
+  }
   const ready = (async () => {
-    const all = states(onError)
-    const first = await all.next()
-    if (first.done !== true) current = first.value
-    void followUpdates(all)
+    const all = revisions(latest, onError)
+    await all.next()
+    followUpdates(all).catch(onError)
   })()
   // Report a failure of the initial read to `onError`, which also avoids an unhandled rejection of `ready`.
   ready.catch(onError)
   const close = (): void => controller.abort()
   return {
     get current() {
-      return current
+      current ??= { state: stateOf(latest) }
+      return current.state
     },
     ready,
     close,
     [Symbol.asyncDispose]: async () => close(),
-    [Symbol.asyncIterator]: () => states(() => undefined),
+    [Symbol.asyncIterator]: states,
   }
 }
 
-/** Applies a listing or watch events to the local cache, and yields its state after each change. */
-function* applied<T, State>(
-  values: Map<string, T>,
-  update: Update<T>,
-  stateOf: (values: ReadonlyMap<string, T>) => State,
-  report: (error: unknown) => void,
-): Generator<State, void, void> {
+/** Splits a batch between its revisions, unless a copy of the cache for each would block the event loop. */
+function partsOf<T>(update: Update<T>, cachedKeys: number): readonly Update<T>[] {
+  if ('all' in update) return [update]
+  const parts: { events: ViewEvent<T>[] }[] = []
+  for (const event of update.events) {
+    const last = parts.at(-1)
+    if (last?.events[0]?.entry.modRevision === event.entry.modRevision) last.events.push(event)
+    else parts.push({ events: [event] })
+  }
+  const keyCount = cachedKeys + new Set(update.events.map(({ entry }) => entry.key)).size
+  return parts.length * keyCount > MAX_COPIED_KEYS ? [update] : parts
+}
+
+function apply<T>(values: Map<string, T>, update: Update<T>, report: (error: unknown) => void): void {
+  const errors: unknown[] = []
   const put = (entry: Entry<T>): void => {
     try {
       values.set(entry.key, entry.value)
     } catch (error) {
-      report(error)
+      errors.push(error)
     }
   }
   if ('all' in update) {
     const keys = new Set(update.all.map(({ key }) => key))
     for (const key of values.keys()) if (!keys.has(key)) values.delete(key)
     for (const entry of update.all) put(entry)
-    yield stateOf(values)
-    return
+  } else {
+    for (const { type, entry } of update.events) {
+      if (type === 'put') put(entry)
+      else values.delete(entry.key)
+    }
   }
-  for (const { type, entry } of update.events) {
-    if (type === 'put') put(entry)
-    else values.delete(entry.key)
-    yield stateOf(values)
-  }
+  // Only now, because the application's handler may read `current`.
+  for (const error of errors) report(error)
 }
