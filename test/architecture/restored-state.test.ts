@@ -71,6 +71,8 @@ const STORE: Readonly<Record<NonNullable<ReturnType<typeof recordKindOf>>, strin
   time: COPIED,
   user: COPIED,
   holder: COPIED,
+  index: COPIED,
+  entry: DERIVED,
 }
 
 const NOT_SAVED_OF_OBJECTS: Readonly<Record<string, string>> = {

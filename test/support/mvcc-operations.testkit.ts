@@ -18,7 +18,7 @@ import { COMPARE_TARGET } from '../../src/protocol/etcd/index.ts'
 export type Operation =
   | Exclude<
       MvccOperation,
-      { readonly type: 'do' | 'dropQueue' | 'clock' | 'followed' | 'leaseExpiry' | 'leaseCheckpoints' }
+      { readonly type: 'do' | 'dropQueue' | 'index' | 'clock' | 'followed' | 'leaseExpiry' | 'leaseCheckpoints' }
     >
   | { readonly type: 'range'; readonly request: RangeRequest }
 

@@ -19,6 +19,7 @@ import { deviceRoute, gatewayRoute, isGatewayPath, NO_COMMON_NAMES } from './gat
 import { guarded, guardedAll, guardedStream, streamUnlessFollowing, unlessFollowing } from './authorization.ts'
 import { checkHealth } from './health.ts'
 import { historyHandlers } from './history.ts'
+import { indexHandlers } from './indexes.ts'
 import { electionHandlers, electionStreams } from './election.ts'
 import { createInnerCalls } from './inner-calls.ts'
 import { jobStreams } from './jobs.ts'
@@ -76,6 +77,7 @@ export function etcdServices(
   const skeinServices = guardedAll(requests, [
     ...skeinHandlers(requests, () => world.clock.wallMs()),
     ...historyHandlers(requests),
+    ...indexHandlers(requests),
     [HEALTH_CHECK_PATH, checkHealth],
   ])
   const unary = new Map<string, UnaryHandler>([...etcd, ...skeinServices])

@@ -20,6 +20,7 @@ import {
   isSerializable,
   isReadOnlyTxn,
   usesBatches,
+  usesCounts,
   usesFlowControl,
   usesJobOrder,
   usesJobPacking,
@@ -102,6 +103,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoControlled = writing('doControlled', costOfTxn)
   const writeDoOrdered = writing('doOrdered', costOfTxn)
   const writeDoPacked = writing('doPacked', costOfTxn)
+  const writeDoCounted = writing('doCounted', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
     const newer = usesFlowControl(request) ? 'flowControl' : older
@@ -109,7 +111,8 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     const ordered = usesJobOrder(request) ? 'jobOrder' : needed
     // Clients can do without packing, so a new cluster refuses it at once, as it does `commands`.
     const packing = requests.hasFeature('commands') ? 'jobPacking' : 'commands'
-    const feature = usesJobPacking(request) ? packing : ordered
+    const packed = usesJobPacking(request) ? packing : ordered
+    const feature = usesCounts(request) ? 'indexes' : packed
     if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
     else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))
@@ -117,6 +120,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     else if (!requests.hasFeature('flowControl')) writeDoBatched(request, bytes, call)
     else if (!requests.hasFeature('jobOrder')) writeDoControlled(request, bytes, call)
     else if (!requests.hasFeature('jobPacking')) writeDoOrdered(request, bytes, call)
+    else if (feature === 'indexes') writeDoCounted(request, bytes, call)
     else writeDoPacked(request, bytes, call)
   }
 

@@ -27,6 +27,7 @@ import {
   SPACE_METADATA,
   type DescribeResponse,
 } from '../../protocol/wire/index.ts'
+import { isIndexDefinition } from '../../cluster/member/index.ts'
 import { rejectCall, withFeature } from './call.ts'
 
 /** A client may know only this server, so it gets the time on which the voters agree. */
@@ -123,6 +124,12 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
         failure('invalid-request', 'a restore cannot reserve an existing space: only a new space can be reserved'),
       )
     if (!requests.hasFeature('restores')) return withFeature(requests, 'restores', call, () => restore(bytes, call))
+    if (
+      entry.value.type === 'records' &&
+      !requests.hasFeature('indexes') &&
+      entry.value.records.some(isIndexDefinition)
+    )
+      return withFeature(requests, 'indexes', call, () => restore(bytes, call))
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
     return requests.write(

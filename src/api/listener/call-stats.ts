@@ -3,14 +3,14 @@
  * client is connected to.
  */
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH, LATENCY_BOUNDS_MS } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH, LATENCY_BOUNDS_MS, INDEX_PATHS } from '../../protocol/wire/index.ts'
 
 export type CallKind = 'writes' | 'reads'
 
 const KINDS: ReadonlyMap<string, CallKind> = new Map([
   ...['Put', 'DeleteRange', 'Txn'].map((method) => [`/etcdserverpb.KV/${method}`, 'writes'] as const),
   ...[DO_PATH, AVAILABLE_PATHS.write, DEVICE_PATHS.push].map((path) => [path, 'writes'] as const),
-  ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read].map((path) => [path, 'reads'] as const),
+  ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read, INDEX_PATHS.query].map((path) => [path, 'reads'] as const),
 ])
 
 /** Latency above which a call counts as slow. */

@@ -15,6 +15,7 @@ import { startCompactor, type AutoCompaction, type CompactorHost } from './stora
 import { createQuotaCompactor, type QuotaCompactor } from './storage/quota-compactor.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
 import { createJwtTokens } from './users/jwt.ts'
+import { startIndexBuilder } from './requests/index-builder.ts'
 import { startJobUnpacker } from './requests/job-unpacker.ts'
 import { createKeyRequests } from './requests/key-requests.ts'
 import { createJobWaiters } from './requests/job-waiters.ts'
@@ -70,6 +71,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const ownQuota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
   const quota = withStorageGuard(member, copy, ownQuota, ownSize, autoCompaction)
   const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
+  const builder = startIndexBuilder(member, replica, (done) => checkRoomForIndex(member, copy, ownSize(), done))
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
   const requests: Requests = {
@@ -120,6 +122,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     onLeader() {
       readiness.recheck()
       unpacker.onLeader()
+      builder.onLeader()
     },
     close() {
       member.traffic.groups.delete(replica.group)
@@ -130,6 +133,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       leases.close()
       jobs.close()
       unpacker.close()
+      builder.close()
       stopSweeping()
     },
   }
@@ -200,6 +204,26 @@ const uncountedBytesOf = ({ engine }: MemberState['settings']): number => (engin
 
 const usedBytesOf = ({ settings, storage }: Pick<MemberState, 'settings' | 'storage'>): number =>
   Math.max(0, storage.sizes().inUseBytes - uncountedBytesOf(settings))
+
+/** A build fails before it fills the quota, which would stop the application's writes. */
+const INDEX_QUOTA_FRACTION = 0.9
+const INDEX_STEP_BYTES = 65_536
+
+function checkRoomForIndex(
+  member: MemberState,
+  { name }: ServedSpace,
+  ownSize: SpaceSize | undefined,
+  done: (hasRoom: boolean) => void,
+): void {
+  const allowedBytes = quotaOf(quotaOptionOf(member.options, name)) * INDEX_QUOTA_FRACTION
+  const onMeasured = (usedBytes: number): void => {
+    if (usedBytes > allowedBytes) done(false)
+    else member.storageGuard.admit(INDEX_STEP_BYTES, (refusal) => done(refusal === undefined))
+  }
+  const totalBytes = usedBytesOf(member)
+  if (ownSize === undefined || totalBytes <= allowedBytes) onMeasured(totalBytes)
+  else ownSize.measure(allowedBytes, 0, onMeasured)
+}
 
 function createForecastHost(
   member: MemberState,

@@ -40,6 +40,8 @@ export type WriteKind =
   | 'doControlled'
   | 'doOrdered'
   | 'doPacked'
+  | 'doCounted'
+  | 'index'
   | 'alarm'
   | 'leaseGrant'
   | 'leaseRevoke'

@@ -9,7 +9,7 @@ import { recordKindOf, spaceInterval } from '../../storage/mvcc/index.ts'
 import type { SpaceId } from '../../platform/base/index.ts'
 
 /** A `change` is a put or delete that is live or not yet compacted. A `server` is one that was ever a member. */
-export type Owner = 'change' | 'lease' | 'queue' | 'server' | 'space' | 'user' | 'transaction' | 'crdt'
+export type Owner = 'change' | 'lease' | 'queue' | 'server' | 'space' | 'user' | 'transaction' | 'crdt' | 'index'
 
 /** `each` is the most records of one owner, and `shared` the number of those that have none. */
 type Declaration =
@@ -35,6 +35,9 @@ const STORE: Table<typeof recordKindOf> = {
   time: ownedBy('change', 1, 2),
   user: ownedBy('change', 1, 1),
   holder: ownedBy('lease'),
+  // A space remembers up to 256 definitions, including dropped ones.
+  index: { maxBytes: 256 * 8_192 },
+  entry: ownedBy('index', Number.MAX_SAFE_INTEGER),
 }
 
 const REPLICA: Table<typeof kindOfRecord> = {

@@ -54,6 +54,9 @@ async function levelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLeve
   }
 }
 
+export const supportsIndexes = async (cluster: Cluster): Promise<boolean> =>
+  !(await isBelow(cluster, LEVELS.indexes, await anyStatus(cluster)))
+
 /** Asks every server if the first says so, because it may lag. */
 async function isBelow(cluster: Cluster, needed: number, first: StatusResponse): Promise<boolean> {
   const lacks = ({ level = 0 }: StatusResponse): boolean => level < needed

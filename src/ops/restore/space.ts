@@ -14,7 +14,7 @@ import {
 import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { replaceAutoSettings } from './auto-settings.ts'
-import { observeSpace, type Cluster } from './destination.ts'
+import { observeSpace, type Cluster, supportsIndexes } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
@@ -192,7 +192,12 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
   if (begun.phase === 'restoring') {
     if (begun.last.length > 0 && !output.json) output.print(`${source.name} was restored in part: resuming`)
     await applySettings(restore)
-    revision = await completeRestore(world, space, file, { begun, bumpRevision, onProgress })
+    revision = await completeRestore(world, space, file, {
+      begun,
+      bumpRevision,
+      onProgress,
+      keepsIndexes: async () => supportsIndexes(restore),
+    })
   }
   await reportStrong(restore, revision)
   return true

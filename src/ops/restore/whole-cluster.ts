@@ -33,6 +33,7 @@ import { previewSpace, requestOf, type SpaceRestore } from './space.ts'
 import type { PlannedSpace, Restore, RestorePlan, SpacesRestore } from './spaces.ts'
 import { firstRefusal, planSpaces, tryRestoreSpace, withSpace } from './spaces.ts'
 import { hasAuthEnabled } from './users.ts'
+import { supportsIndexes } from './destination.ts'
 
 /** Returns the status of the most up-to-date server. Rejects unless the cluster is empty or a restore has begun in it. */
 export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world'>): Promise<StatusResponse> {
@@ -286,7 +287,12 @@ async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, ste
     output.progress(
       'warning: this cluster has the id of the one that was backed up, so never start the old servers again. Another --cluster-token gives it a new id.',
     )
-  const revision = await completeRestore(world, client, file, { begun, bumpRevision: cluster.bumpRevision, onProgress })
+  const revision = await completeRestore(world, client, file, {
+    begun,
+    bumpRevision: cluster.bumpRevision,
+    onProgress,
+    keepsIndexes: async () => supportsIndexes(whole),
+  })
   const users = file.users.filter(({ type }) => type === 'user').length
   if (output.json) output.object({ space: 'default', keys: file.keys, users, revision })
   else output.print(`default has ${count(file.keys, 'key')} and ${count(users, 'user')}, at revision ${revision}`)

@@ -90,6 +90,7 @@ export type FailureCode =
   | 'cancelled'
   | 'codec-failed'
   | 'contended'
+  | 'index-unavailable'
   | 'lease-lost'
   | 'job-failed'
   | 'no-result'
@@ -216,6 +217,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   ),
   'not-found': kind(false, 'Check the name or path.'),
   'already-exists': kind(false, 'Choose another path.'),
+  'index-unavailable': kind(false, 'Correct what the message names, then call `index.build()` or `skein index build`.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
   'permission-denied': kind(
     false,

@@ -149,6 +149,8 @@ const FEATURES = {
   newcomers: 45,
   /** Removal of finished queues and old responses: `dropQueue` and `dropResponses`. No call raises the cluster to this level. */
   sweeps: 46,
+  /** Secondary indexes, and compares of a range's count: `index` and `doCounted`. No call raises the cluster to this level. */
+  indexes: 47,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

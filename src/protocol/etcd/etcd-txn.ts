@@ -39,6 +39,7 @@ import {
   int64Field,
   message,
   optional,
+  optionalUint64Field,
   messageField,
   repeatedField,
   STRING,
@@ -90,6 +91,14 @@ const COMPARE: MessageCodec<Compare> = customMessage<Compare>('Compare', {
           if (reader.wireType === BYTES.wireType) compare.batch = text(reader.bytes('Compare.batch'))
           else reader.skip('Compare')
           break
+        case INDEX_FIELD:
+          if (reader.wireType === BYTES.wireType) compare.index = reader.bytes('Compare.index')
+          else reader.skip('Compare')
+          break
+        case COUNT_FIELD:
+          if (reader.wireType === INT64.wireType) compare.count = reader.clampedInt64('Compare.count')
+          else reader.skip('Compare')
+          break
         default:
           reader.skip('Compare')
       }
@@ -102,6 +111,8 @@ const COMPARE: MessageCodec<Compare> = customMessage<Compare>('Compare', {
     if (compare.operand !== undefined) writeOperand(writer, compare.operand)
     COMPARE_RANGE_END_FIELD.write(writer, compare.rangeEnd)
     if (compare.batch !== undefined) COMPARE_BATCH_FIELD.write(writer, compare.batch)
+    if (compare.index !== undefined) COMPARE_INDEX_FIELD.write(writer, compare.index)
+    if (compare.count !== undefined) COMPARE_COUNT_FIELD.write(writer, compare.count)
   },
 })
 
@@ -112,6 +123,10 @@ const COMPARE_KEY_FIELD = bytesField(3)
 const COMPARE_RANGE_END_FIELD = bytesField(64)
 const BATCH_FIELD = 100
 const COMPARE_BATCH_FIELD = stringField(BATCH_FIELD)
+const INDEX_FIELD = 101
+const COMPARE_INDEX_FIELD = bytesField(INDEX_FIELD)
+const COUNT_FIELD = 102
+const COMPARE_COUNT_FIELD = optionalUint64Field(COUNT_FIELD)
 
 /** A field of a protobuf oneof is written even if it is zero, because its presence selects the Compare's operand. */
 function writeOperand(writer: ProtobufWriter, operand: NonNullable<Compare['operand']>): void {

@@ -158,6 +158,10 @@ export type Compare = {
    * in it. A server that ignores it finds no claim, so fencing fails safe.
    */
   readonly batch?: string
+  /** @internal Skein extension: an `INDEX_COMPARE`, which decides instead if its index exists. */
+  readonly index?: Uint8Array
+  /** @internal Skein extension, which decides instead: the range has this many keys. */
+  readonly count?: number
 }
 
 /** One operation of a transaction. `take`, `enqueue` and `packed` are Skein's extensions for queues. */

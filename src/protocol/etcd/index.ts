@@ -77,4 +77,11 @@ export {
   PACKED_ACTION,
   PACKED_RESPONSE,
 } from './batched-queue-ops.ts'
-export { usesBatches, usesFlowControl, usesJobOrder, usesJobPacking, usesParkedClaims } from './uses-batches.ts'
+export {
+  usesBatches,
+  usesCounts,
+  usesFlowControl,
+  usesJobOrder,
+  usesJobPacking,
+  usesParkedClaims,
+} from './uses-batches.ts'

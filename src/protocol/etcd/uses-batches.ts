@@ -50,3 +50,9 @@ function isPackingOp(op: RequestOp): boolean {
   const { action, query } = op.packed
   return action >= PACKED_ACTION.summary || (query?.list ?? 0) >= JOB_LIST.claims || (query?.counters?.length ?? 0) > 0
 }
+
+export function usesCounts({ compare, success, failure }: TxnRequest): boolean {
+  return compare.some(({ count }) => count !== undefined) || success.some(hasCounts) || failure.some(hasCounts)
+}
+
+const hasCounts = (op: RequestOp): boolean => op.type === 'txn' && usesCounts(op.txn)

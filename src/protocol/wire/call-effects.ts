@@ -11,6 +11,7 @@ import { DEVICE_PATHS } from './device-service.ts'
 import { OBJECT_BACKUP_PATHS } from './objects-backup.ts'
 import { OBJECT_PATHS } from './objects-service.ts'
 import { FOLLOW_PATH } from './etcd-migration.ts'
+import { INDEX_PATHS } from './index-service.ts'
 import { HISTORY_PATH } from './key-history-service.ts'
 import { PROVE_KEY_PATH } from './cluster-key-proof.ts'
 import { GET_KEY_PATH } from './peer-service.ts'
@@ -53,6 +54,8 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     PROVE_KEY_PATH,
     GET_KEY_PATH,
     HISTORY_PATH,
+    INDEX_PATHS.query,
+    INDEX_PATHS.list,
     LOG_TAILS_PATH,
     AWAIT_JOB_PATH,
     AVAILABLE_PATHS.read,
@@ -89,6 +92,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     ...etcd('Auth', 'AuthEnable AuthDisable UserAdd UserDelete UserChangePassword UserGrantRole UserRevokeRole'),
     ...etcd('Auth', 'RoleAdd RoleDelete RoleGrantPermission RoleRevokePermission'),
     DO_PATH,
+    INDEX_PATHS.change,
     SCALING_PATHS.setPolicy,
     SHARD_PATHS.step,
     SPACE_PATHS.create,

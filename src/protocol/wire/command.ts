@@ -70,6 +70,9 @@ const KIND = {
   /** The leader removes the index of a queue that is gone. The body is the queue's name. */
   dropQueue: 19,
   dropResponses: 20,
+  index: 21,
+  /** A `doPacked` whose compares may count a range. Older commands must skip that field. */
+  doCounted: 22,
   member: 32,
   space: 33,
   bounds: 34,
@@ -92,6 +95,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
   'doControlled',
   'doOrdered',
   'doPacked',
+  'doCounted',
   'doUnpack',
   'clock',
   'follow',
@@ -117,6 +121,8 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   uptime: LEVELS.uptime,
   dropQueue: LEVELS.sweeps,
   dropResponses: LEVELS.sweeps,
+  index: LEVELS.indexes,
+  doCounted: LEVELS.indexes,
   bounds: LEVELS.sharding,
   cut: LEVELS.shardSplits,
   follow: LEVELS.follow,
@@ -195,7 +201,12 @@ export function encodeCommand(command: Command): Uint8Array {
 
 /** Whether this is the command of a `Do` call, whose kind depends on the cluster feature level. */
 export const isDoKind = (kind: CommandKind): boolean =>
-  kind === 'do' || kind === 'doBatched' || kind === 'doControlled' || kind === 'doOrdered' || kind === 'doPacked'
+  kind === 'do' ||
+  kind === 'doBatched' ||
+  kind === 'doControlled' ||
+  kind === 'doOrdered' ||
+  kind === 'doPacked' ||
+  kind === 'doCounted'
 
 /** Whether an encoded command changes the membership, and so may need a Raft configuration. */
 export function isMemberCommand(bytes: Uint8Array): boolean {

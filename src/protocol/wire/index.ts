@@ -365,3 +365,5 @@ export {
 export * from './scaling-service.ts'
 export { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from './schedule-record.ts'
 export { DROP_RESPONSES, type DropResponses } from './sweep-command.ts'
+export * from './index-entries.ts'
+export * from './index-service.ts'

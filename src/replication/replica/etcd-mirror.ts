@@ -55,6 +55,7 @@ const UPSTREAM_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
   'deleteRange',
   'txn',
   'do',
+  'index',
   'compact',
   'leaseGrant',
   'leaseRevoke',

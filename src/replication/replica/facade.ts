@@ -62,6 +62,10 @@ export function replicaInterface(replica: ReplicaState): Replica {
       replica.jobListeners.add(listener)
       return () => void replica.jobListeners.delete(listener)
     },
+    onIndexWork(listener) {
+      replica.indexListeners.add(listener)
+      return () => void replica.indexListeners.delete(listener)
+    },
     metadataSince: applier.metadataSince,
     timeMs: () => timeOf(replica),
     uptime: replica.uptime,

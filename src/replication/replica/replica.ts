@@ -83,11 +83,12 @@ function raftOptionsOf(
   return { ...raft, id: self, spares, random: () => random.fraction() }
 }
 
-const noListeners = (): Pick<ReplicaState, `${'auth' | 'split' | 'lock' | 'job'}Listeners`> => ({
+const noListeners = (): Pick<ReplicaState, `${'auth' | 'split' | 'lock' | 'job' | 'index'}Listeners`> => ({
   authListeners: new Set(),
   splitListeners: new Set(),
   lockListeners: new Set(),
   jobListeners: new Set(),
+  indexListeners: new Set(),
 })
 
 /** Creates the replica's components in dependency order. Their callbacks run in later turns, once `state` exists. */
@@ -193,6 +194,7 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, dependencies
     onJob() {
       for (const listener of replica().jobListeners) listener()
     },
+    onIndexWork: () => replica().indexListeners.forEach((listener) => listener()),
     wake: () => replica().schedule(),
     onMembers: () => environment.onMembers(applier.members.membership),
     onSpaces: () => environment.onSpaces?.(),

@@ -88,6 +88,7 @@ export type ReplicaState = {
   readonly lockListeners: Set<() => void>
   /** Called whenever a queue gains a ready or delayed job. */
   readonly jobListeners: Set<() => void>
+  readonly indexListeners: Set<() => void>
   isClosed: boolean
 }
 

@@ -332,6 +332,8 @@ export interface Replica {
    * unsubscribe function.
    */
   onJobs(listener: () => void): () => void
+  /** Calls the listener during an apply after which a secondary index needs steps. Returns an unsubscribe function. */
+  onIndexWork(listener: () => void): () => void
   /** Calls back with the records that bring metadata at the index `since` to the applied index. Never after `close`. */
   metadataSince(since: number, done: (update: MetadataUpdate) => void): void
   /** The cluster's time as this server knows it, or 0 if there is none yet. */

@@ -12,11 +12,12 @@ import type {
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
 import { LEASE_GRANT_RESPONSE } from '../../protocol/etcd/index.ts'
-import type { ClockNote, FollowEntry, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
+import type { ClockNote, FollowEntry, IndexCommand, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
 import { describePin, leaseName } from '../../protocol/wire/index.ts'
 import { readCompaction, writeCompaction, type CompactionState } from './compaction.ts'
 import { applyMirroredRevision } from './etcd-mirror.ts'
 import { oldestPin } from './history-pins.ts'
+import { applyIndexCommand } from './indexes/index-commands.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { beforeHistoryMs, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
@@ -56,11 +57,14 @@ export type MvccOperation =
       readonly withFlowControl?: boolean
       readonly withJobOrder?: boolean
       readonly withPacking?: boolean
+      /** Whether a compare's `count` decides. */
+      readonly withCounts?: boolean
       /** Whether the leader has proposed it by itself, so that it has no user. */
       readonly isAutomatic?: boolean
     }
   | { readonly type: 'compact'; readonly request: CompactionRequest; readonly isAutomatic?: boolean }
   | { readonly type: 'dropQueue'; readonly request: { readonly name: Uint8Array } }
+  | { readonly type: 'index'; readonly request: IndexCommand }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
   | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
   /** Revokes expired leases. The caller must have checked that the entry's term is that of the proposing leader. */
@@ -90,6 +94,8 @@ export type StoreOptions = {
   readonly onManyWritten?: () => void
   /** Called inside `apply` whenever an indexed queue gains an unclaimed or delayed job. */
   readonly onJob?: () => void
+  /** Called inside `apply` whenever a secondary index needs the leader's steps. */
+  readonly onIndexWork?: () => void
   /** Whether a user has permission for only some keys under a queue's prefix. It must be replicated state. */
   readonly hasNarrowUser?: (prefix: Uint8Array) => boolean
   /** The memory of each read cache. It may differ between replicas. */
@@ -174,6 +180,8 @@ function start(state: StoreState, operation: MvccOperation): Result<ApplyRespons
         yield* dropQueue(write, state.queues, operation.request.name)
         return ok(EMPTY)
       })
+    case 'index':
+      return changeIndex(state, operation.request)
     case 'leaseGrant':
       return grant(state, operation.request)
     case 'leaseRevoke':
@@ -204,6 +212,7 @@ function sliceOf({ slice }: StoreState): Slice {
 /** Publishes a completed write: advances the revision and notifies listeners. */
 function finish(state: StoreState, write: Write): void {
   write.finish()
+  state.indexes.onWriteCompleted(sliceOf(state).writer)
   state.queues.packing.saveClaims(sliceOf(state).writer)
   if (write.revision === state.revision) return
   invariant(
@@ -242,6 +251,11 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
   return ok({ body: body.value, revision: state.revision })
 }
 
+function* changeIndex(state: StoreState, command: IndexCommand): Work<Result<ApplyResponse>> {
+  const changed = yield* applyIndexCommand(state, command, () => sliceOf(state))
+  return changed.ok ? ok({ body: EMPTY, revision: state.revision }) : changed
+}
+
 function* runQueueTxn(
   state: StoreState,
   {
@@ -251,6 +265,7 @@ function* runQueueTxn(
     withFlowControl = false,
     withJobOrder = false,
     withPacking = false,
+    withCounts = false,
   }: Extract<MvccOperation, { type: 'do' }>,
 ): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
@@ -271,7 +286,9 @@ function* runQueueTxn(
     ...command,
     beforeHistoryMs: (revision) => beforeHistoryMs(state.notes, state, revision),
   })
-  return yield* change(state, (write) => runTransaction(write, request, state, leases, ops))
+  return yield* change(state, (write) =>
+    runTransaction(write, request, state, leases, withCounts ? { ...ops, withCounts } : ops),
+  )
 }
 
 function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Result<ApplyResponse> {

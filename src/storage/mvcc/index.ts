@@ -1,7 +1,7 @@
 /**
  * mvcc: etcd's versioned key-value store on a storage engine: revisions, transactions, ranges, leases, watches,
  * compaction. Start with `apply.ts` (writes), `store.ts` (reads) and `watch-hub.ts` (watches).
- * `queue/` has the server's half of job queues.
+ * `queue/` has the server's half of job queues, and `indexes/` the secondary indexes.
  *
  * Guarantees: (1) applying a request is deterministic, so replicas agree; (2) a failed request changes nothing; (3) a
  * range reads one revision, however many time slices it takes; (4) keys live only in the engine, so memory does not
@@ -17,6 +17,8 @@ export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS, MAX_TX
 export { recompacted } from './compaction.ts'
 export { HistorySizes, removedByCompaction } from './compaction-estimate.ts'
 export { LAB_CHECK_SCAN } from './dead-intervals.ts'
+export { needsSteps } from './indexes/field-indexes.ts'
+export { unbuiltIndexRecord } from './indexes/index-commands.ts'
 export { oldestPin } from './history-pins.ts'
 export type { ChangePosition, RangeTransfer } from './range-transfer.ts'
 export { exportedChanges, exportedLeases, exportedUnpacking } from './etcd-export.ts'

@@ -9,6 +9,7 @@ import { KEY_VALUE, encodeKeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import type { StoreState } from './apply.ts'
 import { recompacted } from './compaction.ts'
+import { resetForRestore, restoreIndex } from './indexes/index-commands.ts'
 import {
   attachedKey,
   holderKey,
@@ -54,9 +55,16 @@ export interface Loading {
   finish(counts: LoadedCounts, compactedRevision: number | undefined, writer: EngineWriter): void
 }
 
-const LOADED: ReadonlySet<ReturnType<typeof recordKindOf>> = new Set(['version', 'lease', 'holder', 'time', 'user'])
+const LOADED: ReadonlySet<ReturnType<typeof recordKindOf>> = new Set([
+  'version',
+  'lease',
+  'holder',
+  'time',
+  'user',
+  'index',
+])
 
-/** Whether a restore must load this type of backup record. The others, such as indexes and counts, are derived. */
+/** Whether a restore must load this type of backup record. The others, such as index entries and counts, are derived. */
 export const isLoadedRecord = (key: Uint8Array): boolean => LOADED.has(recordKindOf(key))
 
 export function createLoading(state: StoreState): Loading {
@@ -69,9 +77,14 @@ export function createLoading(state: StoreState): Loading {
       // timestamps.
       const note = noteKey(space, 'time', 1)
       if (reader.get(note) !== undefined) writer.remove(note)
+      resetForRestore(state.indexes, writer)
     },
     isValid: (record, previous, revision) => isValid(space, record, previous, revision),
     add({ key, value }, writer) {
+      if (recordKindOf(key) === 'index') {
+        restoreIndex(state.indexes, writer, value)
+        return { keys: 0, leases: 0 }
+      }
       // Copy the value: it is a view into a much larger log entry, which the engine would otherwise keep in memory.
       writer.put(key, value.slice())
       state.addedBytes += key.length + value.length
@@ -109,6 +122,7 @@ function isValid(space: SpaceId, record: BackupPair, previous: Uint8Array, revis
   const { key, value } = record
   const kind = recordKindOf(key)
   if (kind === 'version') return isValidVersion(space, record, previous, revision)
+  if (kind === 'index') return true
   if (kind === 'holder') return key.length === holderKey(space, 0n).length
   if (kind === 'time' || kind === 'user') {
     if (key.length !== noteKey(space, kind, 0).length || noteMain(key) > revision) return false

@@ -30,12 +30,12 @@ function oldestRevisionOf({ success, failure }: TxnRequest): number {
 }
 
 export function openReadOnly(
-  { reader, space, creationIndexes, deadIntervals }: StoreContext,
+  { reader, space, creationIndexes, deadIntervals, indexes }: StoreContext,
   store: RevisionView,
   request: TxnRequest,
   isWhole: () => boolean,
 ): RangeCursor {
-  const parts = { reader, space, creationIndexes, deadIntervals, queues: new QueueIndex(reader, space) }
+  const parts = { reader, space, creationIndexes, deadIntervals, indexes, queues: new QueueIndex(reader, space) }
   const slice = { writer: READ_ONLY_WRITER, left: 0 }
   let restarts = 0
   let view!: RevisionView

@@ -11,6 +11,7 @@ import { EMPTY, invariant, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { CreationIndexes } from './creation-index.ts'
 import type { DeadIntervals } from './dead-intervals.ts'
+import type { FieldIndexes } from './indexes/field-indexes.ts'
 import {
   attachedKey,
   newestKey,
@@ -30,6 +31,7 @@ export type StoreContext = {
   readonly reader: EngineReader
   readonly space: SpaceId
   readonly queues: QueueIndex
+  readonly indexes: FieldIndexes
   readonly creationIndexes: CreationIndexes
   readonly deadIntervals: DeadIntervals
 }
@@ -59,20 +61,22 @@ export function rollBack(parts: StoreContext, main: number, slice: Slice): boole
   cursor.close()
   for (const { record, key } of changes) {
     invariant(revisionMain(record) === main, 'taken-back-in-order')
-    rollBackChange(parts, slice.writer, { key, main, sub: revisionSub(record) })
+    rollBackChange(parts, slice, { key, main, sub: revisionSub(record) })
     slice.writer.remove(record)
   }
   parts.queues.saveCounts(slice.writer)
   parts.queues.packing.discardClaims()
+  parts.indexes.onRolledBack(slice.writer)
   slice.left -= changes.length * CHANGE_STEPS
   return changes.length < maxKeys
 }
 
 function rollBackChange(
-  { reader, space, queues, deadIntervals }: StoreContext,
-  writer: EngineWriter,
+  { reader, space, queues, indexes, deadIntervals }: StoreContext,
+  slice: Slice,
   { key, main, sub }: { readonly key: Uint8Array; readonly main: number; readonly sub: number },
 ): void {
+  const { writer } = slice
   const record = newestKey(space, key)
   const newest = reader.get(record)
   const isRolledBackVersion = newest !== undefined && storedMain(newest) === main && storedSub(newest) === sub
@@ -90,6 +94,7 @@ function rollBackChange(
     deadIntervals.onCreated(record)
   }
   queues.follow(writer, key, newest, before)
+  indexes.follow(slice, key, newest, before)
 }
 
 /** Detaches a key from the lease `from` and attaches it to the lease `to`. 0 stands for no lease. */

@@ -5,6 +5,7 @@
 import { invariant, type Result, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
+import type { IndexRecord } from '../../protocol/wire/index.ts'
 import { applySlice, type ApplyResponse, type MvccOperation, type StoreOptions, type StoreState } from './apply.ts'
 import { readCompaction } from './compaction.ts'
 import { CreationIndexes } from './creation-index.ts'
@@ -13,6 +14,9 @@ import { openEtcdHash } from './etcd-hash.ts'
 import { openHash, type Checksum, type HashCursor, type HashScope } from './hash.ts'
 import { createRangeTransfer, type TransferRange, type RangeTransfer } from './range-transfer.ts'
 import { openHistory, type HistoryQuery } from './history-cursor.ts'
+import { FieldIndexes } from './indexes/field-indexes.ts'
+import { checkIndexes } from './indexes/index-check.ts'
+import { IndexCursor, type IndexRead } from './indexes/index-reads.ts'
 import { keyCountKey, keyCountRecord, revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import { createRangeCountCache } from './range-count-cache.ts'
 import { openLeases, type Leases } from './leases.ts'
@@ -24,7 +28,7 @@ import { isSliceable } from './range.ts'
 import { openRevisionMetadata, type RevisionMetadata } from './revision-metadata.ts'
 import { sampleKeys, sampleWrites, type SampledKey } from './sample.ts'
 import { hasPinnedVersions, SlicedRangeCursor, type Pins, type SlicedRange } from './sliced-range.ts'
-import type { Slice } from './time-slice.ts'
+import type { Slice, Work } from './time-slice.ts'
 import { encodedKeyValue, isTombstone } from './version-encoding.ts'
 import { openReadOnly } from './read-only-txn.ts'
 import { readUnfinished, rollBack, writeUnfinished } from './rollback.ts'
@@ -32,7 +36,7 @@ import { isUnchangedSince, liveVersion, versionAt } from './versions.ts'
 import { SupersededBytes, type RemovedBytes } from './superseded-bytes.ts'
 
 /** Read-only requests, which bypass the Raft log and run in time slices. */
-export type ReadRequest = RangeRequest | TxnRequest | HistoryQuery
+export type ReadRequest = RangeRequest | TxnRequest | HistoryQuery | IndexRead
 
 /** One change of one key. `kv` is the encoded KeyValue, or undefined for a deletion. */
 export type Change = {
@@ -96,7 +100,7 @@ export interface MvccStore {
   /** Keys put or deleted since the store was opened. One revision may have many. */
   readonly changeCount: number
   /**
-   * Persists the key count if it has changed. Call once at the end of each engine batch, which is cheaper than on each
+   * Persists the key count and the indexes' sizes. Call once at the end of each engine batch, which is cheaper than on each
    * write.
    */
   saveCount(writer: EngineWriter): void
@@ -133,6 +137,10 @@ export interface MvccStore {
     QueueIndex,
     'find' | 'visit' | 'settings' | 'segments' | 'finished' | 'packing' | 'busy' | 'counts'
   >
+  /** The secondary indexes, including failed and dropped ones. */
+  indexes(): readonly IndexRecord[]
+  /** Compares them with the keys, and describes the first mismatch. */
+  checkIndexes(): Work<string | undefined>
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
   planTake(queue: IndexedQueue, timeMs: number, limit: number): TakePlan
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
@@ -156,6 +164,12 @@ function loadState(engine: EngineReader, space: SpaceId, options: StoreOptions):
     leases: openLeases(engine, space),
     notes: openRevisionMetadata(engine, space),
     queues: new QueueIndex(engine, space, options),
+    indexes: new FieldIndexes(engine, space, {
+      revision: () => state.revision,
+      // An index command changes no key, and writes in one time slice.
+      isWhole: () => state.leftover === undefined && (state.running?.type ?? 'index') === 'index',
+      onWork: options.onIndexWork,
+    }),
     deadIntervals,
     creationIndexes: new CreationIndexes(
       { reader: engine, space, deadIntervals },
@@ -189,6 +203,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   let savedCount = newest === 1 ? undefined : state.keyCount
   const isWhole = (): boolean => state.running === undefined && state.leftover === undefined
   const saveCount = (writer: EngineWriter): void => {
+    state.indexes.save(writer)
     const { keyCount } = state
     if (keyCount === savedCount || keyCount === undefined) return
     const { key, value } = keyCountRecord(space, keyCount)
@@ -240,7 +255,10 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     notes,
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
+    indexes: () => state.indexes.all(),
+    checkIndexes: () => checkIndexes(state.indexes),
     read(request) {
+      if ('indexCall' in request) return new IndexCursor(state.indexes, state, request)
       if ('compare' in request) return openReadOnly(state, state, request, isWhole)
       if ('nowMs' in request) return openHistory(engine, space, state, request)
       return openRange(state, state, request, counts)

@@ -37,6 +37,8 @@ export type QueueOps = {
   run?(write: Write, op: QueueOp): Work<Result<Uint8Array>>
   /** Evaluates a compare on a packed job or its claim. Undefined if the key itself decides. */
   holds(write: Write, compare: Compare): boolean | undefined
+  /** Whether a logged compare's `count` decides. Older servers skip that field. */
+  readonly withCounts?: boolean
 }
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
@@ -61,7 +63,7 @@ function* decide(write: Write, request: TxnRequest, queues: QueueOps | undefined
   let succeeded = true
   for (const compare of request.compare) {
     const packed = queues?.holds(write, compare)
-    const held = packed === undefined ? yield* compareHolds(write, compare) : ok(packed)
+    const held = packed === undefined ? yield* compareHolds(write, compare, queues?.withCounts === true) : ok(packed)
     if (!held.ok) return held
     succeeded = held.value
     if (!succeeded) break
@@ -77,7 +79,11 @@ function* decide(write: Write, request: TxnRequest, queues: QueueOps | undefined
   return ok({ succeeded, ops, nested })
 }
 
-function* compareHolds(write: Write, compare: Compare): Work<Result<boolean>> {
+function* compareHolds(write: Write, compare: Compare, withCounts: boolean): Work<Result<boolean>> {
+  if (compare.count !== undefined && (withCounts || !write.isLogged))
+    return yield* hasCount(write, compare, compare.count)
+  const indexed = compare.index && (yield* write.compareIndex(compare))
+  if (indexed !== undefined) return indexed
   let found = false
   let all = true
   const problem = yield* write.visitEarlier(compare.key, compare.rangeEnd, (stored) => {
@@ -87,6 +93,12 @@ function* compareHolds(write: Write, compare: Compare): Work<Result<boolean>> {
   })
   if (problem !== undefined) return err(problem)
   return ok(found ? all : holdsForEmptyRange(compare))
+}
+
+function* hasCount(write: Write, { key, rangeEnd }: Compare, expected: number): Work<Result<boolean>> {
+  let count = 0
+  const problem = yield* write.visitEarlier(key, rangeEnd, () => ++count <= expected)
+  return problem === undefined ? ok(count === expected) : err(problem)
 }
 
 function findProblem(decided: Decided, check: (op: RequestOp) => Failure | undefined): Failure | undefined {

@@ -6,9 +6,10 @@
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, invariant, labChecksEnabled, ok, PHRASE } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
-import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
+import type { Compare, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
 import { collectCandidates, type Lookup } from './creation-index.ts'
+import { indexCompareHolds } from './indexes/index-compare.ts'
 import { newestKey, revisionKey, revisionValue, supersededKey } from './key-layout.ts'
 import { MAX_RESPONSE_BYTES } from './limits.ts'
 import { pointResponse, createCollector, type RangeCollector } from './range.ts'
@@ -139,6 +140,12 @@ export class Write {
   /** The version of `key` before this write. */
   earlier(key: Uint8Array): Uint8Array | undefined {
     return liveVersion(this.#reader, this.#space, key, this.#before)
+  }
+
+  /** Call before the first change. Undefined if the compare names no index. */
+  compareIndex(compare: Compare): Work<Result<boolean> | undefined> {
+    const comparing = { revision: this.#before, isLogged: this.#isLogged, slice: this.#slice }
+    return indexCompareHolds(this.#parts.indexes, compare, comparing)
   }
 
   /** Visits the key-value pairs that a range had before this write, until `visit` returns false. */
@@ -325,6 +332,7 @@ export class Write {
     writer.put(record, stored)
     writer.put(index, value)
     this.#parts.queues.follow(writer, key, before, stored)
+    this.#addedBytes += this.#parts.indexes.follow(this.#slice(), key, before, stored)
   }
 
   #delete(key: Uint8Array, stored: Uint8Array): void {

@@ -143,7 +143,7 @@ export function startKeyRead(
 }
 
 function openSliced(store: ReadSource['store'], { request, sink }: Read): SlicedRange | undefined {
-  if (sink === undefined || 'compare' in request || 'nowMs' in request) return undefined
+  if (sink === undefined || 'compare' in request || 'nowMs' in request || 'indexCall' in request) return undefined
   return store.readSliced(request, sink.needsSize)
 }
 

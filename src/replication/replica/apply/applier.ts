@@ -72,6 +72,7 @@ export type ApplierHandlers = {
   readonly onLease: (change: LeaseChange) => void
   readonly onResponse: (sequence: number, result: Result<Answer>) => void
   readonly onJob: () => void
+  readonly onIndexWork: () => void
   /** Called with all key changes of an applied write. */
   readonly onWritten: (changes: readonly WrittenChange[]) => void
   /** Schedules another iteration of the replica's loop. */
@@ -363,6 +364,7 @@ function openReplicaStore(
     // A large write is too big for one batch of events, so watchers read it from history in time slices.
     onManyWritten: () => state().watches.replaced(state().store),
     onJob: () => state().handlers.onJob(),
+    onIndexWork: () => state().handlers.onIndexWork(),
     hasNarrowUser: (prefix) => state().auth.hasNarrowUser(prefix),
   })
 }

@@ -25,6 +25,7 @@ import {
   decodeSpaceChange,
   DROP_RESPONSES,
   type DropResponses,
+  INDEX_COMMAND,
   SHARD_STEP,
   type AuthChange,
   type Command,
@@ -64,6 +65,7 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     case 'doControlled':
     case 'doOrdered':
     case 'doPacked':
+    case 'doCounted':
       return queueTxnOf(command)
     case 'doUnpack': {
       const features = { withBatches: true, withFlowControl: true, withJobOrder: true, withPacking: true }
@@ -80,6 +82,8 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return ok({ type: 'dropQueue', request: { name: command.body } })
     case 'dropResponses':
       return toOperation('dropResponses', DROP_RESPONSES.decode(command.body))
+    case 'index':
+      return toOperation('index', INDEX_COMMAND.decode(command.body))
     case 'compact':
       return toOperation('compact', COMPACTION_REQUEST.decode(command.body))
     case 'autoCompact': {
@@ -121,10 +125,11 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
 
 function queueTxnOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
   const request = DO_REQUEST.decode(command.body)
-  const withPacking = command.kind === 'doPacked'
+  const withCounts = command.kind === 'doCounted'
+  const withPacking = withCounts || command.kind === 'doPacked'
   const withJobOrder = withPacking || command.kind === 'doOrdered'
   const withFlowControl = withJobOrder || command.kind === 'doControlled'
-  const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking }
+  const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking, withCounts }
   return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
 }
 

@@ -5,7 +5,7 @@
  */
 import { concatBytes, err, failure, ok, text, utf8, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Leases } from '../../../storage/mvcc/index.ts'
-import { isPinLeaseId, type CommandUser, type UserRecord } from '../../../protocol/wire/index.ts'
+import { indexedKeys, isPinLeaseId, type CommandUser, type UserRecord } from '../../../protocol/wire/index.ts'
 import { isReadOnlyAction, PACKED_ACTION } from '../../../protocol/etcd/index.ts'
 import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { Auth } from './auth.ts'
@@ -40,6 +40,15 @@ export function authorizeWrite(
       return withPrincipal(state, user, (principal) => authorizeTxn(principal, operation.request))
     case 'leaseRevoke':
       return withPrincipal(state, user, (principal) => authorizeLease(principal, operation.request.id, 'write'))
+    case 'index': {
+      if (operation.request.type === 'step') return undefined
+      const keys = indexedKeys(operation.request.definition.prefix)
+      return withPrincipal(
+        state,
+        user,
+        (principal) => authorizeKeys(principal, 'read', keys) ?? authorizeKeys(principal, 'write', keys),
+      )
+    }
     case 'auth':
     case 'follow':
       return authorizeRoot(state.auth, user)

@@ -108,6 +108,7 @@ function isAlwaysAllowed(operation: Operation): boolean {
 function grows(operation: Operation): boolean {
   if (operation.type === 'put' || operation.type === 'leaseGrant') return true
   if (operation.type === 'crossShard') return 'request' in operation.request && hasPut(operation.request.request)
+  if (operation.type === 'index') return operation.request.type === 'create' || operation.request.type === 'build'
   if (operation.type === 'restore') return operation.request.type === 'records'
   return (operation.type === 'txn' || operation.type === 'do') && hasPut(operation.request)
 }

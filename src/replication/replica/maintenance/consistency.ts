@@ -8,6 +8,7 @@ import type { Tasks, Uptime } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { createHashCheck } from './hash-check.ts'
 import { createHashes } from './hash-queue.ts'
+import { createIndexChecker } from './index-checker.ts'
 import type { ProposalRequest, Replica, ReplicaOptions, StoreView, Transport } from '../types.ts'
 
 export type ConsistencyHost = {
@@ -35,6 +36,12 @@ const ALARM_ELECTION_TIMEOUTS = 3
 export function createConsistency(world: World, options: ReplicaOptions, host: ConsistencyHost): Consistency {
   const { group, self, compareIntervalMs: everyMs } = options
   const hashes = createHashes(world, host.store, host.scope)
+  const raise = (member: MemberId): void => {
+    const request = { action: ALARM_ACTION.activate, memberId: member, alarm: ALARM_TYPE.corrupt }
+    const deadlineMs = world.clock.monotonicMs() + options.raft.electionTimeoutMs * ALARM_ELECTION_TIMEOUTS
+    host.propose({ kind: 'alarm', bytes: ALARM_REQUEST.encode(request), session: undefined, deadlineMs })
+  }
+  const indexChecker = createIndexChecker(world, host.store, () => raise(self))
   const hashCheck = createHashCheck(
     world,
     { tasks: host.tasks, everyMs },
@@ -44,13 +51,12 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
       leads: host.leads,
       uptime: host.uptime,
       others: () => membersOf(host.config()).filter((member) => member !== self),
-      hash: (revision, done) => hashes.compute('own', revision, done),
-      send: (to, frame) => void host.transport.sendControl(to, frame),
-      raise(member) {
-        const request = { action: ALARM_ACTION.activate, memberId: member, alarm: ALARM_TYPE.corrupt }
-        const deadlineMs = world.clock.monotonicMs() + options.raft.electionTimeoutMs * ALARM_ELECTION_TIMEOUTS
-        host.propose({ kind: 'alarm', bytes: ALARM_REQUEST.encode(request), session: undefined, deadlineMs })
+      hash(revision, done) {
+        indexChecker.start()
+        hashes.compute('own', revision, done)
       },
+      send: (to, frame) => void host.transport.sendControl(to, frame),
+      raise,
     },
   )
   return {
@@ -62,6 +68,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
     close() {
       hashCheck.close()
       hashes.close()
+      indexChecker.close()
     },
   }
 }

@@ -3,10 +3,16 @@
  * do not maintain and that would be stale after an upgrade, but they drop replica metadata. So backups disguise newer
  * kinds as replica metadata (`later`), and this version restores their real keys.
  *
- * The queue index is omitted: a queue's first use rebuilds it.
+ * The queue index is omitted: a queue's first use rebuilds it. Of secondary indexes, a backup has only the definitions.
  */
 import { concatBytes, EMPTY, type SpaceId } from '../../../platform/base/index.ts'
-import { kindInterval, replicaPrefix, type Interval } from '../../../storage/mvcc/index.ts'
+import {
+  kindInterval,
+  replicaPrefix,
+  type Interval,
+  recordKindOf,
+  unbuiltIndexRecord,
+} from '../../../storage/mvcc/index.ts'
 import type { BackupPair } from '../../../protocol/wire/index.ts'
 import { recordKey } from '../metadata-records.ts'
 
@@ -20,13 +26,17 @@ export function backupSections(space: SpaceId, isLiveOnly: boolean = false): rea
   if (isLiveOnly) return [{ ...kindInterval(space, 'version', 'version'), isLater: false }]
   return [
     { ...kindInterval(space, 'meta', 'replica'), isLater: false },
-    { ...kindInterval(space, 'time', 'holder'), isLater: true },
+    { ...kindInterval(space, 'time', 'index'), isLater: true },
     { ...kindInterval(space, 'revision', 'leases'), isLater: false },
   ]
 }
 
 export function laterKey(space: SpaceId, key: Uint8Array): Uint8Array {
   return recordKey(space, 'later', key.subarray(SPACE_BYTES))
+}
+
+export function laterPair(space: SpaceId, { key, value }: BackupPair): BackupPair {
+  return { key: laterKey(space, key), value: recordKindOf(key) === 'index' ? unbuiltIndexRecord(value) : value }
 }
 
 /**

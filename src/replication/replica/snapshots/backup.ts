@@ -10,7 +10,7 @@ import { createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire
 import type { World } from '../../../platform/world/index.ts'
 import { readPosition, recordEnd, recordKey } from '../metadata-records.ts'
 import type { ReplicaOptions, WholeState } from '../types.ts'
-import { backupSections, laterKey } from './backup-compat.ts'
+import { backupSections, laterPair } from './backup-compat.ts'
 
 const BLOCK_BYTES = 64 * 1024
 /** Maximum key-value pairs per backup block: many small pairs cost more CPU time than a few large ones. */
@@ -72,7 +72,7 @@ export function openBackup(
         settingsRecord = undefined
         return record
       }
-      if (cursor.next()) return { key: isLater ? laterKey(space, cursor.key) : cursor.key, value: cursor.value }
+      if (cursor.next()) return isLater ? laterPair(space, cursor) : { key: cursor.key, value: cursor.value }
     }
     return undefined
   }

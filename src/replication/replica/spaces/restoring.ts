@@ -19,10 +19,18 @@ import {
   invariant,
   ok,
   utf8,
+  spaceId,
 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
-import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval } from '../../../storage/mvcc/index.ts'
+import {
+  isLoadedRecord,
+  kindInterval,
+  MAX_KEY_BYTES,
+  MAX_LEASES,
+  spaceInterval,
+  recordKindOf,
+} from '../../../storage/mvcc/index.ts'
 import {
   AUTH_RECORD,
   decodeRestoreRecord,
@@ -102,6 +110,13 @@ export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false
   const { key } = laterRecord(space, pair) ?? pair
   if (!isLoadedRecord(key) && !isAuthKey(key) && !(isHome && isUserNumber(key))) return undefined
   return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
+}
+
+/** Whether a result of `recordToRestore` defines a secondary index, which needs their feature level. */
+export function isIndexDefinition({ key, value }: BackupPair): boolean {
+  const anySpace = spaceId(0)
+  const pair = { key: concatBytes([spaceInterval(anySpace).start, key]), value }
+  return recordKindOf((laterRecord(anySpace, pair) ?? pair).key) === 'index'
 }
 
 function isAuthKey(key: Uint8Array): boolean {

@@ -36,6 +36,7 @@ export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardB
 /** The error if this shard cannot accept the write, otherwise undefined. */
 export function checkWriteInShard(shard: ShardKeys, operation: Operation): Failure | undefined {
   const { type } = operation
+  if (type === 'index') return failure('space-kind', 'a sharded space has no indexes')
   if (type === 'crossShard')
     return checkOwnsKeys(shard, 'request' in operation.request ? keysOfTransaction(operation.request.request) : [])
   const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(shard.splits) : undefined

@@ -1,0 +1,66 @@
+/**
+ * The leader builds indexes and removes the entries of dropped ones, one bounded log command at a time. The progress is
+ * replicated state, so the next leader resumes.
+ */
+import { LEVELS, ok } from '../../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
+import { INDEX_COMMAND, type IndexRecord } from '../../../protocol/wire/index.ts'
+import { needsSteps, type Replica } from '../../../replication/replica/index.ts'
+import type { MemberState } from '../member.ts'
+
+const POLL_MS = 250
+const BACKOFF = { firstMs: 100, longestMs: 2_000 } as const
+
+export type IndexBuilder = {
+  /** Call after each leader change. */
+  onLeader(): void
+  close(): void
+}
+
+export function startIndexBuilder(
+  { world: { clock }, settings, levels, tasks }: MemberState,
+  replica: Replica,
+  checkRoom: (done: (hasRoom: boolean) => void) => void,
+): IndexBuilder {
+  /** It exists only while there is work. */
+  let task: Task | undefined
+  let stepCount = 0
+
+  const unfinished = (): readonly IndexRecord[] => {
+    const indexes = replica.store.indexes().filter(needsSteps)
+    return indexes.length > 0 && replica.status().role === 'leader' ? indexes : []
+  }
+
+  const stop = (): void => {
+    task?.end()
+    task = undefined
+  }
+
+  const step = (ended: StepDone): void => {
+    const indexes = unfinished()
+    // Round-robin, so that a small index does not wait for a large one.
+    const index = indexes[stepCount++ % indexes.length]
+    if (index === undefined) return stop()
+    if (levels.current < LEVELS.indexes || replica.refusalOfClients() !== undefined) return ended(ok(), POLL_MS)
+    return checkRoom((hasRoom) => {
+      const bytes = INDEX_COMMAND.encode({ type: 'step', definition: index.definition, hasRoom })
+      const deadlineMs = clock.monotonicMs() + settings.requestTimeoutMs
+      replica.propose({ kind: 'index', bytes, session: undefined, deadlineMs }, (result) => ended(result, 0))
+    })
+  }
+
+  const start = (): void => {
+    if (task === undefined && unfinished().length > 0)
+      task = tasks.begin({ name: 'build-indexes', everyMs: UNTIL_WOKEN, firstDelayMs: 0, backoff: BACKOFF, step })
+  }
+
+  const stopListening = replica.onIndexWork(start)
+  start()
+  return {
+    onLeader: start,
+    close() {
+      stopListening()
+      stop()
+    },
+  }
+}

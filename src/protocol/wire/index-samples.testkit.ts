@@ -1,0 +1,23 @@
+/** Samples of the frozen formats of secondary indexes. */
+import type { IndexCommand, IndexCompare, IndexRecord } from './index-service.ts'
+
+const INDEX = { prefix: Uint8Array.of(116, 47), fields: ['tags[]', 'total.cents'] }
+const INDEX_SIZES = { id: 1, definition: INDEX, hasGarbage: false, entryCount: 2, sizeBytes: 60 }
+
+export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand>> = {
+  create: { type: 'create', definition: INDEX },
+  build: { type: 'build', definition: INDEX },
+  drop: { type: 'drop', definition: INDEX },
+  step: { type: 'step', definition: INDEX, hasRoom: true },
+}
+
+export const INDEX_COMPARES: Readonly<Record<string, IndexCompare>> = {
+  page: { definition: INDEX, from: '\x01', to: '\xff', count: 2, revision: 7 },
+}
+
+export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
+  building: { ...INDEX_SIZES, phase: { type: 'building', nextKey: 't/3', scannedKeys: 2 } },
+  ready: { ...INDEX_SIZES, phase: { type: 'ready' } },
+  failed: { ...INDEX_SIZES, phase: { type: 'failed', key: 't/3', reason: 'too long' } },
+  dropped: { ...INDEX_SIZES, phase: { type: 'dropped' } },
+}

@@ -1,0 +1,172 @@
+/** The calls, the log command and the stored record of secondary indexes. The `Format`s are persisted and frozen. */
+import { fromLatin1, latin1 } from '../../platform/base/index.ts'
+import type { KeyValue, MessageCodec, ResponseHeader } from '../etcd/index.ts'
+import {
+  boolField,
+  BYTES,
+  bytesField,
+  KEY_VALUE,
+  message,
+  messageField,
+  repeatedField,
+  RESPONSE_HEADER,
+  STRING,
+  uint64Field,
+} from '../etcd/index.ts'
+import {
+  bytes,
+  checked,
+  count,
+  flag,
+  format,
+  list,
+  oneOf,
+  optional,
+  record,
+  text,
+  u32,
+  type Codec,
+  type Format,
+} from './codec.ts'
+import { checkIndexDefinition, type EntryInterval, type IndexDefinition } from './index-entries.ts'
+
+export const INDEX_PATHS = {
+  query: '/skein.v1.Store/QueryIndex',
+  list: '/skein.v1.Store/ListIndexes',
+  change: '/skein.v1.Store/ChangeIndex',
+} as const
+
+export const MAX_PAGE_RECORDS = 1_000
+/** Later writes wait while a commit compares entries. */
+export const MAX_COMPARED_ENTRIES = 10_000
+
+/** Keys are in Latin-1. */
+export type IndexPhase =
+  /** The keys before `nextKey` are indexed. */
+  | { readonly type: 'building'; readonly nextKey: string; readonly scannedKeys: number }
+  | { readonly type: 'ready' }
+  /** `key` is that of the record that does not fit, or empty. */
+  | { readonly type: 'failed'; readonly key: string; readonly reason: string }
+  | { readonly type: 'dropped' }
+
+export type IndexRecord = {
+  readonly id: number
+  readonly definition: IndexDefinition
+  readonly phase: IndexPhase
+  /** Whether entries from before a failure or a drop await removal, which precedes another build. */
+  readonly hasGarbage: boolean
+  readonly entryCount: number
+  readonly sizeBytes: number
+}
+
+export type IndexCommand =
+  /** Has no effect on an index that exists, has failed or was dropped. */
+  | { readonly type: 'create'; readonly definition: IndexDefinition }
+  /** Also restarts a failed or dropped index. */
+  | { readonly type: 'build'; readonly definition: IndexDefinition }
+  | { readonly type: 'drop'; readonly definition: IndexDefinition }
+  /** The leader's: removes some garbage, or else indexes some keys. Without room, the build fails. */
+  | { readonly type: 'step'; readonly definition: IndexDefinition; readonly hasRoom: boolean }
+
+/** Holds if the interval has `count` entries, and none of their records is newer than `revision`. */
+export type IndexCompare = EntryInterval & {
+  readonly definition: IndexDefinition
+  readonly count: number
+  readonly revision: number | undefined
+}
+
+const latin1Text: Codec<string> = {
+  put: (writer, value) => bytes.put(writer, fromLatin1(value)),
+  get: (reader) => latin1(bytes.get(reader)),
+  leastBytes: bytes.leastBytes,
+}
+
+const definition = checked(
+  record<IndexDefinition>({ prefix: bytes, fields: list(text()) }),
+  (decoded) => checkIndexDefinition(decoded) === undefined,
+  'malformed definition',
+)
+
+export const INDEX_RECORD: Format<IndexRecord> = format(
+  'an index',
+  1,
+  record<IndexRecord>({
+    id: u32,
+    definition,
+    phase: oneOf<IndexPhase>('phase', {
+      building: [1, { nextKey: latin1Text, scannedKeys: count }],
+      ready: [2, {}],
+      failed: [3, { key: latin1Text, reason: text() }],
+      dropped: [4, {}],
+    }),
+    hasGarbage: flag,
+    entryCount: count,
+    sizeBytes: count,
+  }),
+)
+
+export const INDEX_COMMAND: Format<IndexCommand> = format(
+  'a change of an index',
+  1,
+  oneOf<IndexCommand>('change', {
+    create: [1, { definition }],
+    build: [2, { definition }],
+    drop: [3, { definition }],
+    step: [4, { definition, hasRoom: flag }],
+  }),
+)
+
+export const INDEX_COMPARE: Format<IndexCompare> = format(
+  'a compare of an index',
+  1,
+  record<IndexCompare>({ definition, from: latin1Text, to: latin1Text, count, revision: optional(count) }),
+)
+
+/** A listing has only `prefix`. */
+export type IndexRequest = IndexDefinition & {
+  readonly from: Uint8Array
+  readonly to: Uint8Array
+  readonly reverse: boolean
+  /** With 0, the response has no records. */
+  readonly limit: number
+  /** 0 for the newest. */
+  readonly revision: number
+  readonly withCount: boolean
+  readonly withIncomplete: boolean
+}
+
+export const INDEX_REQUEST: MessageCodec<IndexRequest> = message('IndexRequest', {
+  prefix: bytesField(1),
+  fields: repeatedField(2, STRING),
+  from: bytesField(3),
+  to: bytesField(4),
+  reverse: boolField(5),
+  limit: uint64Field(6),
+  revision: uint64Field(7),
+  withCount: boolField(8),
+  withIncomplete: boolField(9),
+})
+
+/** It extends etcd's RangeResponse. */
+export type IndexResponse = {
+  readonly header?: ResponseHeader
+  readonly kvs: readonly KeyValue[]
+  readonly more: boolean
+  readonly count: number
+  /** For each field, one record that lacks it. A client checks whether its schema fills the field in. */
+  readonly incomplete: readonly KeyValue[]
+  /** If false, the query has no result. */
+  readonly isReady: boolean
+  /** The `INDEX_RECORD`s of a listing, or that of a query's index if it is not ready. */
+  readonly indexes: readonly Uint8Array[]
+}
+
+export const INDEX_RESPONSE: MessageCodec<IndexResponse> = message('IndexResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+  kvs: repeatedField(2, KEY_VALUE),
+  more: boolField(3),
+  count: uint64Field(4),
+  incomplete: repeatedField(5, KEY_VALUE),
+  isReady: boolField(6),
+  indexes: repeatedField(7, BYTES),
+})

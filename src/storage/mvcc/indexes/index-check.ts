@@ -1,0 +1,73 @@
+/**
+ * Checks a replica's indexes against its keys, in both directions: the hash check sees only versions. The invariant holds
+ * at every instant, so each time slice can look at the newest state.
+ */
+import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import { describeIndex, entriesAfter, indexedKeys, keyOfEntry } from '../../../protocol/wire/index.ts'
+import type { Work } from '../time-slice.ts'
+import { storedKey } from '../version-encoding.ts'
+import { liveVersion, versionInterval, visitLive } from '../versions.ts'
+import {
+  covers,
+  ENTRIES_AND_MARKERS,
+  entriesOrNone,
+  PARSED_BYTES_PER_STEP,
+  recordIn,
+  type FieldIndex,
+  type FieldIndexes,
+} from './field-indexes.ts'
+
+const STEPS = 500
+const ENTRIES_PER_SLICE = 100
+const NEWEST = Number.MAX_SAFE_INTEGER
+
+/** Describes the first mismatch, if there is one. */
+export function* checkIndexes(indexes: FieldIndexes): Work<string | undefined> {
+  for (const index of indexes.all()) {
+    if (yield* lacksEntry(indexes, index)) return `${describeIndex(index.definition)} lacks an entry`
+    if (yield* hasWrongEntry(indexes, index)) return `${describeIndex(index.definition)} has a wrong entry`
+  }
+  return undefined
+}
+
+const isMaintained = ({ phase, hasGarbage }: FieldIndex): boolean =>
+  !hasGarbage && (phase.type === 'ready' || phase.type === 'building')
+
+function* lacksEntry({ reader, space }: FieldIndexes, index: FieldIndex): Work<boolean> {
+  const steps = { left: 0 }
+  let isLacking = false
+  const check = (stored: Uint8Array): boolean => {
+    const key = latin1(storedKey(stored))
+    if (!covers(index, key)) return false
+    const entries = entriesOrNone(index, key, recordIn(stored))
+    steps.left -= entries.length + stored.length / PARSED_BYTES_PER_STEP
+    isLacking = entries.some((entry) => reader.get(fromLatin1(index.head + entry)) === undefined)
+    return !isLacking
+  }
+  const keys = indexedKeys(index.definition.prefix)
+  const { start, end } = versionInterval(space, keys.key, keys.rangeEnd)
+  for (let rest: Uint8Array | undefined = start; rest !== undefined && isMaintained(index);) {
+    steps.left = STEPS
+    rest = visitLive({ reader }, { start: rest, end }, NEWEST, steps, check)
+    yield
+  }
+  return isLacking
+}
+
+function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
+  for (let rest = ENTRIES_AND_MARKERS; isMaintained(index);) {
+    const entries = indexes.readEntries(index, rest, ENTRIES_PER_SLICE)
+    if (entries.length === 0) break
+    let stepsLeft = STEPS
+    for (const entry of entries) {
+      const key = keyOfEntry(index, entry)
+      const stored = liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST)
+      if (!covers(index, key) || !entriesOrNone(index, key, recordIn(stored)).includes(entry)) return true
+      rest = entriesAfter(rest, entry, false)
+      stepsLeft -= (stored?.length ?? 0) / PARSED_BYTES_PER_STEP
+      if (stepsLeft <= 0) break
+    }
+    yield
+  }
+  return false
+}

@@ -1,0 +1,124 @@
+/** Serves queries and listings of indexes, in time slices. */
+import { concatBytes, err, failure, invariant, latin1, ok, type Result } from '../../../platform/base/index.ts'
+import { RangeBody, type KeyValue } from '../../../protocol/etcd/index.ts'
+import type { IndexRequest, IndexResponse } from '../../../protocol/wire/index.ts'
+import {
+  describeIndex,
+  INDEX_RECORD,
+  INDEX_RESPONSE,
+  markersOf,
+  MAX_PAGE_RECORDS,
+} from '../../../protocol/wire/index.ts'
+import type { RangeCursor, RevisionView } from '../range-cursor.ts'
+import { revisionCompacted, revisionInFuture } from '../revision-errors.ts'
+import { STORED_HEADER_BYTES, storedKeyValue } from '../version-encoding.ts'
+import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
+import { IndexScan } from './index-scan.ts'
+
+/** `key` and `rangeEnd` are the keys under the prefix, which the caller must be permitted to read. */
+export type IndexRead = IndexRequest & {
+  readonly indexCall: 'query' | 'list'
+  readonly key: Uint8Array
+  readonly rangeEnd: Uint8Array
+}
+
+type IndexReadResult = ReturnType<RangeCursor['result']>
+type Progress = { readonly index: FieldIndex; readonly scan: IndexScan; readonly revision: number }
+
+const MAX_PAGE_BYTES = 4 * 1_048_576
+const MIN_CHUNK = 8
+/** Counting an entry is this much cheaper than reading a record. */
+const COUNTED_PER_STEP = 4
+const NO_RESULT: IndexResponse = { kvs: [], more: false, count: 0, incomplete: [], isReady: false, indexes: [] }
+
+export class IndexCursor implements RangeCursor {
+  readonly #indexes: FieldIndexes
+  readonly #store: RevisionView
+  readonly #request: IndexRead
+  readonly #body = new RangeBody()
+  #progress: Progress | undefined
+  #count = 0
+  #isPageFull = false
+  #outcome: IndexReadResult | undefined
+
+  constructor(indexes: FieldIndexes, store: RevisionView, request: IndexRead) {
+    this.#indexes = indexes
+    this.#store = store
+    this.#request = request
+  }
+
+  sizeBytes(): number {
+    return this.#body.sizeBytes
+  }
+
+  step(maxRecords: number): boolean {
+    this.#outcome ??= this.#request.indexCall === 'list' ? this.#list() : this.#query(maxRecords)
+    return this.#outcome !== undefined
+  }
+
+  result(): IndexReadResult {
+    invariant(this.#outcome !== undefined, 'range-finished')
+    return this.#outcome
+  }
+
+  #list(): IndexReadResult {
+    const prefix = latin1(this.#request.prefix)
+    return this.#describe(this.#indexes.all().filter((index) => index.prefix.startsWith(prefix)))
+  }
+
+  #describe(indexes: readonly FieldIndex[]): IndexReadResult {
+    const body = INDEX_RESPONSE.encode({ ...NO_RESULT, indexes: indexes.map((index) => INDEX_RECORD.encode(index)) })
+    return ok({ body, revision: this.#store.revision })
+  }
+
+  #query(maxRecords: number): IndexReadResult | undefined {
+    const [store, request] = [this.#store, this.#request]
+    const index = this.#progress?.index ?? this.#indexes.find(request)
+    if (index?.phase.type !== 'ready') return this.#describe(index === undefined ? [] : [index])
+    if (!this.#indexes.host.isWhole()) return undefined
+    const progress = (this.#progress ??= this.#begin(index))
+    const { scan, revision } = progress
+    if (revision > store.revision) return err(revisionInFuture(revision, store.revision))
+    if (revision < store.compactedRevision) return err(revisionCompacted(revision, store.compactedRevision))
+
+    const wanted = request.withCount ? maxRecords : Math.max(MIN_CHUNK, request.limit + 1 - this.#count)
+    const entries = scan.next(this.#isPageFull ? maxRecords * COUNTED_PER_STEP : Math.min(maxRecords, wanted))
+    if (!entries.ok) return entries
+    const added = this.#add(progress, entries.value)
+    if (!added.ok) return added
+    if (!scan.isDone() && (request.withCount || !this.#isPageFull)) return undefined
+
+    const page = this.#body.finish(this.#isPageFull, request.withCount ? this.#count : 0)
+    const incomplete = request.withIncomplete ? this.#incomplete(progress) : []
+    return ok({
+      body: concatBytes([page, INDEX_RESPONSE.encode({ ...NO_RESULT, isReady: true, incomplete })]),
+      revision,
+    })
+  }
+
+  #begin(index: FieldIndex): Progress {
+    const { from, to, reverse } = this.#request
+    const revision = this.#request.revision || this.#store.revision
+    const interval = { from: latin1(from), to: latin1(to) }
+    return { index, revision, scan: new IndexScan(this.#indexes, index, interval, revision, reverse) }
+  }
+
+  #add({ index, scan }: Progress, entries: readonly string[]): Result<void> {
+    const limit = Math.min(this.#request.limit, MAX_PAGE_RECORDS)
+    for (const entry of entries) {
+      this.#isPageFull ||= this.#count === limit || this.#body.sizeBytes >= MAX_PAGE_BYTES
+      this.#count++
+      if (this.#isPageFull) continue
+      const stored = scan.versionOf(entry)
+      if (stored === undefined)
+        return err(failure('data-corrupt', `${describeIndex(index.definition)} has an entry without a record`))
+      this.#body.add(stored, STORED_HEADER_BYTES, stored.length)
+    }
+    return ok()
+  }
+
+  #incomplete({ index, scan }: Progress): readonly KeyValue[] {
+    const markers = index.paths.flatMap((_path, position) => this.#indexes.readEntries(index, markersOf(position), 1))
+    return markers.flatMap((marker) => scan.versionOf(marker) ?? []).map(storedKeyValue)
+  }
+}
