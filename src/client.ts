@@ -69,6 +69,18 @@ export type {
   Entry,
   FlowSettings,
   Following,
+  EventStreamOptions,
+  Index,
+  IndexBounds,
+  IndexCalls,
+  IndexConditions,
+  IndexField,
+  IndexScalar,
+  IndexStatus,
+  IndexValue,
+  Page,
+  PageOptions,
+  Query,
   FollowOptions,
   GetObjectOptions,
   GrantOptions,
@@ -277,7 +289,7 @@ export type {
   TxRange,
   TxView,
 } from './client/index.ts'
-export { codecs, networkOf, serveDevices, sessionStore, StepError } from './client/index.ts'
+export { codecs, eventStream, networkOf, serveDevices, sessionStore, StepError } from './client/index.ts'
 
 /** Lets `Skein.connect` be written the same way with `skein` and `skein/client`. */
 export const Skein: { readonly connect: typeof connect } = { connect }

@@ -97,6 +97,18 @@ export type {
   FailureKind,
   FlowSettings,
   Following,
+  EventStreamOptions,
+  Index,
+  IndexBounds,
+  IndexCalls,
+  IndexConditions,
+  IndexField,
+  IndexScalar,
+  IndexStatus,
+  IndexValue,
+  Page,
+  PageOptions,
+  Query,
   FollowOptions,
   GetObjectOptions,
   GrantOptions,
@@ -299,7 +311,16 @@ export type {
   TakeRequest,
   TakeResponse,
 } from './client.ts'
-export { codecs, FAILURES, networkOf, serveDevices, sessionStore, StepError, SkeinError } from './client.ts'
+export {
+  codecs,
+  eventStream,
+  FAILURES,
+  networkOf,
+  serveDevices,
+  sessionStore,
+  StepError,
+  SkeinError,
+} from './client.ts'
 export type { Brand, InvariantViolation, MemberId } from './platform/base/index.ts'
 export type {
   AccessRules,

@@ -15,6 +15,7 @@ import {
   createStreamPool,
   createWatchStreams,
   type Call,
+  type CallOptions,
   type Calls,
   type ClientOptions,
 } from './rpc/index.ts'
@@ -25,6 +26,7 @@ import { createCoordination, type CoordinationCalls } from './coordination-calls
 import { createJobWaits } from './queue/dispatch/await-job.ts'
 import { createHasQueue } from './queue/has-queue.ts'
 import type { ObservedRevision } from './queue/producer/push.ts'
+import { createIndexHost, type IndexHost } from './keys/indexes/declare-index.ts'
 import { attachInternals, type Persist } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import type { KeyCalls } from './keys/key-types.ts'
@@ -162,6 +164,39 @@ function environmentOf(world: World, signals: Calls['signals'], name: string | u
   }
 }
 
+type ViewHost = Pick<Client, 'watch'> & { readonly space: string; readonly closed: AbortSignal; readonly warn: Warn }
+
+/** What the key calls, views, transaction functions and indexes of one space share. */
+function createViewContext(
+  world: World,
+  calls: Calls,
+  clientOf: () => CoreCalls,
+  { space, closed, watch, warn }: ViewHost,
+) {
+  const warnOnce = createWarnOnce(world.warn)
+  const inOwnSpace = {
+    warnOnce,
+    directWrites: new DirectWrites(world),
+    space,
+    hasQueue: createHasQueue(clientOf),
+  }
+  const store = {
+    ...storeOf(clientOf, inOwnSpace.space),
+    comparesCounts: async (limits?: CallOptions) => indexes.requests.isSupported(limits),
+  }
+  const transactions = transactHostOf(calls, closed, inOwnSpace, store)
+  const deferredWrites = new DeferredWrites(transactions)
+  const indexes: IndexHost = createIndexHost(calls.call, { ...transactions, watch, warn }, deferredWrites)
+  return {
+    ...inOwnSpace,
+    indexes,
+    transactions,
+    deferredWrites,
+    pause: createConflictBackoff(world),
+    warn,
+  }
+}
+
 export function createCore(world: World, given: ClientOptions): Core {
   checkOptions(given)
   const options = withClusterPin(world, given)
@@ -177,25 +212,15 @@ export function createCore(world: World, given: ClientOptions): Core {
   const closing = new AbortController()
   const { clock, warn } = world
   const warnThrottled = throttleWarnings(warn)
-  const warnOnce = createWarnOnce(warn)
-  const inOwnSpace = {
-    warnOnce,
-    directWrites: new DirectWrites(world),
+  const views = createViewContext(world, calls, () => client, {
     space: spaceOf(options.metadata),
-    hasQueue: createHasQueue(() => client),
-  }
-  const store = storeOf(() => client, inOwnSpace.space)
-  const transactions = transactHostOf(calls, closing.signal, inOwnSpace, store)
-  const deferredWrites = new DeferredWrites(transactions)
-  const views = {
-    ...inOwnSpace,
-    transactions,
-    deferredWrites,
-    pause: createConflictBackoff(world),
+    closed: closing.signal,
+    watch: watches.watch,
     warn: warnThrottled,
-  }
+  })
+  const { transactions, deferredWrites, indexes } = views
   const environment = environmentOf(world, signals, name)
-  const time = createClusterTime(clock, calls, inOwnSpace.space)
+  const time = createClusterTime(clock, calls, views.space)
   const client: CoreCalls = {
     ...leases.calls,
     ...createMemberCalls(call),
@@ -204,6 +229,7 @@ export function createCore(world: World, given: ClientOptions): Core {
       undo({ call, client, cluster: calls.cluster, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
     with: (view) => createView({ ...views, client }, scopeOf(view)),
     transact: async (body, given) => transact(transactions, body, given),
+    indexes: indexes.requests.list,
     ...createServerCalls(calls),
     users: createUserCalls(call),
     watch: watches.watch,
@@ -211,7 +237,7 @@ export function createCore(world: World, given: ClientOptions): Core {
     scaling: createScalingCalls(call),
     ...createBucketCalls(call),
   }
-  mergeCalls(world, client, time, inOwnSpace.directWrites)
+  mergeCalls(world, client, time, views.directWrites)
   const keyCallsWith: Core['keyCallsWith'] = (persist) => {
     const persisting: Call = async (rpc, given) =>
       persist(async (limits) => call(rpc, { ...limits, ...given }), !rpc.writes)

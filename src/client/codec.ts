@@ -197,8 +197,25 @@ function codecFailed(what: string, codec: Codec<never>, key: Uint8Array, revisio
   return new SkeinError(what === 'encode' ? { ...failed, hint: ENCODE_HINT } : failed, { cause })
 }
 
+const WRITE_CHECK: unique symbol = Symbol('writeCheck')
+type WriteCheck = (key: Uint8Array, value: Uint8Array) => void
+type CheckingCodec<T> = Codec<T> & { readonly [WRITE_CHECK]?: WriteCheck }
+
+/** `encodeValue` calls `check`, which throws to refuse the write. */
+export function withWriteCheck<T>(codec: Codec<T>, check: WriteCheck): Codec<T> {
+  const checking: CheckingCodec<T> = { ...codec, [WRITE_CHECK]: check }
+  return checking
+}
+
 /** Encodes a value. Throws `codec-failed` if it is a promise, or if the codec throws or returns anything but bytes. */
 export function encodeValue<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Array {
+  const encoded = encodeUnchecked(codec, key, value)
+  const checking: CheckingCodec<T> = codec
+  checking[WRITE_CHECK]?.(key, encoded)
+  return encoded
+}
+
+function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Array {
   try {
     assertNotPromise('it', value)
     const encoded: unknown = codec.encode(value)

@@ -27,6 +27,8 @@ export { listQueuesIn, queueNameIn } from './queue/inspection/list-queues.ts'
 export { createGroupOrder, groupMemberOf, type GroupMember } from './undo/group-order.ts'
 export { hasOrderedGroups, queueRulesIn, type QueueRules } from './undo/queue-rules.ts'
 export { codecs } from './codec.ts'
+export { parseConditions } from './keys/indexes/conditions.ts'
+export { eventStream } from './event-stream.ts'
 export { describeExpirations, describeRule } from './lifecycle-text.ts'
 export type {
   AlarmMember,

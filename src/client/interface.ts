@@ -13,6 +13,7 @@ import type { StoreCalls } from './store-calls.ts'
 import type { UndoOptions, UndoResult } from './undo/types.ts'
 import type { UserCalls } from './users.ts'
 import type { ShardedSpace } from './sharded/sharded-space.ts'
+import type { IndexCalls } from './keys/indexes/types.ts'
 
 /**
  * A client for an etcd v3 cluster. Its methods use etcd's messages; `with` returns a typed view. Keys and values are
@@ -28,7 +29,16 @@ import type { ShardedSpace } from './sharded/sharded-space.ts'
  * ```
  */
 export interface Client
-  extends StoreCalls, TransactCalls, CoordinationCalls, MemberCalls, ServerCalls, SpaceCalls, BucketCalls, ObjectCalls {
+  extends
+    StoreCalls,
+    TransactCalls,
+    IndexCalls,
+    CoordinationCalls,
+    MemberCalls,
+    ServerCalls,
+    SpaceCalls,
+    BucketCalls,
+    ObjectCalls {
   /**
    * Returns the client for a strong space, which closes with this one. Its calls reject with `space-unknown` if the
    * space does not exist.

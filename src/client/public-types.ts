@@ -169,3 +169,17 @@ export type {
   ViewWatchOptions,
 } from './watches/view-types.ts'
 export type { PartitionView } from './watches/views.ts'
+export type {
+  Index,
+  IndexBounds,
+  IndexCalls,
+  IndexConditions,
+  IndexField,
+  IndexScalar,
+  IndexStatus,
+  IndexValue,
+  Page,
+  PageOptions,
+  Query,
+} from './keys/indexes/types.ts'
+export type { EventStreamOptions } from './event-stream.ts'

@@ -23,10 +23,11 @@ export function clusterTest(
   tell: (scene: Scene) => Promise<void>,
   servers: Servers = {},
   extras: Partial<World> = {},
+  serverCount: number = 1,
 ): void {
   test(name, async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
-    const cluster = createSimCluster(simulation, 1, servers)
+    const cluster = createSimCluster(simulation, serverCount, servers)
     const { endpoints } = cluster
     await simulation.runAsync(async () => {
       await simulation.sleep(3_000)

@@ -129,6 +129,21 @@ simulated('a reload ends the observers of an election, and a leadership won afte
   assert.deepEqual(seen, ['old'])
 })
 
+simulated('a reload ends the live queries of the old code', async (world) => {
+  const { client } = await start()
+  const counts: unknown[] = []
+  const follow = async (): Promise<void> => {
+    for await (const { count } of client.with({ prefix: 't/' }).index(['a']).where().follow({ count: true }))
+      counts.push(count)
+    counts.push('ended')
+  }
+  void follow()
+  await world.sleep(5_000)
+  await (await start()).client.put('t/1', '{}')
+  await world.sleep(1_000)
+  assert.deepEqual(counts, [0, 'ended'])
+})
+
 simulated('old code that closes its client stops only its own workers', async (world) => {
   const old = (await start()).client
   const worker = old.queue('mails').work(async () => undefined)

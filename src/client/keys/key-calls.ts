@@ -15,6 +15,7 @@ import {
   RANGE_DEFAULTS,
   isReadOnlyTxn,
   usesBatches,
+  usesCounts,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
@@ -128,7 +129,7 @@ export function createKeyCalls(
 /** `txn()` returns a builder; `txn(request)` commits a raw etcd `TxnRequest`. */
 function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: SpaceContext): KeyCalls['txn'] {
   const send = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
-    const isOwn = takesJobs(request) || usesBatches(request)
+    const isOwn = takesJobs(request) || usesBatches(request) || usesCounts(request)
     const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
     const rpc = { path, message, writes: !isReadOnlyTxn(request), decode: TXN_RESPONSE.decode }

@@ -17,6 +17,10 @@ export function compareOf(
 export const hasModRevision = (key: Uint8Array, modRevision: number): Compare =>
   compareOf(key, EMPTY, 'mod', COMPARE_RESULT.equal, modRevision)
 
+/** The base of Skein's own compares, so that they fail safe on a server that skips their field. */
+export const neverHolds = ({ key, rangeEnd }: Pick<Compare, 'key' | 'rangeEnd'>): Compare =>
+  compareOf(key, rangeEnd, 'mod', COMPARE_RESULT.less, 0)
+
 export const deletion = (key: Uint8Array, rangeEnd: Uint8Array): RequestOp => ({
   type: 'deleteRange',
   deleteRange: { key, rangeEnd, prevKv: false },

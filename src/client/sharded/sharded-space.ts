@@ -2,7 +2,7 @@
  * The client API of a sharded space: a linearizable key-value store that is range-partitioned into shards, so it can
  * outgrow one server.
  */
-import { EMPTY, throttleWarnings } from '../../platform/base/index.ts'
+import { EMPTY, throttleWarnings, refuse } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { checkTypes, type CallOptions, type Calls, type ClientOptions, type ReadOptions } from '../rpc/index.ts'
@@ -46,6 +46,8 @@ export type PartitionOptions = {
  * ```
  */
 export interface ShardedSpace<T = string> extends PartitionView<T> {
+  /** @internal Throws `space-kind`. */
+  index(fields: never): never
   /**
    * Begins a transaction. With `acrossPartitions` it is atomic and strictly serializable across shards, by two-phase
    * commit. It then takes only compares of single keys, `op.put` and `op.delete`, and no `else`. Its `revision` is that
@@ -159,6 +161,7 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     const inPartition = createPartitionView(dependencies, scope)
     return {
       ...inPartition,
+      index: () => refuse('space-kind', 'a sharded space has no indexes: keep these records in a strong space'),
       txn: (options) => (options?.acrossPartitions === true ? txnAcross() : inPartition.txn()),
       transact: async (body, options) =>
         options?.acrossPartitions === true ? transact(across, body, options) : inPartition.transact(body, options),

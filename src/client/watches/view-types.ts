@@ -4,11 +4,15 @@ import type { Codec } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Operations, PutOptions, ViewRange } from '../keys/operations.ts'
 import type { Scan, ScanOptions } from '../keys/scan.ts'
-import type { TransactCalls } from '../keys/transact/types.ts'
+import type { TransactCalls, TxRange } from '../keys/transact/types.ts'
 import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
 import type { WatchOptions } from '../types.ts'
+import type { Index, IndexField, Page, PageOptions } from '../keys/indexes/types.ts'
+import type { Following, FollowOptions } from '../following.ts'
+
+export type { Following, FollowOptions }
 
 /** The options of `with`, where both are optional. */
 export type ViewOptions<T> = {
@@ -64,24 +68,6 @@ export interface ViewWatch<T> extends AsyncIterable<{
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** A live local copy of a value, or of a map of values by key. */
-export interface Following<T> extends AsyncIterable<T> {
-  /** The latest known value, or map of values. Empty until `ready` resolves. */
-  readonly current: T
-  /** Resolves once `current` has the initial state. Rejects if that cannot be read. */
-  readonly ready: Promise<void>
-  /** Stops updating the local copy and closes all its iterators. */
-  close(): void
-  /** The same as `close`. */
-  [Symbol.asyncDispose](): Promise<void>
-}
-
-/** The options of `follow` and `followAll`. */
-export type FollowOptions = {
-  /** Called if a value cannot be decoded (the last good one is kept), or if a permanent error stops the updates. */
-  readonly onError?: (error: unknown) => void
-}
-
 /**
  * Keys under a prefix with typed values. Every method rejects with SkeinError, and with `codec-failed` if the codec
  * throws.
@@ -120,7 +106,19 @@ export interface View<T> extends TransactCalls {
   /** Deletes a key range (`{}` is the whole view) and resolves with the number of deleted keys. */
   deleteRange(range: ViewRange, options?: CallOptions): Promise<number>
   /** Reads entries in key order or its `reverse`, at one revision, page by page. Without a range it reads the whole view. */
-  scan(options?: ViewRange & ScanOptions): Scan<Entry<T>>
+  scan(options?: ViewRange & ScanOptions & Pick<TxRange, 'after'>): Scan<Entry<T>>
+  /** Reads one page in key order. Its `next` is its last key. */
+  page(options?: ViewRange & PageOptions & CallOptions): Promise<Page<T>>
+  /**
+   * Declares a secondary index on fields of the view's JSON records, without a request. Its first query builds it.
+   * Experimental.
+   *
+   * ```ts
+   * const byName = users.index(['name'])
+   * const { entries, next } = await byName.where({ name: { startsWith: 'A' } }).page({ limit: 50 })
+   * ```
+   */
+  index<const Fields extends readonly IndexField<T>[]>(fields: Fields): Index<T, Fields>
   /** Watches one key or a range, and the whole view if neither is given. */
   watch(options?: ViewWatchOptions): ViewWatch<T>
   /**
@@ -134,7 +132,7 @@ export interface View<T> extends TransactCalls {
    * ```
    */
   follow(key: Bytes, options?: FollowOptions): Following<T | undefined>
-  /** Like `follow`, for a range or the whole view, as a map of values by key. */
+  /** Like `follow`, for a range or the whole view, as a map of values by key. Each map is the state at one revision. */
   followAll(range?: ViewRange, options?: FollowOptions): Following<ReadonlyMap<string, T>>
   /**
    * Read-modify-write with compare-and-swap. Tries up to `attempts` times (default 16), then rejects with `contended`.

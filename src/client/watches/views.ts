@@ -1,7 +1,7 @@
 /** Implements typed views on top of the client's raw KV and watch calls. */
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
-import { checkedCodec } from '../codec.ts'
+import { checkedCodec, withWriteCheck } from '../codec.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import { followKey, followRange, type FollowDependencies } from './follow.ts'
@@ -15,11 +15,16 @@ import { transact, type TransactHost } from '../keys/transact/transact.ts'
 import { writeBackOf } from '../keys/transact/write-back.ts'
 import { when } from '../keys/transaction.ts'
 import { update } from './update.ts'
+import { declareIndex, type IndexHost } from '../keys/indexes/declare-index.ts'
+import { keysAfter, readViewPage } from '../keys/view-pages.ts'
 import { scopeOf, type ViewScope } from './view-scope.ts'
 import type { View, ViewEvent, ViewWatch } from './view-types.ts'
 import type { Watch, WatchBatch, WatchCalls } from '../types.ts'
 
-export type ViewDependencies = PartitionViewDependencies & { readonly client: KeyCalls & WatchCalls }
+export type ViewDependencies = PartitionViewDependencies & {
+  readonly client: KeyCalls & WatchCalls
+  readonly indexes: IndexHost
+}
 
 export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>): View<T> {
   const { client } = dependencies
@@ -31,8 +36,13 @@ export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>):
     touch: async (key, ttlSeconds, options) => client.touch(keyOf(key), ttlSeconds, options),
     follow: (key, options = {}) => followKey(view, key, dependencies, options),
     followAll: (range = {}, options = {}) => followRange(view, range, dependencies, options),
-    scan: ({ prefix: under, from, to, ...options } = {}) =>
-      createScan(client.range, intervalOf(defined({ prefix: under, from, to })), options, entry),
+    scan({ prefix: under, from, to, after, ...options } = {}) {
+      const interval = intervalOf(defined({ prefix: under, from, to }))
+      return createScan(client.range, keysAfter(of.naming, interval, after, options.reverse === true), options, entry)
+    },
+    page: async (options = {}) => readViewPage(client.range, of.naming, options, entry),
+    index: (fields, unexpected?: unknown) =>
+      declareIndex(dependencies.indexes, { view, codec: of.codec, prefix }, fields, unexpected),
     watch({ key, prefix: under, from, to, ...options } = {}) {
       const interval = key === undefined ? intervalOf(defined({ prefix: under, from, to })) : { key: keyOf(key) }
       return viewWatch(client.watch({ ...options, ...interval }), entry)
@@ -52,13 +62,15 @@ type PartitionViewDependencies = FollowDependencies & {
   readonly warnOnce: WarnOnce
   readonly space: string
   readonly transactions: TransactHost
+  readonly indexes?: IndexHost
 }
 
 export function createPartitionView<T>(
-  { client, pause, warn, warnOnce, space, transactions }: PartitionViewDependencies,
+  { client, pause, warn, warnOnce, space, transactions, indexes }: PartitionViewDependencies,
   of: ViewScope<T>,
 ): PartitionView<T> {
-  const codec = checkedCodec('a view', of.codec, warn)
+  const plainCodec = checkedCodec('a view', of.codec, warn)
+  const codec = withWriteCheck(plainCodec, (key, value) => indexes?.declared.checkWrite(of.codec, key, value))
   const { naming } = of
   const { keyOf, newKeyOf, intervalOf, prefix } = naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
@@ -86,7 +98,7 @@ export function createPartitionView<T>(
     },
     update: async (key, change, options) =>
       update({ transactions, pause, warnOnce, view, scope: of, codec, key, change, options }),
-    when: (key) => when(codec, keyOf(key), space, warnOnce),
+    when: (key) => when(plainCodec, keyOf(key), space, warnOnce),
     op,
     txn: () => client.txn(),
     transact: async (body, options) => transact(transactions, body, options),

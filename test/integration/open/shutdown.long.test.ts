@@ -22,7 +22,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const)
     const site = await createSite(t)
     const app = site.run(`
       const view = client.with({ prefix: 'live/' })
-      const streams = [view.watch(), view.followAll(), client.watch({ key: 'a' }), client.election('e').observe()]
+      const streams = [view.watch(), view.followAll(), view.index(['a']).where().follow(), client.watch({ key: 'a' }), client.election('e').observe()]
       const ended = Promise.all(streams.map(async (stream) => { for await (const _ of stream); }))
       await client.election('e').campaign('me')
       skein.onDrain(async () => {

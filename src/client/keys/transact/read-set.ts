@@ -2,11 +2,12 @@
 import { compareBytes, EMPTY, latin1, SkeinError } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, type Compare, type KeyValue } from '../../../protocol/etcd/index.ts'
 import { keyAfter, type Interval } from '../../bytes.ts'
+import type { CallOptions } from '../../rpc/index.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { createBatcher } from '../batcher.ts'
 import type { Deadline } from '../deadline.ts'
 import { contains, spanOf } from '../footprint.ts'
-import { compareOf, hasModRevision } from '../messages.ts'
+import { compareOf, hasModRevision, neverHolds } from '../messages.ts'
 import { createScan, type RangeCall } from '../scan.ts'
 import { keyStateOf, type KeyState } from './key-locks.ts'
 import { MAX_TXN_ITEMS, type Store } from './store.ts'
@@ -18,8 +19,15 @@ export type Hint = { readonly type: 'assume' | 'prefetch'; readonly keys: Readon
 export const NO_HINT: Hint = { type: 'prefetch', keys: new Map() }
 
 /** `covered` is the part of `requested` that a limit has not cut off. */
-type RangeRead = { readonly requested: Interval; readonly covered: Interval; readonly found: readonly KeyValue[] }
-type Pair = Pick<KeyValue, 'key' | 'value'> & { readonly modRevision?: number }
+type RangeRead = {
+  readonly requested: Interval
+  readonly covered: Interval
+  readonly found: readonly KeyValue[]
+  /** That of a query or a count, instead of the range's own. */
+  readonly compare?: Compare
+  readonly lockName?: string
+}
+export type Pair = Pick<KeyValue, 'key' | 'value'> & { readonly modRevision?: number }
 
 /** A run's revision may be compacted, or lost in a restore. */
 export const isReadRetryable = (error: unknown): error is SkeinError =>
@@ -75,6 +83,26 @@ export class ReadSet {
     return pairs
   }
 
+  /** Counts the stored keys at the cost of one compare. Undefined if the servers cannot compare a count. */
+  async count(interval: Interval): Promise<number | undefined> {
+    const { comparesCounts, range } = this.#store
+    if (comparesCounts === undefined) return undefined
+    const { count, isComparable } = await this.request(async (revision, limits) => ({
+      isComparable: await comparesCounts(limits),
+      ...(await range({ ...interval, countOnly: true, revision }, limits ?? {})),
+    }))
+    if (!isComparable) return undefined
+    this.ranges.push({ requested: interval, covered: interval, found: [], compare: { ...neverHolds(interval), count } })
+    return count
+  }
+
+  /** Sends a read at the run's revision. The caller adds its compare to `ranges`. */
+  async request<T extends { readonly revision: number }>(
+    send: (revision: number, limits: CallOptions | undefined) => Promise<T>,
+  ): Promise<T> {
+    return this.#atRevision(async (revision) => send(revision, this.#deadline.limits()))
+  }
+
   /** They hold as long as every read would give the same result. */
   compares(): readonly Compare[] {
     // A range's compare finds insertions and updates. It cannot see a deleted key, so each needs its own.
@@ -84,8 +112,9 @@ export class ReadSet {
     )
     return [
       ...Array.from(versions.values(), ({ key, modRevision }) => hasModRevision(key, modRevision)),
-      ...this.ranges.map(({ covered: { key, rangeEnd } }) =>
-        compareOf(key, rangeEnd, 'mod', COMPARE_RESULT.less, this.#revision + 1),
+      ...this.ranges.map(
+        ({ covered: { key, rangeEnd }, compare }) =>
+          compare ?? compareOf(key, rangeEnd, 'mod', COMPARE_RESULT.less, this.#revision + 1),
       ),
     ]
   }

@@ -2,11 +2,15 @@
 import { handleRejection, latin1, refuse, text, unknownOption } from '../../../platform/base/index.ts'
 import type { Bytes } from '../../bytes.ts'
 import { decodeValue, type Codec } from '../../codec.ts'
+import { checkOptionNames, intervalAfter, matchingEntry } from '../indexes/conditions.ts'
+import { countQuery, queryPartsOf, readQuery, type QueryParts } from '../indexes/transact-queries.ts'
+import type { Query } from '../indexes/types.ts'
+import { keysAfter } from '../view-pages.ts'
 import { contains, spanOf } from '../footprint.ts'
-import type { Naming } from '../operations.ts'
+import type { Naming, ViewRange } from '../operations.ts'
 import { checkOperations, isOperation, isUncommitted, type Operation } from '../transaction.ts'
-import type { LockHolder } from './key-locks.ts'
-import type { ReadSet } from './read-set.ts'
+import type { KeyState, LockHolder } from './key-locks.ts'
+import type { Pair, ReadSet } from './read-set.ts'
 import type { TransactionFunction, Tx, TxRange, TxView } from './types.ts'
 import type { WriteBack } from './write-back.ts'
 import { WriteBuffer } from './write-buffer.ts'
@@ -22,7 +26,7 @@ type KeyAccess = { reads: number; puts: number }
 
 /** Enumerable, so that shallow copies of a view keep it. */
 const VIEW_PARTS: unique symbol = Symbol('viewParts')
-const RANGE_OPTIONS: readonly (keyof TxRange)[] = ['prefix', 'from', 'to', 'limit', 'reverse']
+const RANGE_OPTIONS: readonly (keyof TxRange)[] = ['prefix', 'from', 'to', 'limit', 'reverse', 'after']
 
 /** Lets transaction functions read through this view. */
 export function withViewParts<View extends object, T>(view: View, parts: ViewParts<T>): View {
@@ -59,7 +63,9 @@ export class Run {
     const tx: Tx = {
       get: (view, key) => this.#reading(async () => this.#get(this.#partsOf(view), key)),
       getMany: (view, keys) => this.#reading(async () => this.#getMany(this.#partsOf(view), keys)),
-      range: (view, range) => this.#reading(async () => this.#range(this.#partsOf(view), range ?? {})),
+      range: <T>(source: TxView<T> | Query<T>, range?: TxRange) =>
+        this.#reading(async () => this.#range<T>(source, range ?? {})),
+      count: (source, range) => this.#reading(async () => this.#count(source, range ?? {})),
       do: (...operations) => this.#do(operations),
     }
     try {
@@ -120,17 +126,44 @@ export class Run {
     return Promise.all(keys.map(async (key: Bytes) => this.#get(parts, key)))
   }
 
-  async #range<T>({ codec, naming, writeBack }: ViewParts<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
+  async #range<T>(source: TxView<T> | Query<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
+    const query = queryPartsOf(source)
+    const { codec, naming, writeBack } = this.#partsOf((query?.view ?? source) as TxView<T>)
     checkRange(range)
-    const limit = range.limit ?? Infinity
-    const interval = naming.intervalOf(range)
-    // An empty end would mean a single key.
-    if (limit === 0 || interval.rangeEnd.length === 0) return []
-    const pairs = await this.reads.range(interval, this.writes.overlay(interval), limit, range.reverse === true)
+    if (query !== undefined) checkOptionNames('tx.range of a query', range, ['limit', 'reverse', 'after'])
+    const pairs = await this.#pairs(naming, query, range)
     return pairs.map(({ key, value, modRevision = 0 }) => ({
       key: text(key.subarray(naming.prefix.length)),
       value: this.#decode({ codec, writeBack }, key, modRevision, value),
     }))
+  }
+
+  async #pairs(naming: Naming, query: QueryParts | undefined, range: TxRange): Promise<readonly Pair[]> {
+    const [limit, reverse] = [range.limit ?? Infinity, range.reverse === true]
+    const keys = naming.intervalOf(range)
+    // An empty end would mean a single key.
+    if (limit === 0 || keys.rangeEnd.length === 0) return []
+    if (query !== undefined) {
+      const interval = intervalAfter(query.plan, range.after, reverse)
+      return readQuery(this.reads, query, this.writes.overlay(keys), { interval, limit, reverse })
+    }
+    const interval = keysAfter(naming, keys, range.after, reverse)
+    return this.reads.range(interval, this.writes.overlay(interval), limit, reverse)
+  }
+
+  async #count(source: object, range: ViewRange): Promise<number> {
+    const query = queryPartsOf(source)
+    const { naming } = this.#partsOf((query?.view ?? source) as TxView<unknown>)
+    checkOptionNames('tx.count', range, query === undefined ? ['prefix', 'from', 'to'] : [])
+    const keys = naming.intervalOf(range)
+    const [written, own] = [this.writes.keysIn(keys), this.writes.overlay(keys)]
+    if (written === undefined || keys.rangeEnd.length === 0) return (await this.#pairs(naming, query, range)).length
+    const stored = await (query === undefined ? this.reads.count(keys) : countQuery(this.reads, query))
+    if (stored === undefined) return (await this.reads.range(keys, own, Infinity, false)).length
+    const isCounted = ({ key, value }: Pick<KeyState, 'key' | 'value'>): boolean =>
+      value !== undefined && (query === undefined || matchingEntry(query.plan, { key, value }) !== undefined)
+    const replaced = await Promise.all(written.map(async ({ key }) => this.reads.get(key, latin1(key))))
+    return stored - replaced.filter(isCounted).length + own.puts.filter(isCounted).length
   }
 
   #do(operations: readonly Operation<unknown>[]): void {

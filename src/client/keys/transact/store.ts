@@ -36,6 +36,8 @@ export type Store = {
   readonly hasRevisions: boolean
   /** Throws unless one transaction may read all of these. */
   readonly checkReads?: (intervals: readonly Interval[]) => void
+  /** Whether the servers can compare a range's count. */
+  readonly comparesCounts?: (limits: CallOptions | undefined) => Promise<boolean>
   /** Reads up to `MAX_TXN_ITEMS` keys at one instant: at `revision`, or now if that is 0. */
   readonly read: (
     keys: readonly Uint8Array[],

@@ -166,7 +166,7 @@ class RetryLoop<R> {
   async #acquireLocks({ reads, writes }: Run): Promise<Hint | undefined> {
     // Functions that insert different keys into the range that they have read meet at its start.
     const changedRanges = reads.ranges.filter(({ requested }) => writes.changes(requested))
-    const rangeStarts = changedRanges.map(({ requested }) => latin1(requested.key))
+    const rangeStarts = changedRanges.map(({ requested, lockName }) => lockName ?? latin1(requested.key))
     const exclusive = new Set([...writes.keys.keys(), ...writes.jobKeys, ...rangeStarts])
     const acquired = this.#locks.acquire(reads.keys.keys(), exclusive)
     if (acquired !== undefined) {

@@ -1,5 +1,6 @@
 /** The public types of transaction functions. */
 import type { Bytes } from '../../bytes.ts'
+import type { PageOptions, Query } from '../indexes/types.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Operations, ViewRange } from '../operations.ts'
 import type { Operation } from '../transaction.ts'
@@ -16,6 +17,8 @@ export type TxRange = ViewRange & {
   readonly limit?: number
   /** Reads in descending key order. Default: false. */
   readonly reverse?: boolean
+  /** Continues after this key, in the direction of the read. */
+  readonly after?: Bytes | null | undefined
 }
 
 /** What a transaction function reads and writes through. Its reads see its own puts and deletes. */
@@ -32,6 +35,13 @@ export interface Tx {
    * ```
    */
   range<T>(view: TxView<T>, range?: TxRange): Promise<{ readonly key: string; readonly value: T }[]>
+  /** Reads the matches of an index's query, by default all. A record that comes to match is a conflict too. */
+  range<T>(
+    query: Query<T>,
+    options?: Omit<PageOptions, 'count'>,
+  ): Promise<{ readonly key: string; readonly value: T }[]>
+  /** Counts the matches of a query, or the keys of a view's range. The commit fails if their number has changed. */
+  count<T>(source: Query<T> | TxView<T>, range?: ViewRange): Promise<number>
   /** Adds operations of views and queues to the commit. The last put or delete of a key wins. */
   do(...operations: readonly Operation<unknown>[]): void
 }

@@ -70,6 +70,14 @@ export class WriteBuffer {
     }
   }
 
+  /** The keys in a range that the run has put or deleted. Undefined if it has deleted ranges, whose keys are unknown. */
+  keysIn(interval: Interval): readonly KeyWrite[] | undefined {
+    const span = spanOf(interval)
+    if (this.#opaque.overlaps(span)) refuseOpaque()
+    if (this.#deletedRanges.length > 0 && this.changes(interval)) return undefined
+    return [...this.keys].flatMap(([name, write]) => (contains(span, name) ? write : []))
+  }
+
   changes(interval: Interval): boolean {
     return this.#plain.overlaps(spanOf(interval))
   }

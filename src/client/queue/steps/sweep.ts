@@ -23,7 +23,7 @@ import type { RunHeader } from './format.ts'
 
 type SweepHost = RunHost & Pick<Session, 'world'>
 type StoredRun = RunHeader & { readonly run: string; readonly modRevision: number }
-type Page = { readonly runs: readonly StoredRun[]; readonly next: string | undefined }
+type SweptPage = { readonly runs: readonly StoredRun[]; readonly next: string | undefined }
 
 const PAGE = 128
 /** The range of run names, which are hexadecimal. */
@@ -109,14 +109,14 @@ async function* pagesOfRuns(host: SweepHost, signal: AbortSignal): AsyncGenerato
     [FIRST, start],
   ] as const)
     for (let from: string | undefined = begin; from !== undefined;) {
-      const page: Page = await readPage(host, from, end, { signal })
+      const page: SweptPage = await readPage(host, from, end, { signal })
       yield page.runs
       from = page.next
       await pause(host.world, PAGE_PAUSE_MS, signal)
     }
 }
 
-async function readPage({ records }: RunHost, from: string, to: string, options: CallOptions): Promise<Page> {
+async function readPage({ records }: RunHost, from: string, to: string, options: CallOptions): Promise<SweptPage> {
   const entries = await records.workflows.scan({ ...options, from, to, limit: PAGE }).all()
   const runs = entries.flatMap(({ key: run, bytes, modRevision }) => {
     const header = headerIn(run, bytes)

@@ -96,3 +96,21 @@ clusterTest('the hash check fails while it cannot compare a replica', COMPARED, 
   follower.start()
   await untilFailing(false)
 })
+
+clusterTest('a wrong index entry raises CORRUPT for its replica', COMPARED, async (it) => {
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [(await it.leader()).address] })
+  await client.with({ prefix: 't/' }).index(['status']).build()
+  await client.put('t/1', '{"status":"open"}')
+  await it.fill(await it.leader(), 100)
+  await it.simulation.sleep(2_000)
+  assert.deepEqual(await client.maintenance.alarms(), [])
+  const [sick = assert.fail()] = await it.followers()
+  const memberId = sick.running?.memberId
+  await damage(sick, 'open\0\x01')
+  it.lose(sick)
+  // A round that began while the server was down waits a minute for its hash.
+  await it.until('the entry is found', () => it.count('index-corrupt') > 0, 90_000)
+  await it.simulation.sleep(1_000)
+  assert.deepEqual(await client.maintenance.alarms(), [{ memberId, alarm: ALARM_TYPE.corrupt }])
+  client.close()
+})

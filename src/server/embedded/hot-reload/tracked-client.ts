@@ -6,9 +6,9 @@ import { SHUTDOWN, type Evaluation } from './activities.ts'
 
 const signals = createSignals()
 
-/** The methods of clients, spaces and views that return something to close, and those that return another view. */
+/** The methods of clients, spaces and views that return something to close, and those that return another view or a query. */
 const WATCHING: readonly string[] = ['watch', 'follow', 'followAll']
-const DERIVING: readonly string[] = ['with', 'map', 'partition']
+const DERIVING: readonly string[] = ['with', 'map', 'partition', 'index', 'where']
 
 /** What `Skein.open` adds. */
 export type Tracking = Evaluation & {

@@ -1,0 +1,139 @@
+/** Turns a query's conditions, cursor and options into an interval of index entries. */
+import { latin1, refuse, unknownOption, utf8 } from '../../../platform/base/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import type { EntryInterval, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
+import {
+  ALL_ENTRIES,
+  encodeField,
+  entriesAfter,
+  entriesOfRecord,
+  hasEntry,
+  MAX_PAGE_RECORDS,
+  parseIndexedRecord,
+  STRING_END,
+  successor,
+} from '../../../protocol/wire/index.ts'
+import { checkTypes } from '../../rpc/index.ts'
+import type { IndexConditions, PageOptions } from './types.ts'
+
+export type QueryPlan = {
+  readonly definition: IndexDefinition
+  readonly layout: IndexLayout
+  /** The encoded values of the fixed fields, with which all its entries begin. */
+  readonly head: string
+  readonly interval: EntryInterval
+}
+
+export const CALL_OPTIONS: readonly string[] = ['timeoutMs', 'signal']
+export const PAGE_OPTIONS: readonly string[] = ['limit', 'reverse', 'after', 'count']
+const DEFAULT_LIMIT = 100
+/** A version, and base64url. */
+const CURSOR = /^1(?:[\w-]{4}){0,640}(?:[\w-]{2,3})?$/
+
+const isOfClass = (value: unknown, name: string): boolean =>
+  Object.prototype.toString.call(value) === `[object ${name}]`
+const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> => isOfClass(value, 'Object')
+
+export function planQuery(definition: IndexDefinition, layout: IndexLayout, conditions: unknown): QueryPlan {
+  if (!isPlain(conditions)) refuse('invalid-request', "where takes conditions, such as { status: 'open' }")
+  const given = Object.keys(conditions)
+  const names = layout.paths.map(({ name }) => name)
+  const refuseFor = (problem: string): never =>
+    refuse(
+      'invalid-request',
+      `${problem}: a query fixes the first fields of ${definition.fields.join(', ')}, including any array, and may bound the next`,
+    )
+  for (const name of given) if (!names.includes(name)) refuseFor(`the index has no field ${name}`)
+  const arrayAt = layout.paths.findIndex(({ isArray }) => isArray)
+  let head = ''
+  for (const [position, name] of names.slice(0, Math.max(given.length, arrayAt + 1)).entries()) {
+    if (!given.includes(name)) refuseFor(`${name} is missing`)
+    const value = conditions[name]
+    if (!isPlain(value)) head += encodeCondition(name, value)
+    else if (position < given.length - 1 || position <= arrayAt) refuseFor(`${name} needs a single value`)
+    else return { definition, layout, head, interval: boundedInterval(head, name, value) }
+  }
+  return { definition, layout, head, interval: head === '' ? ALL_ENTRIES : { from: head, to: successor(head) } }
+}
+
+/** Parses conditions that an operator has typed. `where` validates them. */
+export function parseConditions(json: string): IndexConditions<unknown, readonly string[]> {
+  const conditions = json.trim() === '' ? {} : parseIndexedRecord(utf8(json))
+  if (conditions === undefined)
+    refuse('invalid-request', 'the conditions must be a JSON object, such as {"status":"open"}')
+  return { ...conditions }
+}
+
+function encodeCondition(name: string, given: unknown): string {
+  const value = isOfClass(given, 'Date') ? ((given as Date).toJSON() ?? Number.NaN) : given
+  // An undefined tenant must match neither all records nor those without one.
+  const encoded = value === undefined || Number.isNaN(value) ? undefined : encodeField(value)
+  if (encoded !== undefined) return encoded
+  const found = Array.isArray(value) ? 'an array' : Number.isNaN(value) ? 'NaN' : typeof value
+  return refuse('invalid-request', `the condition on ${name} must be a string, number, boolean or null, not ${found}`)
+}
+
+function boundedInterval(head: string, name: string, bounds: Readonly<Record<string, unknown>>): EntryInterval {
+  const intervals = Object.entries(bounds).map(([operator, bound]): EntryInterval => {
+    const at = head + encodeCondition(name, bound)
+    const type = at.slice(0, head.length + 1)
+    if (operator === 'gt') return { from: successor(at), to: successor(type) }
+    if (operator === 'gte') return { from: at, to: successor(type) }
+    if (operator === 'lt') return { from: type, to: at }
+    if (operator === 'lte') return { from: type, to: successor(at) }
+    if (operator !== 'startsWith' || typeof bound !== 'string')
+      refuse('invalid-request', `${name} can be bounded by gt, gte, lt, lte or a string's startsWith, not ${operator}`)
+    const start = at.slice(0, -STRING_END.length)
+    return { from: start, to: successor(start) }
+  })
+  const types = new Set(Object.values(bounds).map((bound) => encodeCondition(name, bound)[0]))
+  if (types.size !== 1) refuse('invalid-request', `${name} needs a value, or bounds of one type`)
+  return intervals.reduce((a, b) => ({ from: a.from > b.from ? a.from : b.from, to: a.to < b.to ? a.to : b.to }))
+}
+
+/** The record's entry, if it matches. A query fixes the array's element, so there is at most one. */
+export function matchingEntry(
+  { layout, interval }: QueryPlan,
+  kv: Pick<KeyValue, 'key' | 'value'>,
+): string | undefined {
+  const entries = entriesOfRecord(layout, latin1(kv.key), parseIndexedRecord(kv.value))
+  return 'reason' in entries ? undefined : entries.find((entry) => hasEntry(interval, entry))
+}
+
+/** The entry of a record that a server has returned for the query. */
+export function returnedEntry(plan: QueryPlan, kv: KeyValue): string {
+  return (
+    matchingEntry(plan, kv) ?? refuse('data-corrupt', 'an index has returned a record that does not match the query')
+  )
+}
+
+export function cursorAt(plan: QueryPlan, kv: KeyValue): string {
+  const base64 = btoa(returnedEntry(plan, kv).slice(plan.head.length))
+  return `1${base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
+}
+
+export function intervalAfter({ head, interval }: QueryPlan, cursor: unknown, reverse: boolean): EntryInterval {
+  if (cursor === undefined || cursor === null || cursor === '') return interval
+  if (typeof cursor !== 'string' || !CURSOR.test(cursor)) refuse('invalid-request', 'after must be the next of a page')
+  return entriesAfter(interval, head + atob(cursor.slice(1).replaceAll('-', '+').replaceAll('_', '/')), reverse)
+}
+
+export function checkOptionNames(call: string, options: object, names: readonly string[]): void {
+  if (!isPlain(options)) refuse('invalid-request', `${call} takes its options as an object`)
+  const problem = unknownOption(call, options, names)
+  if (problem !== undefined) refuse('invalid-request', problem)
+  checkTypes(options)
+}
+
+export type PageShape = { readonly limit: number; readonly reverse: boolean; readonly withCount: boolean }
+
+export function shapeOf({ limit = DEFAULT_LIMIT, reverse = false, count = false }: PageOptions): PageShape {
+  if (typeof reverse !== 'boolean' || typeof count !== 'boolean')
+    refuse('invalid-request', 'reverse and count must be true or false')
+  if (!Number.isInteger(limit) || limit < (count ? 0 : 1) || limit > MAX_PAGE_RECORDS)
+    refuse(
+      'invalid-request',
+      `limit must be a whole number from 1 to ${MAX_PAGE_RECORDS}, or 0 with count, not ${limit}`,
+    )
+  return { limit, reverse, withCount: count }
+}

@@ -1,0 +1,178 @@
+/** The requests of indexes. A query creates its index if that is missing, and waits for the build. */
+import { EMPTY, failure, fromLatin1, jitteredBackoffMs, SkeinError, text } from '../../../platform/base/index.ts'
+import { RANGE_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import type { EntryInterval, IndexDefinition, IndexRecord, IndexResponse } from '../../../protocol/wire/index.ts'
+import {
+  describeIndex,
+  INDEX_COMMAND,
+  INDEX_PATHS,
+  INDEX_RECORD,
+  INDEX_REQUEST,
+  INDEX_RESPONSE,
+  indexedKeys,
+} from '../../../protocol/wire/index.ts'
+import { toBytes } from '../../bytes.ts'
+import { Deadline, type DeadlineHost } from '../deadline.ts'
+import type { DeferredWrites } from '../deferred-writes.ts'
+import { mayRetry } from '../../retry.ts'
+import type { Call, CallOptions } from '../../rpc/index.ts'
+import type { PageShape } from './conditions.ts'
+import type { IndexCalls, IndexStatus } from './types.ts'
+
+export type IndexRead = PageShape & EntryInterval & { readonly withIncomplete: boolean; readonly revision: number }
+export type IndexResult = IndexResponse & { readonly revision: number }
+
+const POLL = { firstMs: 5, longestMs: 250 } as const
+const NOTHING: IndexRead = {
+  from: '',
+  to: '',
+  limit: 0,
+  reverse: false,
+  withCount: false,
+  withIncomplete: false,
+  revision: 0,
+}
+
+export class IndexRequests {
+  readonly #call: Call
+  readonly #host: DeadlineHost
+  readonly #deferredWrites: DeferredWrites
+  #isSupported = false
+
+  constructor(call: Call, host: DeadlineHost, deferredWrites: DeferredWrites) {
+    this.#call = call
+    this.#host = host
+    this.#deferredWrites = deferredWrites
+  }
+
+  async query(definition: IndexDefinition, read: IndexRead, options: CallOptions | undefined): Promise<IndexResult> {
+    const deadline = new Deadline(this.#host, options)
+    const range = { ...RANGE_DEFAULTS, ...indexedKeys(definition.prefix) }
+    await this.#deferredWrites.before({ type: 'range', range }, options)
+    const message = INDEX_REQUEST.encode({
+      ...definition,
+      ...read,
+      from: fromLatin1(read.from),
+      to: fromLatin1(read.to),
+    })
+    for (let attempt = 0; ; attempt++) {
+      let response: IndexResponse
+      try {
+        response = await this.#send(INDEX_PATHS.query, message, deadline.limits())
+      } catch (error) {
+        const isOvertaken = error instanceof SkeinError && error.code === 'compacted' && read.revision === 0
+        if (isOvertaken && !deadline.isNear()) continue
+        throw error
+      }
+      if (response.isReady) return { ...response, revision: response.header?.revision ?? 0 }
+      const [index] = recordsIn(response)
+      if (index === undefined) await this.#create(definition, deadline.limits())
+      else if (index.phase.type !== 'building') throw unavailable(index)
+      if (deadline.isNear()) throw stillBuilding(definition, index)
+      await deadline.race(this.#pause(attempt), () => stillBuilding(definition, index))
+    }
+  }
+
+  async build(definition: IndexDefinition, options: CallOptions): Promise<void> {
+    const deadline = options.timeoutMs === undefined ? undefined : new Deadline(this.#host, options)
+    const limits = (): CallOptions => deadline?.limits() ?? options
+    // Read first: for an existing index, read permission is enough.
+    const message = INDEX_REQUEST.encode({ ...definition, ...NOTHING, from: EMPTY, to: EMPTY })
+    const found = await this.#send(INDEX_PATHS.query, message, limits())
+    if (found.isReady) return
+    if (recordsIn(found)[0]?.phase.type !== 'building') await this.change('build', definition, limits())
+    for (let attempt = 0; ; attempt++) {
+      try {
+        await this.query(definition, NOTHING, limits())
+        return
+      } catch (error) {
+        if (deadline !== undefined || !mayRetry('idempotent', error)) throw error
+      }
+      await this.#pause(attempt)
+    }
+  }
+
+  async change(type: 'create' | 'build' | 'drop', definition: IndexDefinition, options?: CallOptions): Promise<void> {
+    await this.#send(INDEX_PATHS.change, INDEX_COMMAND.encode({ type, definition }), options)
+  }
+
+  readonly list: IndexCalls['indexes'] = async ({ prefix = '', ...options } = {}) => {
+    const request = { ...NOTHING, prefix: toBytes('the prefix', prefix), fields: [], from: EMPTY, to: EMPTY }
+    return recordsIn(await this.#send(INDEX_PATHS.list, INDEX_REQUEST.encode(request), options)).map(statusOf)
+  }
+
+  /** Whether the cluster has the feature level of indexes. */
+  async isSupported(options: CallOptions | undefined): Promise<boolean> {
+    this.#isSupported ||= await this.list(options).then(
+      () => true,
+      (error: unknown) => {
+        if (!(error instanceof SkeinError) || !['unimplemented', 'permission-denied'].includes(error.code)) throw error
+        // Servers check the level first.
+        return error.code === 'permission-denied'
+      },
+    )
+    return this.#isSupported
+  }
+
+  async #create(definition: IndexDefinition, options: CallOptions | undefined): Promise<void> {
+    try {
+      await this.change('create', definition, options)
+    } catch (error) {
+      // The next poll shows whether it has taken effect.
+      if (mayRetry('idempotent', error)) return
+      if (!(error instanceof SkeinError) || error.code !== 'permission-denied') throw error
+      const message = `${describeIndex(definition)} does not exist, and only a user who may write its keys can build it`
+      throw new SkeinError(failure('permission-denied', message), { cause: error })
+    }
+  }
+
+  async #send(path: string, message: Uint8Array, options: CallOptions | undefined): Promise<IndexResponse> {
+    try {
+      return await this.#call(
+        { path, message, writes: path === INDEX_PATHS.change, decode: INDEX_RESPONSE.decode },
+        options,
+      )
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
+      const need = 'indexes need Skein 0.10.0 on every server and a finished upgrade, and etcd has none'
+      throw new SkeinError(failure('unimplemented', `${need}: ${error.message}`), { cause: error })
+    }
+  }
+
+  async #pause(attempt: number): Promise<void> {
+    const { clock, random } = this.#host.world
+    return new Promise((resolve) => void clock.setTimer(jitteredBackoffMs(POLL, attempt, random.fraction()), resolve))
+  }
+}
+
+function recordsIn({ indexes }: IndexResponse): readonly IndexRecord[] {
+  return indexes.map((bytes) => {
+    const record = INDEX_RECORD.decode(bytes)
+    if (!record.ok) throw new SkeinError(record.error)
+    return record.value
+  })
+}
+
+function statusOf({ definition: { prefix, fields }, phase, entryCount, sizeBytes }: IndexRecord): IndexStatus {
+  const status = { prefix: text(prefix), fields, state: phase.type, entries: entryCount, sizeBytes }
+  if (phase.type === 'building') return { ...status, scannedKeys: phase.scannedKeys }
+  if (phase.type !== 'failed') return status
+  const record = phase.key === '' ? '' : `the record ${JSON.stringify(text(fromLatin1(phase.key)))} does not fit: `
+  return { ...status, failure: record + phase.reason }
+}
+
+function unavailable(index: IndexRecord): SkeinError {
+  const { definition, phase } = index
+  const what = phase.type === 'failed' ? `has failed: ${statusOf(index).failure}` : 'was dropped'
+  const record = phase.type === 'failed' && phase.key !== '' && { key: text(fromLatin1(phase.key)) }
+  return new SkeinError(
+    failure('index-unavailable', `${describeIndex(definition)} ${what}`, { state: phase.type, ...record }),
+  )
+}
+
+function stillBuilding(definition: IndexDefinition, index: IndexRecord | undefined): SkeinError {
+  const scannedKeys = index?.phase.type === 'building' ? index.phase.scannedKeys : 0
+  const message = `${describeIndex(definition)} is still being built, and has read ${scannedKeys} keys`
+  const hint = 'The build continues. Retry, or await index.build() first.'
+  return new SkeinError({ ...failure('timed-out', message), retryable: true, hint })
+}

@@ -1,0 +1,138 @@
+/** The public types of secondary indexes and their queries. */
+import type { Bytes } from '../../bytes.ts'
+import type { Entry } from '../entry.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import type { Following, FollowOptions } from '../../following.ts'
+
+/** What an indexed field can hold. A date is its ISO string, as in JSON. */
+export type IndexScalar = string | number | boolean | Date | null
+
+/** The paths of a record that can be indexed, four levels deep: `status`, `total.cents`, or `tags[]` for an array. */
+export type IndexField<T, Depth extends readonly unknown[] = []> = unknown extends T
+  ? string
+  : Depth['length'] extends 4
+    ? never
+    : T extends IndexScalar | readonly unknown[] | undefined
+      ? never
+      : {
+          [Name in keyof T & string]: unknown extends T[Name]
+            ? Name | `${Name}[]` | `${Name}.${string}`
+            : NonNullable<T[Name]> extends IndexScalar
+              ? Name
+              : NonNullable<T[Name]> extends readonly IndexScalar[]
+                ? `${Name}[]`
+                : `${Name}.${IndexField<T[Name], [...Depth, unknown]>}`
+        }[keyof T & string]
+
+/** The values at a path of a record, or the elements of its array. A missing field is null. */
+export type IndexValue<T, Path extends string> = unknown extends T
+  ? IndexScalar
+  : Path extends ''
+    ? T extends undefined
+      ? null
+      : T
+    : Path extends `${infer List}[]`
+      ? IndexValue<T, List> extends readonly (infer Element)[] | null
+        ? Element
+        : IndexScalar
+      : T extends object
+        ? Path extends `${infer Name}.${infer Rest}`
+          ? IndexValue<Name extends keyof T ? T[Name] : null, Rest>
+          : IndexValue<Path extends keyof T ? T[Path] : null, ''>
+        : null
+
+/** A range of one field. It matches only values of its bounds' type. */
+export type IndexBounds<Value> = {
+  /** Greater than. */
+  readonly gt?: Value
+  /** Greater than or equal. */
+  readonly gte?: Value
+  /** Less than. */
+  readonly lt?: Value
+  /** Less than or equal. */
+  readonly lte?: Value
+  /** A string's prefix. */
+  readonly startsWith?: Value extends string ? string : never
+}
+
+/** Values for the first fields of an index, including its array, and perhaps bounds for the next. */
+export type IndexConditions<T, Fields extends readonly string[]> = {
+  readonly [Field in Fields[number] as Field extends `${infer Name}[]` ? Name : Field]?:
+    | IndexValue<T, Field>
+    | (Field extends `${string}[]` ? never : IndexBounds<NonNullable<IndexValue<T, Field>>>)
+}
+
+/** Which page to read. */
+export type PageOptions = {
+  /** The maximum number of entries, up to 1,000. Default: 100. */
+  readonly limit?: number
+  /** Reads in descending order. Default: false. */
+  readonly reverse?: boolean
+  /** The `next` of the previous page. It may come from a browser: a forged one cannot leave the query. */
+  readonly after?: string | null | undefined
+  /** Also counts the matches on all pages, at the same revision. Default: false. */
+  readonly count?: boolean
+}
+
+/** Some records, as they were at one revision. */
+export type Page<T> = {
+  /** The records. A query's page also ends after 4 MiB. */
+  readonly entries: readonly Entry<T>[]
+  /** The cursor of the next page, or undefined on the last. It never expires. */
+  readonly next: string | undefined
+  /** The number of all matches, with the option `count`. */
+  readonly count?: number
+  /** The revision that was read. */
+  readonly revision: number
+}
+
+/** The records that match some conditions, ordered by the index's fields and then by key. Reads are linearizable. */
+export interface Query<T> {
+  /** Reads one page. */
+  page(options?: PageOptions & CallOptions): Promise<Page<T>>
+  /** Reads the first match, or resolves with undefined. */
+  first(options?: Pick<PageOptions, 'reverse'> & CallOptions): Promise<Entry<T> | undefined>
+  /** Counts the matches, in time proportional to their number. */
+  count(options?: CallOptions): Promise<number>
+  /** Reads all matches, each page at its own revision. No key appears twice, but a record that moves may be missed. */
+  scan(options?: Pick<PageOptions, 'reverse' | 'after'> & CallOptions): AsyncIterable<Entry<T>>
+  /**
+   * A live query: yields the page, and again whenever its keys, values or count change. A slow reader gets only the
+   * newest. Leaving its last loop closes it.
+   */
+  follow(options?: PageOptions & FollowOptions & Pick<CallOptions, 'signal'>): Following<Page<T>>
+}
+
+/** A secondary index on JSON fields, which the servers maintain under every writer. Experimental. */
+export interface Index<T, Fields extends readonly string[] = readonly string[]> {
+  /** Returns a query, without a request. Throws `invalid-request` for conditions that the index cannot answer. */
+  where(conditions?: IndexConditions<T, Fields>): Query<T>
+  /** Creates the index, or restarts a failed or dropped one, and waits until it is ready: by default without a limit. */
+  build(options?: CallOptions): Promise<void>
+  /** Removes the index, and no record. Its queries then reject until `build` is called. */
+  drop(options?: CallOptions): Promise<void>
+}
+
+/** An index as `client.indexes` lists it. */
+export type IndexStatus = {
+  /** The prefix of its view. */
+  readonly prefix: string
+  /** Its fields, as declared. */
+  readonly fields: readonly string[]
+  /** Only a ready index answers queries. */
+  readonly state: 'building' | 'ready' | 'failed' | 'dropped'
+  /** One per record or array element, and one per missing field. */
+  readonly entries: number
+  /** The size of the entries, without the engine's overhead. */
+  readonly sizeBytes: number
+  /** How many keys a running build has read. */
+  readonly scannedKeys?: number
+  /** Why it has failed. */
+  readonly failure?: string
+}
+
+/** The client's calls for indexes. `view.index` declares one. */
+export interface IndexCalls {
+  /** Lists the indexes of the space, or those under a prefix, which needs only permission to read that. */
+  indexes(options?: CallOptions & { readonly prefix?: Bytes }): Promise<readonly IndexStatus[]>
+}
