@@ -22,6 +22,7 @@ import { Data } from './data.tsx'
 import { ObjectBrowser } from './objects.tsx'
 import { Layout } from './layout.tsx'
 import { History } from './history.tsx'
+import { Indexes } from './indexes.tsx'
 import { Locks } from './locks.tsx'
 import { Overview } from './overview.tsx'
 import type { View } from './page.tsx'
@@ -33,6 +34,7 @@ const VIEWS: readonly View[] = [
   { name: 'overview', title: 'Overview', Show: Overview },
   { name: 'files', title: 'Objects', Show: ObjectBrowser },
   { name: 'data', title: 'Keys', kinds: ['strong', 'wide'], Show: Data },
+  { name: 'indexes', title: 'Indexes', kinds: ['strong'], Show: Indexes },
   { name: 'history', title: 'History', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },
   { name: 'locks', title: 'Locks', kinds: ['strong'], Show: Locks },

@@ -7,6 +7,7 @@ import { elect, ELECT_OPTIONS, lock, LOCK_OPTIONS } from './lock-and-elect.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './kv.ts'
 import { log, LOG_OPTIONS } from './log.ts'
 import { refuseUndo, undo, UNDO_OPTIONS } from './undo.ts'
+import { INDEX_COMMAND } from './index-command.ts'
 import { LEASE_COMMAND } from './lease.ts'
 import { QUEUE_COMMAND } from './queue-command.ts'
 import { deleteRegister, getRegister, putRegister, VALUE_COMMAND } from './crdt-value.ts'
@@ -143,6 +144,7 @@ export const DATA_COMMANDS: readonly Command[] = [
         sharded: () => refuseUndo('sharded'),
       }),
   },
+  INDEX_COMMAND,
   VALUE_COMMAND,
   LEASE_COMMAND,
   {

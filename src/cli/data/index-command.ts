@@ -1,0 +1,124 @@
+/** `skein index list | query | build | drop`. An index is named by its prefix and its fields. */
+import { parseConditions, type Client, type Index, type IndexStatus } from '../../client/index.ts'
+import { text } from '../../platform/base/index.ts'
+import { DATA_OPTIONS, withSpace } from '../client-session.ts'
+import { commandLine } from '../command-name.ts'
+import type { Command } from '../command.ts'
+import { EXIT, refuse } from '../exit.ts'
+import { noun, type Verb } from '../noun.ts'
+import { flag, option, type Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+import { table, type Column } from '../table.ts'
+
+const DEFAULT_LIMIT = 100
+const COLUMNS: readonly Column[] = [
+  { title: 'prefix', leaveOut: 0 },
+  { title: 'fields', leaveOut: 0 },
+  { title: 'entries', right: true, leaveOut: 1 },
+  { title: 'bytes', right: true, leaveOut: 1 },
+  { title: 'state', leaveOut: 0 },
+]
+
+const connected =
+  (act: (client: Client, words: readonly string[], output: Output, parsed: Parsed) => Promise<void>): Verb['run'] =>
+  async (words, parsed, output) =>
+    withSpace(parsed, async (client) => {
+      await act(client, words, output, parsed)
+      return EXIT.ok
+    })
+
+export const INDEX_COMMAND: Command = noun({
+  name: 'index',
+  group: 'keys',
+  summary: 'list, query, build or drop secondary indexes',
+  details: ['Experimental. An index is named by its view’s prefix and its fields, separated by commas.'],
+  options: DATA_OPTIONS,
+  examples: ['index list', 'index drop tickets/ status,createdMs'],
+  verbs: [
+    {
+      name: 'list',
+      summary: 'show the indexes, their sizes and the progress of builds',
+      usage: '[PREFIX]',
+      run: connected(list),
+    },
+    {
+      name: 'query',
+      summary: 'print a page of matching records',
+      usage: 'PREFIX FIELDS [CONDITIONS]',
+      details: ['CONDITIONS is the argument of where, in JSON, such as {"status":"open","createdMs":{"gte":0}}.'],
+      options: {
+        limit: option('N', `maximum number of records (default ${DEFAULT_LIMIT})`),
+        reverse: flag('read in descending order'),
+        after: option('CURSOR', 'continue after an earlier page (default: from the start)'),
+        count: flag('print only the number of matches'),
+      },
+      examples: ['query tickets/ status,createdMs --limit 10'],
+      run: connected(query),
+    },
+    {
+      name: 'build',
+      summary: 'create or restart an index, and wait until it is ready',
+      usage: 'PREFIX FIELDS',
+      run: connected(async (client, [prefix = '', fields = ''], output) => {
+        await client.with({ prefix }).index(fields.split(',')).build()
+        if (output.json) output.object({ built: true })
+        else output.print('the index is ready')
+      }),
+    },
+    {
+      name: 'drop',
+      summary: 'remove an index; its queries fail until it is built again',
+      usage: 'PREFIX FIELDS',
+      run: connected(async (client, words, output) => {
+        await (await existingIndex(client, words)).drop()
+        if (output.json) output.object({ dropped: true })
+        else output.print('the index was dropped, and its records remain')
+      }),
+    },
+  ],
+})
+
+/** A query with a misspelt field must not create an index. */
+async function existingIndex(client: Client, [prefix = '', fields = '']: readonly string[]): Promise<Index<unknown>> {
+  const found = (await client.indexes({ prefix })).find(
+    (index) => index.prefix === prefix && index.fields.join() === fields,
+  )
+  if (found === undefined)
+    refuse(
+      'not-found',
+      `there is no index of ${JSON.stringify(prefix)} by ${fields}`,
+      `List them with: ${commandLine('index list')}`,
+    )
+  return client.with({ prefix }).index(found.fields)
+}
+
+async function list(client: Client, [prefix = '']: readonly string[], output: Output): Promise<void> {
+  const indexes = await client.indexes({ prefix })
+  if (output.json) return output.object({ indexes })
+  if (indexes.length === 0) return output.print('no indexes')
+  const rows = indexes.map((index) => {
+    const cells = [index.prefix, index.fields.join(), `${index.entries}`, `${index.sizeBytes}`, stateOf(index)]
+    return { cells: cells.map((cell) => ({ text: inOneLine(cell) })) }
+  })
+  for (const line of table(output, COLUMNS, rows)) output.print(line)
+}
+
+function stateOf({ state, scannedKeys, failure }: IndexStatus): string {
+  if (state === 'building') return `building: ${scannedKeys} keys read`
+  return failure === undefined ? state : `${state}: ${failure}`
+}
+
+async function query(client: Client, words: readonly string[], output: Output, parsed: Parsed): Promise<void> {
+  const matches = (await existingIndex(client, words)).where(parseConditions(words[2] ?? ''))
+  if (parsed.flag('count')) {
+    const count = await matches.count()
+    return output.json ? output.object({ count }) : output.print(`${count}`)
+  }
+  const limit = parsed.number('limit', 1, 1_000) ?? DEFAULT_LIMIT
+  const page = await matches.page({ limit, reverse: parsed.flag('reverse'), after: parsed.text('after') })
+  if (output.json) return output.object(page)
+  for (const { keyBytes, bytes } of page.entries)
+    output.print(`${inOneLine(text(keyBytes))}\n${inOneLine(text(bytes))}`)
+  if (page.next !== undefined) output.progress(`skein: there are more: add --after ${page.next}`)
+}

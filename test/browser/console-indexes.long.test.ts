@@ -1,0 +1,36 @@
+/** The console's page of indexes, in Chromium. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { consoleStage, isSound, shows } from './console.testkit.ts'
+
+describe('the console’s page of indexes', { skip: missing('chromium') }, () => {
+  const stage = consoleStage()
+
+  test('it shows sizes and failures, and pages through a query', async () => {
+    const tickets = stage.client.with({ prefix: 'tickets/' })
+    const ticketOf = (n: number) => ({ status: n % 20 === 0 ? 'open' : 'closed', n, by: { name: '<img src=x>' } })
+    await stage.client.writeMany(Array.from({ length: 60 }, (_, n) => tickets.op.put(`${n}`, ticketOf(n))))
+    await tickets.index(['status', 'n']).build()
+    await assert.rejects(tickets.index(['by']).build(), { code: 'index-unavailable' })
+    const tab = await stage.opened('#indexes/default')
+    const { page } = tab
+    await shows(page, '60 entries')
+    await shows(page, 'the record "tickets/0" does not fit')
+    await page.getByRole('link', { name: 'tickets/ by status, n' }).click()
+    await page.getByRole('button', { name: 'Next page' }).click()
+    await shows(page, 'tickets/59')
+    await page.getByLabel('Conditions in JSON').fill('status=open')
+    await page.keyboard.press('Enter')
+    await shows(page, 'must be a JSON object')
+    await page.getByLabel('Conditions in JSON').fill('{"status":"open"}')
+    await page.keyboard.press('Enter')
+    await shows(page, 'tickets/40')
+    assert.equal(await page.getByRole('link', { name: /^tickets\/\d/ }).count(), 3)
+    const directory = process.env['SKEIN_PICTURES']
+    if (directory !== undefined) await page.screenshot({ path: join(directory, 'indexes.png') })
+    await page.getByRole('link', { name: 'tickets/40' }).click()
+    await isSound(tab)
+  })
+})

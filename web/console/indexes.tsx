@@ -1,0 +1,168 @@
+/** Lists a space's secondary indexes with their sizes and builds, and queries one. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { parseConditions, type IndexStatus } from '../../src/client/index.ts'
+import { text, utf8 } from '../../src/platform/base/index.ts'
+import { Command } from './command.tsx'
+import { escapeBytes, escapeText } from './escape.ts'
+import { usePage } from './page.tsx'
+import { PollResult } from './poll-result.tsx'
+import { usePoll } from './poll.ts'
+import { hrefOf } from './route.ts'
+import { READ_MS } from './stale-reads.ts'
+import { count } from './units.ts'
+
+const PAGE_SIZE = 50
+const MAX_VALUE_LENGTH = 200
+
+const nameOf = ({ prefix, fields }: IndexStatus): string => JSON.stringify([prefix, ...fields])
+
+export function Indexes(): JSX.Element {
+  const { space, place, item } = usePage().route
+  const listing = usePoll(
+    async (client, signal) => client.indexes({ prefix: place, timeoutMs: READ_MS, signal }),
+    [place.join()],
+  )
+  return (
+    <section>
+      <h1>Indexes in {space}</h1>
+      <PollResult of={listing}>
+        {(indexes) => {
+          // Only a listed index is queried, or a link could create one.
+          const chosen = indexes.find((index) => item !== undefined && nameOf(index) === text(item))
+          if (indexes.length === 0) return <p class="empty">No indexes. Applications declare them with view.index.</p>
+          return (
+            <>
+              <table>
+                <thead>
+                  <tr>
+                    <th>Index</th>
+                    <th>State</th>
+                    <th>Size</th>
+                  </tr>
+                </thead>
+                <tbody>
+                  {indexes.map((index) => (
+                    <Row key={nameOf(index)} index={index} />
+                  ))}
+                </tbody>
+              </table>
+              {chosen?.state === 'ready' && <QueryForm key={nameOf(chosen)} index={chosen} />}
+            </>
+          )
+        }}
+      </PollResult>
+      <Command words={['index', 'list']} space={space} keys={place.length > 0 ? [place] : []} takesHex={false} />
+    </section>
+  )
+}
+
+function Row({ index }: { readonly index: IndexStatus }): JSX.Element {
+  const { space, place } = usePage().route
+  const { prefix, fields, state, scannedKeys, failure, entries, sizeBytes } = index
+  const title = <bdi>{escapeText(`${prefix} by ${fields.join(', ')}`)}</bdi>
+  const href = hrefOf({ view: 'indexes', space, place, item: utf8(nameOf(index)) })
+  return (
+    <tr>
+      <th scope="row">{state === 'ready' ? <a href={href}>{title}</a> : title}</th>
+      <td data-title="State">
+        {state}
+        {scannedKeys !== undefined && <small>{count(scannedKeys, 'key', 'keys')} read</small>}
+        {failure !== undefined && <small>{escapeText(failure)}</small>}
+      </td>
+      <td data-title="Size">
+        {count(entries, 'entry', 'entries')}
+        <small>{count(sizeBytes, 'byte', 'bytes')}</small>
+      </td>
+    </tr>
+  )
+}
+
+function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
+  const { fields } = index
+  const required = fields.slice(0, fields.findIndex((field) => field.endsWith('[]')) + 1)
+  const template = (names: readonly string[]): string =>
+    JSON.stringify(Object.fromEntries(names.map((name) => [name.replace('[]', ''), ''])))
+  const [typed, setTyped] = useState(required.length === 0 ? '' : template(required))
+  const [conditions, setConditions] = useState(typed)
+  return (
+    <>
+      <h2>
+        Records by <bdi>{escapeText(fields.join(', '))}</bdi>
+      </h2>
+      <form
+        class="search"
+        onSubmit={(event) => {
+          event.preventDefault()
+          setConditions(typed)
+        }}
+      >
+        <input
+          type="search"
+          aria-label="Conditions in JSON"
+          placeholder={template(fields.slice(0, 1))}
+          value={typed}
+          onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+        />
+        <button>Query</button>
+      </form>
+      <Results key={conditions} index={index} conditions={conditions} />
+    </>
+  )
+}
+
+function Results({
+  index: { prefix, fields },
+  conditions,
+}: {
+  readonly index: IndexStatus
+  readonly conditions: string
+}): JSX.Element {
+  const { space } = usePage().route
+  const [after, setAfter] = useState('')
+  const page = usePoll(
+    async (client, signal) => {
+      const query = client.with({ prefix }).index(fields).where(parseConditions(conditions))
+      return query.page({ limit: PAGE_SIZE, after, timeoutMs: READ_MS, signal })
+    },
+    [after],
+  )
+  return (
+    <PollResult of={page}>
+      {({ entries, next }) => (
+        <>
+          {entries.length === 0 && <p class="empty">No record matches.</p>}
+          <table>
+            <tbody>
+              {entries.map(({ keyBytes, bytes }) => (
+                <tr key={keyBytes.join()}>
+                  <th scope="row">
+                    <a href={hrefOf({ view: 'data', space, place: utf8(prefix), item: keyBytes })}>
+                      <bdi>{escapeBytes(keyBytes)}</bdi>
+                    </a>
+                  </th>
+                  <td>
+                    <code>
+                      {escapeText(text(bytes.subarray(0, MAX_VALUE_LENGTH)))}
+                      {bytes.length > MAX_VALUE_LENGTH && '…'}
+                    </code>
+                  </td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+          {after !== '' && (
+            <button type="button" class="more" onClick={() => setAfter('')}>
+              First page
+            </button>
+          )}
+          {next !== undefined && (
+            <button type="button" class="more" onClick={() => setAfter(next)}>
+              Next page
+            </button>
+          )}
+        </>
+      )}
+    </PollResult>
+  )
+}
