@@ -6,6 +6,7 @@ import { benchFlow } from './flow.ts'
 import { benchLargeCluster } from './large-cluster/index.ts'
 import { benchOtherBuild, benchPerformance } from './performance/index.ts'
 import { benchHistogram } from './histogram.ts'
+import { benchIndexes } from './indexes.ts'
 import { benchLab, benchScenarios } from './lab.ts'
 import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
@@ -40,6 +41,8 @@ flow
     Queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
 transactions
     Transaction functions on spread keys and on a hot key, against PostgreSQL's SERIALIZABLE.
+indexes [RECORDS]
+    CPU time of builds, writes, pages and counts with secondary indexes, against PostgreSQL's jsonb.
 steps
     Durable steps against DBOS on PostgreSQL. It installs DBOS from npm into a temporary directory.
 sleepers [RUNS]
@@ -86,6 +89,7 @@ else if (what === 'histogram') benchHistogram()
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'flow') await benchFlow(isSmoke)
 else if (what === 'transactions') await benchTransactions(isSmoke)
+else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))

@@ -34,6 +34,7 @@ import { MIGRATION_MUTANTS } from './mutants/migration.ts'
 import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
+import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
@@ -66,6 +67,7 @@ import { CRDT_READ_MUTANTS } from './mutants/crdt-reads.ts'
 import { SHARDING_MUTANTS } from './mutants/sharding.ts'
 
 export const MUTANTS: readonly Mutant[] = [
+  ...INDEX_MUTANTS,
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,
   ...FAILOVER_MUTANTS,

@@ -15,7 +15,7 @@ declare module 'pg' {
     connect(): Promise<void>
     on(event: 'error', listener: (error: Error) => void): void
     query(
-      statement: string,
+      statement: string | { readonly name: string; readonly text: string; readonly values: readonly unknown[] },
       values?: readonly unknown[],
     ): Promise<{ readonly rows: readonly Readonly<Record<string, unknown>>[] }>
     end(): Promise<void>

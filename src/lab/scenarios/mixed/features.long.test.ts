@@ -42,3 +42,14 @@ test('forms upload, their objects are read in public, and a lifecycle rule expir
 test('runs race, read in job.transact, and miss no wake-up while an operator undoes their queues', async () => {
   await reach({ workloads: ['steps'], operators: ['undo'] }, ['steps completed', 'steps undos'])
 })
+
+test('indexes and live queries agree with their records beside an undo and a restore', async () => {
+  await reach({ workloads: ['indexes'], operators: ['undo', 'restore-cluster'] }, [
+    'indexes pages',
+    'indexes livePages',
+    'indexes bookings',
+    'indexes rebuilds',
+    'undo done',
+    'restore-cluster checked by indexes',
+  ])
+})

@@ -25,6 +25,7 @@ import { levelOfMix } from './shape.ts'
 import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
 import { ERRANDS, IMPERFECT_CLIENTS } from './workload-imperfect.ts'
+import { INDEXES } from './workload-indexes.ts'
 import { LEASE_READS } from './workload-lease-reads.ts'
 import { AUDIT_LOG } from './workload-notary.ts'
 import { JOBS } from './workload-queue.ts'
@@ -123,4 +124,5 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   LINKED_SITES,
   AUDIT_LOG,
   RUNS,
+  INDEXES,
 ]

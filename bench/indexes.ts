@@ -1,0 +1,164 @@
+/**
+ * `npm run bench -- indexes [RECORDS]`: records of 200 bytes with three indexes, on one Skein server and in PostgreSQL's
+ * jsonb with expression indexes and prepared statements. Both fsync. It reports CPU time, the server's plus the client's.
+ */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import pg from 'pg'
+import { Skein, type Client, type Query } from '../src/index.ts'
+import { startPostgres } from '../test/support/postgres.testkit.ts'
+import { cpuMs, startSkein, type Cluster } from './cluster.ts'
+import { spentMs } from './cpu-usage.ts'
+import { medianOf, pause } from './operations/row.ts'
+import { tableOf } from './performance/page.ts'
+import { CHECKPOINT_WAIT_MS, inTurns, ratioCell, shown } from './performance/section.ts'
+
+const IN_FLIGHT = 16
+const ORDERS_PER_CUSTOMER = 100
+const PAGE_SIZE = 50
+const LOAD_BATCH = 1_000
+
+type Order = { status: string; createdMs: number; customer: string; reference: string; cents: number; note: string }
+type Connection = InstanceType<typeof pg.Client>
+/** `caller` tells the concurrent callers apart. */
+type Side = {
+  readonly serverMs: () => number
+  readonly load: (orders: readonly Order[]) => Promise<unknown>
+  readonly build: () => Promise<unknown>
+  readonly put: (order: Order, caller: number) => Promise<unknown>
+  readonly page: (field: 'status' | 'customer', value: string, caller: number) => Promise<readonly unknown[]>
+  readonly countOpen: () => Promise<number>
+}
+type Load = { readonly calls: number; readonly rounds: number; readonly settleMs: number }
+type Call = (side: Side, n: number, caller: number) => Promise<unknown>
+
+const idOf = (n: number): string => (Math.imul(n, 2_654_435_761) >>> 0).toString(36)
+
+export async function benchIndexes(records: number, isSmoke: boolean): Promise<void> {
+  const cluster = await startSkein(1)
+  await using client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 120_000 })
+  const postgres = await startPostgres({ isDurable: true })
+  const connections = Array.from({ length: IN_FLIGHT }, () => new pg.Client({ connectionString: postgres.url }))
+  try {
+    console.log(tableOf(await compare([skeinSide(cluster, client), await postgresSide(connections)], records, isSmoke)))
+  } finally {
+    await Promise.allSettled(connections.map(async (connection) => connection.end()))
+    await Promise.all([postgres.close(), cluster.stop()])
+  }
+}
+
+async function compare(sides: readonly Side[], records: number, isSmoke: boolean): Promise<string[][]> {
+  const customerOf = (n: number): string => `c${n % Math.floor(records / ORDERS_PER_CUSTOMER)}`
+  const orderOf = (n: number, status: string): Order => ({
+    status,
+    createdMs: 1.7e12 + n,
+    customer: customerOf(n),
+    reference: `r${idOf(n + 7)}`,
+    cents: n,
+    note: 'x'.repeat(90),
+  })
+  const reads = { calls: isSmoke ? 50 : 1_500, rounds: isSmoke ? 1 : 4, settleMs: 0 }
+  const writes = { ...reads, settleMs: isSmoke ? 0 : CHECKPOINT_WAIT_MS }
+  const load = async (count: number, status: string): Promise<void> => {
+    for (let at = 0; at < count; at += LOAD_BATCH) {
+      const orders = Array.from({ length: Math.min(LOAD_BATCH, count - at) }, (_, i) => orderOf(at + i, status))
+      await Promise.all(sides.map(async (side) => side.load(orders)))
+    }
+    await pause(writes.settleMs)
+  }
+  const table = [['CPU time in ms', 'Skein', 'PostgreSQL', 'ratio']]
+  const row = async (name: string, given: Load, call: Call): Promise<void> => {
+    const samples = await measure(sides, given, call)
+    table.push([name, ...samples.map((side) => shown(medianOf(side))), ratioCell(samples)])
+  }
+  const pageBy =
+    (field: 'status' | 'customer', valueOf: (n: number) => string): Call =>
+    async (side, n, caller) =>
+      assert.equal((await side.page(field, valueOf(n), caller)).length, PAGE_SIZE)
+
+  await load(records, 'open')
+  await row('build three indexes', { ...writes, calls: 1, rounds: 1 }, async (side) => side.build())
+  await row(
+    'page of 50',
+    reads,
+    pageBy('customer', (n) => customerOf(n * 37)),
+  )
+  await row('count all', { ...reads, calls: 4 }, async (side) => assert.equal(await side.countOpen(), records))
+  await row('insert', writes, async (side, n, caller) => side.put(orderOf(records + n, 'open'), caller))
+  await row('change the status', writes, async (side, n, caller) => side.put(orderOf(n, 'paid'), caller))
+  await load(Math.floor(records / 5), 'paid')
+  await row(
+    'oldest 50 after a fifth were paid',
+    reads,
+    pageBy('status', () => 'open'),
+  )
+  return table
+}
+
+/** The first of several rounds warms up. `settleMs` lets a round include its checkpoint. */
+async function measure(sides: readonly Side[], { calls, rounds, settleMs }: Load, call: Call): Promise<number[][]> {
+  const made = new Map<Side, number>()
+  const samples = await inTurns(sides, rounds, async (side) => {
+    let next = made.get(side) ?? 0
+    const end = next + calls
+    made.set(side, end)
+    const [serverBeforeMs, ownBefore] = [side.serverMs(), process.cpuUsage()]
+    const keepCalling = async (_: unknown, caller: number): Promise<void> => {
+      while (next < end) await call(side, next++, caller)
+    }
+    await Promise.all(Array.from({ length: IN_FLIGHT }, keepCalling))
+    const { user, system } = process.cpuUsage(ownBefore)
+    await pause(settleMs)
+    return (side.serverMs() - serverBeforeMs + (user + system) / 1_000) / calls
+  })
+  return samples.map((side) => side.slice(rounds > 1 ? 1 : 0))
+}
+
+function skeinSide(cluster: Cluster, client: Client): Side {
+  const orders = client.with<Order>({ prefix: 'orders/' })
+  const [byStatus, byCustomer] = [orders.index(['status', 'createdMs']), orders.index(['customer', 'createdMs'])]
+  const valuesOf = async (query: Query<Order>) =>
+    (await query.page({ limit: PAGE_SIZE })).entries.map(({ value }) => value)
+  return {
+    serverMs: () => cpuMs(cluster),
+    load: async (batch) => client.writeMany(batch.map((order) => orders.op.put(idOf(order.cents), order))),
+    build: async () => Promise.all([byStatus.build(), byCustomer.build(), orders.index(['reference']).build()]),
+    put: async (order) => orders.put(idOf(order.cents), order),
+    page: async (field, value) =>
+      valuesOf(field === 'status' ? byStatus.where({ status: value }) : byCustomer.where({ customer: value })),
+    countOpen: async () => byStatus.where({ status: 'open' }).count(),
+  }
+}
+
+async function postgresSide(connections: readonly Connection[]): Promise<Side> {
+  for (const connection of connections) await connection.connect()
+  const admin = connections[0] as Connection
+  const run = async (caller: number, name: string, text: string, ...values: unknown[]): Promise<unknown[]> =>
+    (await (connections[caller] as Connection).query({ name, text, values })).rows.map((found) => found['v'])
+  await admin.query('CREATE TABLE orders (id text PRIMARY KEY, v jsonb)')
+  const pids = (await run(0, 'pids', 'SELECT pid v FROM pg_stat_activity')).map(Number)
+  // The postmaster's time includes its workers that have exited.
+  pids.push(Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pids[0]}/status`, 'utf8'))?.[1]))
+  const created = `((v->>'createdMs')::bigint)`
+  const upsert = 'ON CONFLICT (id) DO UPDATE SET v = excluded.v'
+  const indexes = [`(v->>'status'), ${created}`, `(v->>'customer'), ${created}`, `(v->>'reference')`]
+  return {
+    serverMs: () => pids.reduce((sum, pid) => sum + spentMs(pid), 0),
+    async load(batch) {
+      const byId = Object.fromEntries(batch.map((order) => [idOf(order.cents), order]))
+      return run(0, 'load', `INSERT INTO orders SELECT * FROM jsonb_each($1) ${upsert}`, byId)
+    },
+    build: async () => admin.query(`${indexes.map((on) => `CREATE INDEX ON orders (${on});`).join('')} ANALYZE orders`),
+    put: async (order, caller) =>
+      run(caller, 'put', `INSERT INTO orders VALUES ($1, $2) ${upsert}`, idOf(order.cents), order),
+    page: async (field, value, caller) =>
+      run(
+        caller,
+        field,
+        `SELECT id, v FROM orders WHERE v->>'${field}' = $1 ORDER BY ${created} LIMIT ${PAGE_SIZE}`,
+        value,
+      ),
+    countOpen: async () =>
+      Number((await run(0, 'count', `SELECT count(*) v FROM orders WHERE v->>'status' = 'open'`))[0]),
+  }
+}

@@ -1,0 +1,145 @@
+/** Bugs that break the invariants of secondary indexes and live queries. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const MODEL = { file: 'src/storage/mvcc/indexes/model.long.test.ts', name: 'queries agree with a plain model' }
+const MIXED = {
+  file: 'src/lab/scenarios/mixed/features.long.test.ts',
+  name: 'indexes and live queries agree with their records beside an undo and a restore',
+}
+const PHANTOMS = {
+  file: 'src/client/keys/indexes/indexes.long.test.ts',
+  name: 'a transaction sees its own writes, and no phantoms',
+}
+const CURSOR = {
+  file: 'src/client/keys/indexes/indexes.long.test.ts',
+  name: 'mistakes are refused, and a forged cursor stays within its query',
+}
+const LIVE = {
+  file: 'src/client/keys/indexes/live-queries.long.test.ts',
+  name: 'equal live queries share reads, merge bursts and skip equal results',
+}
+const RESTORE = {
+  file: 'src/ops/restore/revisions.long.test.ts',
+  name: 'a restore rebuilds the indexes of the backup and of the empty space',
+}
+
+export const INDEX_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'index-rollback-keeps-entries',
+    bug: 'a rollback leaves the entries of its write',
+    edits: [
+      {
+        file: 'src/storage/mvcc/rollback.ts',
+        text: 'indexes.follow(slice, key, newest, before)',
+        replacement: 'void indexes',
+      },
+    ],
+    test: MODEL,
+  },
+  {
+    name: 'index-rollback-fails-index',
+    bug: 'a record that was rolled back fails the index',
+    edits: [{ file: 'src/storage/mvcc/rollback.ts', text: 'indexes.onRolledBack(', replacement: 'indexes.save(' }],
+    test: MODEL,
+  },
+  {
+    name: 'index-build-overlaps-writes',
+    bug: 'a write maintains the key that the build reads next',
+    edits: [
+      {
+        file: 'src/storage/mvcc/indexes/field-indexes.ts',
+        text: 'key < phase.nextKey',
+        replacement: 'key <= phase.nextKey',
+      },
+    ],
+    test: MODEL,
+  },
+  {
+    name: 'index-answers-half-built',
+    bug: 'a query reads an index that is being built',
+    edits: [
+      {
+        file: 'src/storage/mvcc/indexes/index-reads.ts',
+        text: "index?.phase.type !== 'ready'",
+        replacement: 'index === undefined',
+      },
+    ],
+    test: MODEL,
+  },
+  {
+    name: 'index-reads-half-write',
+    bug: 'a query reads the entries of an incomplete write',
+    edits: [
+      { file: 'src/storage/mvcc/indexes/index-reads.ts', text: '!this.#indexes.host.isWhole()', replacement: 'false' },
+    ],
+    test: MODEL,
+  },
+  {
+    name: 'index-ignores-revision',
+    bug: 'a query returns the newest entries for an earlier revision',
+    edits: [
+      { file: 'src/storage/mvcc/indexes/index-scan.ts', text: 'this.#changedKeys.size === 0', replacement: 'true' },
+    ],
+    test: MODEL,
+  },
+  {
+    name: 'index-keeps-old-entry',
+    bug: 'a change leaves the old entry of its record',
+    edits: [
+      {
+        file: 'src/storage/mvcc/indexes/field-indexes.ts',
+        text: 'const entry of obsolete',
+        replacement: 'const entry of []',
+      },
+    ],
+    test: MIXED,
+  },
+  {
+    name: 'index-allows-phantom',
+    bug: 'a commit misses a record that has come to match',
+    edits: [
+      {
+        file: 'src/storage/mvcc/indexes/index-compare.ts',
+        text: 'count === read.count',
+        replacement: 'count >= read.count',
+      },
+    ],
+    test: MIXED,
+  },
+  {
+    name: 'index-allows-changed-record',
+    bug: 'a commit misses a change of a record that its query has read',
+    edits: [
+      {
+        file: 'src/storage/mvcc/indexes/index-compare.ts',
+        text: 'storedMain(stored) > read.revision',
+        replacement: 'false',
+      },
+    ],
+    test: PHANTOMS,
+  },
+  {
+    name: 'index-cursor-escapes',
+    bug: 'a forged cursor widens its query',
+    edits: [{ file: 'src/protocol/wire/index-entries.ts', text: 'entry < to ? entry : to', replacement: 'entry' }],
+    test: CURSOR,
+  },
+  {
+    name: 'index-live-misses-departure',
+    bug: 'a live query misses a record that leaves its page',
+    edits: [{ file: 'src/client/keys/indexes/live-queries.ts', text: '[kv, prevKv].map', replacement: '[kv].map' }],
+    test: LIVE,
+  },
+  {
+    name: 'index-stale-after-restore',
+    bug: 'an index of the empty space stays ready through a restore',
+    edits: [
+      {
+        file: 'src/storage/mvcc/loading.ts',
+        text: 'resetForRestore(state.indexes, writer)',
+        replacement: 'void resetForRestore',
+      },
+    ],
+    test: RESTORE,
+  },
+]
