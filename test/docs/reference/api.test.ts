@@ -58,7 +58,7 @@ const APPLICATION = `
 import type * as skein from 'skein'
 import type * as edge from 'skein/edge'
 import type { Codec } from 'skein'
-import { codecs, serveDevices, sessionStore, Skein } from 'skein'
+import { codecs, eventStream, serveDevices, sessionStore, Skein } from 'skein'
 import { openEdge } from 'skein/edge'
 import { openNotary, verifyProof } from 'skein/proof'
 import { z } from 'zod'

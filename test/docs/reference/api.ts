@@ -21,10 +21,16 @@ const TOPICS: readonly Topic[] = [
     paths: /^src\/(?:index|client\.ts|client\/(?:interface|types|bytes|rpc)|platform\/(?:world|base\/failure))/,
   },
   {
+    file: 'indexes',
+    title: 'Indexes and live queries',
+    entry: 'index',
+    paths: /^src\/client\/(?:keys\/indexes|event-stream)/,
+  },
+  {
     file: 'keys',
     title: 'Keys, views, transactions and leases',
     entry: 'index',
-    paths: /^src\/client\/(?:keys|watches|lease|undo|codec|standard-schema|store-calls)/,
+    paths: /^src\/client\/(?:keys|watches|following|lease|undo|codec|standard-schema|store-calls)/,
   },
   {
     file: 'coordination',

@@ -11,6 +11,7 @@ const WARNINGS = [
   ['`option-ignored`', 'A call has two options that exclude each other, such as `lease` and `ttlSeconds`.'],
   ['`ttl-removed`', '`update` removed the TTL or lease of a key, and had no option that says so.'],
   ['`wrong-space`', 'A transaction has a step that was built in the space `default`, and acts on its own space.'],
+  ['`live-query-failed`', 'A live query without a loop or an `onError` has stopped, so its `current` is stale.'],
   ['`one-partition`', 'A sharded view’s prefix puts all its keys under one partition key.'],
   ['`prefix-overlap`', 'A view lies in a queue’s prefix, where workers may run its keys as jobs and delete them.'],
   ['`byte-order`', 'A condition orders numbers by their bytes, by which 9 is greater than 10.'],
