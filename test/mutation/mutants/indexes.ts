@@ -104,7 +104,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replacement: 'count >= read.count',
       },
     ],
-    test: MIXED,
+    test: PHANTOMS,
   },
   {
     name: 'index-allows-changed-record',

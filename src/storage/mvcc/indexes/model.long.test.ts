@@ -155,6 +155,7 @@ function run(seed: number, reached: Record<'crashes' | 'rollbacks' | 'rewound' |
   }
   write(0, KEYS)
   for (let round = 0; round < 150; round++) {
+    assert.notEqual(replica.store.indexes()[0]?.phase.type, 'failed')
     replica.change(below(40) === 0 ? 'drop' : 'build')
     if (below(4) === 0) replica.change('step', between)
     const phase = replica.store.indexes()[0]?.phase
