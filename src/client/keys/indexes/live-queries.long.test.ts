@@ -92,3 +92,19 @@ clusterTest(
     }
   },
 )
+
+clusterTest('a live query that starts in onError reads again', async ({ simulation, clients: [ann] }) => {
+  await fill(ann, 2)
+  const { tickets, byStatus, open } = deskOf(ann)
+  const errors = new Set<unknown>()
+  const note = (error: unknown): void => void errors.add(error)
+  const onError = (error: unknown): void => {
+    note(error)
+    open.follow({ onError: note })
+  }
+  await Promise.all([open.follow({ onError }).ready, open.follow({ onError }).ready])
+  await byStatus.drop()
+  await tickets.delete('0')
+  await simulation.sleep(5_000)
+  assert.equal(errors.size, 2, 'the error of the first read, and that of the second')
+})

@@ -19,6 +19,7 @@ export function subscribe<T>(
   options: FollowOptions & Pick<CallOptions, 'signal'>,
 ): Following<Page<T>> {
   const { world, signals, closed, warn } = live.host
+  const report = options.onError && callback(warn, 'the function onError', options.onError)
   const iterators = new Set<object>()
   const waiters: (() => void)[] = []
   const cleanups: (() => void)[] = []
@@ -34,7 +35,8 @@ export function subscribe<T>(
     if (state.type !== 'open') return
     state = { type: 'failed', error }
     close()
-    if (options.onError !== undefined) callback(warn, 'the function onError', options.onError)(error)
+    // Later, or a listener that subscribes again would join the query that is failing, without end.
+    if (report !== undefined) void Promise.resolve(error).then(report)
     else if (iterators.size === 0) warn?.('live-query-failed', `a live query has stopped: ${messageOf(error)}`)
   }
   const onResult = (result: IndexResult): void => {

@@ -16,7 +16,7 @@ const CHUNK = 128
 type Comparing = { readonly revision: number; readonly isLogged: boolean; readonly slice: () => Slice }
 
 /**
- * Undefined unless the compare names an existing index, and has its keys, for which the caller was authorized. It is then
+ * Undefined unless the compare names a built index, and has its keys, for which the caller was authorized. It is then
  * an ordinary compare, as on a server that does not know indexes, so the replicas agree during an upgrade.
  */
 export function* indexCompareHolds(
@@ -29,7 +29,9 @@ export function* indexCompareHolds(
   const read = decoded.value
   const index = indexes.find(read.definition)
   const { key, rangeEnd } = indexedKeys(read.definition.prefix)
-  if (index === undefined || !equalBytes(key, compare.key) || !equalBytes(rangeEnd, compare.rangeEnd)) return undefined
+  // An older version's restore keeps definitions, but builds none.
+  if (index?.phase.type !== 'ready') return undefined
+  if (!equalBytes(key, compare.key) || !equalBytes(rangeEnd, compare.rangeEnd)) return undefined
   if (read.count > MAX_COMPARED_ENTRIES) {
     const limit = `a query in a transaction that writes matches at most ${MAX_COMPARED_ENTRIES} records`
     return err(failure('invalid-request', `${limit}, not ${read.count}: narrow it, or give it a limit`))
