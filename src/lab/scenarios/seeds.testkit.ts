@@ -5,7 +5,7 @@ import { type Case, runScenario, type ScenarioRun, scenarioOf, verifyRun, type W
 
 /** Override the first seed and the count to search further: `SKEIN_SEED=17 SKEIN_SEEDS=100`. */
 export const FIRST_SEED: number = setNumber('SKEIN_SEED', 0) ?? 1
-const SEEDS = setNumber('SKEIN_SEEDS', 1)
+export const SEEDS: number | undefined = setNumber('SKEIN_SEEDS', 1)
 
 /**
  * Reads an integer environment variable. A typo throws, since the test would otherwise pass on the wrong seeds or none.
@@ -25,6 +25,8 @@ export type Seeds = {
   readonly scenario: string
   /** Number of seeds, unless `SKEIN_SEEDS` is set. */
   readonly count: number
+  /** Runs just this seed. */
+  readonly onlySeed?: number
   readonly repeatEvery: number
   readonly changes?: Partial<Workload>
   /** Asserts that the run was not vacuous. */
@@ -35,12 +37,12 @@ export type Seeds = {
 export async function passSeeds(
   options: Seeds,
 ): Promise<{ readonly seeds: number; readonly tally: Readonly<Record<string, number>> }> {
-  const { scenario: name, count, repeatEvery, changes, shows } = options
-  const seeds = SEEDS ?? count
+  const { scenario: name, count, repeatEvery, changes, shows, onlySeed } = options
+  const [first, seeds] = onlySeed === undefined ? [FIRST_SEED, SEEDS ?? count] : [onlySeed, 1]
   const scenario = scenarioOf(name)
   assert.ok(scenario !== undefined)
   const sum: Record<string, number> = {}
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
+  for (let seed = first; seed < first + seeds; seed++) {
     const given: Case = scenario.draw(seed, changes)
     const run = await runScenario(scenario, given, { yieldMacrotask })
     const other = changes === undefined ? '' : ` and ${JSON.stringify(changes)}`

@@ -93,7 +93,7 @@ async function undoMove(platform: Platform): Promise<void> {
   const { name, machine } = await stopOne(platform)
   platform.slots.set(name, platform.newMachine(true))
   const joiner = platform.start(name)
-  // An early timeout may come before the vote has moved, or before the cluster has heard of the move.
+  // An early timeout may come before the vote has moved, or before the cluster has recorded the move.
   if (platform.draw(3) > 0) await awaitReason(platform, joiner, /^copying/, 'coverage')
   if (await platform.isAnyReadyWithin([joiner], platform.draw(IMPATIENT_MS)))
     throw new Halt('coverage: the move has not timed out')
