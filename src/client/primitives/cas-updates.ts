@@ -172,7 +172,11 @@ async function changeAll(
     }
     const results = await write(dependencies, view, cachedKey, { value, settings, operations: operations.flat() })
     if (results !== undefined) return withResults(done, operations, results)
-    await pause(attempt)
+    // The first conflict may only show that the cache was outdated, and has refreshed it.
+    if (attempt === 1) continue
+    await pause(attempt - 1)
+    // The value from before the backoff would lose against every write during it.
+    await read()
   }
   const message = `cannot update ${text(view.when('').exists().compare.key)}: another client changed it during each of ${ATTEMPTS} attempts`
   return refuse('contended', message)
