@@ -1,6 +1,7 @@
 /** Server-sent events (the HTML standard's `text/event-stream`) from a live query. */
 import { handleRejection, refuse, unknownOption, utf8 } from '../platform/base/index.ts'
 import type { Clock, Timer } from '../platform/world/index.ts'
+import { combineLatest } from './combine-latest.ts'
 
 /** The options of `eventStream`. */
 export type EventStreamOptions<T> = {
@@ -10,11 +11,13 @@ export type EventStreamOptions<T> = {
   readonly map?: (value: T) => unknown
 }
 
-type StreamedValues<T> = AsyncIterable<T> & { readonly close?: () => void; readonly [CLOCK]?: Clock }
+type StreamedValues = AsyncIterable<unknown> & { readonly close?: () => void; readonly [CLOCK]?: Clock | undefined }
 
 const CLOCK: unique symbol = Symbol('clock')
-/** Proxies close idle connections, and only a write detects a browser that has vanished. */
-const HEARTBEAT_MS = 15_000
+/** Proxies close idle connections, as Bun does after ten seconds, and only a write detects a browser that has vanished. */
+const HEARTBEAT_MS = 5_000
+/** A framework may neither read nor cancel a body, as for a HEAD request. */
+const FIRST_READ_MS = 60_000
 const HEADERS = {
   'content-type': 'text/event-stream',
   // Compression and nginx would buffer the events.
@@ -33,10 +36,21 @@ export const withHeartbeatClock = <T extends object>(source: T, clock: Clock): T
  * const response = eventStream(users.index(['name']).where().follow({ limit: 50 }))
  * ```
  */
-export function eventStream<T>(values: AsyncIterable<T>, options: EventStreamOptions<T> = {}): Response {
-  const source: StreamedValues<T> = values
-  if (typeof source?.[Symbol.asyncIterator] !== 'function')
-    refuse('invalid-request', 'eventStream takes a live query, such as query.follow(), or another async iterable')
+export function eventStream<T>(values: AsyncIterable<T>, options?: EventStreamOptions<T>): Response
+/**
+ * Sends several live queries in one response, since a browser opens only six HTTP/1.1 connections to a host. Each
+ * message is an object with the newest value of each, and their revisions may differ.
+ *
+ * ```ts
+ * const response = eventStream({ ann: users.follow('ann'), page: users.index(['name']).where().follow() })
+ * ```
+ */
+export function eventStream<T extends object>(
+  values: { readonly [Name in keyof T]: AsyncIterable<T[Name]> },
+  options?: EventStreamOptions<T>,
+): Response
+export function eventStream(values: object, options: EventStreamOptions<unknown> = {}): Response {
+  const source = sourceOf(values)
   const problem = unknownOption('eventStream', options, ['signal', 'map'])
   if (problem !== undefined) {
     source.close?.()
@@ -46,10 +60,12 @@ export function eventStream<T>(values: AsyncIterable<T>, options: EventStreamOpt
   const iterator = source[Symbol.asyncIterator]()
   let output: ReadableStreamDefaultController<Uint8Array> | undefined
   let heartbeat: Timer | undefined
+  const unread = source[CLOCK]?.setTimer(FIRST_READ_MS, () => end())
 
   const release = (): void => {
     output = undefined
     heartbeat?.cancel()
+    unread?.cancel()
     signal?.removeEventListener('abort', end)
     source.close?.()
     handleRejection(iterator.return?.())
@@ -65,6 +81,7 @@ export function eventStream<T>(values: AsyncIterable<T>, options: EventStreamOpt
     })
   }
   const pull = async (): Promise<void> => {
+    unread?.cancel()
     scheduleHeartbeat()
     try {
       const step = await iterator.next()
@@ -87,6 +104,25 @@ export function eventStream<T>(values: AsyncIterable<T>, options: EventStreamOpt
   return new Response(body, { headers: HEADERS })
 }
 
+const isIterable = (values: unknown): values is StreamedValues =>
+  typeof (values as Partial<StreamedValues> | undefined)?.[Symbol.asyncIterator] === 'function'
+
+function sourceOf(values: object): StreamedValues {
+  if (isIterable(values)) return values
+  const given = Object.values(values ?? {})
+  const sources = given.filter(isIterable)
+  const close = (): void => sources.forEach((source) => source.close?.())
+  if (sources.length === 0 || sources.length < given.length) {
+    close()
+    refuse('invalid-request', 'eventStream takes a live query, such as query.follow(), or an object of them')
+  }
+  return {
+    close,
+    [CLOCK]: sources.find((source) => source[CLOCK] !== undefined)?.[CLOCK],
+    [Symbol.asyncIterator]: () => combineLatest(values as Readonly<Record<string, StreamedValues>>),
+  }
+}
+
 /** `followAll` yields maps, and `follow` undefined for a missing key. */
-const toJson = (value: unknown): string =>
-  JSON.stringify(value instanceof Map ? Object.fromEntries(value) : (value ?? null))
+const toJson = (sent: unknown): string =>
+  JSON.stringify(sent, (_key, value: unknown) => (value instanceof Map ? Object.fromEntries(value) : value)) ?? 'null'

@@ -2,6 +2,7 @@
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { checkedCodec, withWriteCheck } from '../codec.ts'
+import { withHeartbeatClock } from '../event-stream.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import { followKey, followRange, type FollowDependencies } from './follow.ts'
@@ -28,14 +29,15 @@ export type ViewDependencies = PartitionViewDependencies & {
 
 export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>): View<T> {
   const { client } = dependencies
+  const { clock } = dependencies.transactions.world
   const { keyOf, intervalOf, prefix } = of.naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(of.codec, prefix.length, kv)
   const view: View<T> = {
     ...createPartitionView(dependencies, of),
     with: (options) => createView(dependencies, scopeOf(options, of)),
     touch: async (key, ttlSeconds, options) => client.touch(keyOf(key), ttlSeconds, options),
-    follow: (key, options = {}) => followKey(view, key, dependencies, options),
-    followAll: (range = {}, options = {}) => followRange(view, range, dependencies, options),
+    follow: (key, options = {}) => withHeartbeatClock(followKey(view, key, dependencies, options), clock),
+    followAll: (range = {}, options = {}) => withHeartbeatClock(followRange(view, range, dependencies, options), clock),
     scan({ prefix: under, from, to, after, ...options } = {}) {
       const interval = intervalOf(defined({ prefix: under, from, to }))
       return createScan(client.range, keysAfter(of.naming, interval, after, options.reverse === true), options, entry)

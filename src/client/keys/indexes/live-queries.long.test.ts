@@ -108,3 +108,41 @@ clusterTest('a live query that starts in onError reads again', async ({ simulati
   await simulation.sleep(5_000)
   assert.equal(errors.size, 2, 'the error of the first read, and that of the second')
 })
+
+clusterTest('one event stream carries several live queries', async ({ simulation, clients: [ann], callsOf }) => {
+  await fill(ann, 2)
+  const { tickets, byStatus, open } = deskOf(ann)
+  const sources = {
+    open: open.follow(),
+    closed: byStatus.where({ status: 'closed' }).follow(),
+    one: tickets.follow('2'),
+  }
+  const response = eventStream(sources, { map: (all) => [keysOf(all.open), keysOf(all.closed), all.one?.n] })
+  const reader = (response.body as ReadableStream<Uint8Array>).getReader()
+  const next = async (): Promise<string | undefined> => reader.read().then(({ value }) => value && text(value))
+  assert.equal(await next(), 'data: ["0","1",null]\n\n')
+  assert.equal((await Promise.all([next(), tickets.delete('1')]))[0], 'data: ["0","",null]\n\n')
+  assert.equal(await next(), ':\n\n')
+  const last = next()
+  sources.one.close()
+  assert.equal(await last, undefined)
+  assert.doesNotMatch(
+    (await callsOf(async () => fill(ann, 7).then(async () => simulation.sleep(500)))).join(),
+    /QueryIndex/,
+  )
+  assert.throws(() => eventStream({ open } as never), { code: 'invalid-request' })
+})
+
+clusterTest('an event stream that is never read closes its source', async ({ simulation, clients: [ann], callsOf }) => {
+  const { tickets, open } = deskOf(ann)
+  eventStream(open.follow())
+  const reader = (eventStream(tickets.follow('0')).body as ReadableStream<Uint8Array>).getReader()
+  await reader.read()
+  await simulation.sleep(70_000)
+  assert.equal(text((await reader.read()).value ?? assert.fail()), ':\n\n', 'a followed key has heartbeats')
+  assert.doesNotMatch(
+    (await callsOf(async () => fill(ann, 1).then(async () => simulation.sleep(500)))).join(),
+    /QueryIndex/,
+  )
+  await reader.cancel()
+})
