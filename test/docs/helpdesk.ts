@@ -61,6 +61,7 @@ async function setUp(t: TestContext) {
 async function submit(page: Page, subject: string): Promise<void> {
   await page.getByRole('link', { name: 'Help desk' }).click()
   await page.getByLabel('Subject').fill(subject)
+  await page.getByLabel('hardware').check()
   await page.getByLabel('Attachment').setInputFiles(ATTACHMENT)
   await page.getByRole('button', { name: 'Submit' }).click()
 }
@@ -74,6 +75,11 @@ async function assertTicket(page: Page, reply: string): Promise<void> {
 
 const listed = async (page: Page, subject: string, status: string): Promise<void> =>
   page.getByRole('listitem').filter({ hasText: subject }).getByText(status, { exact: true }).waitFor()
+
+async function counted(page: Page, counts: Readonly<Record<string, number>>): Promise<void> {
+  for (const [list, count] of Object.entries(counts))
+    await page.getByRole('link', { name: `${list} ${count}`, exact: true }).waitFor()
+}
 
 const untilReady = async (app: Application, port: number): Promise<void> =>
   app.until('it is ready', async () => (await isListening(port)) && (await fetch(`http://127.0.0.1:${port}/ready`)).ok)
@@ -95,6 +101,9 @@ test('the help desk in development: a dynamic route, a seed script and an edit',
   await assertTicket(page, 'Thank you for reporting “<b>Printer</b>”')
   await complete('seed.ts')
   await listed(list, 'The export stops', 'review')
+  await counted(list, { all: 3, new: 0, review: 3, '#billing': 1, '#hardware': 1 })
+  await list.getByRole('link', { name: '#hardware' }).click()
+  await list.getByText('The export stops').waitFor({ state: 'detached' })
   edit()
   const edited = await visit()
   await submit(edited, 'Scanner')
@@ -126,8 +135,8 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   await misplaced.prints('which the next build deletes')
   await misplaced.kill()
   const [list, page] = [await visit(), await visit()]
-  await submit(page, 'Printer')
-  await assertTicket(page, 'Thank you for reporting “Printer”')
+  await submit(page, 'Printer jams on page two')
+  await assertTicket(page, 'Thank you for reporting “Printer jams on page two”')
 
   edit()
   const image = await build()
@@ -141,12 +150,10 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   for (const subject of ['The invoice', 'The export']) await listed(list, subject, 'review')
   assert.equal(`${old.output}${next.output}`.match(/drafting a reply to "The/g)?.length, 2, 'a job was interrupted')
   const deployed = await visit()
-  await submit(deployed, 'Scanner')
-  await assertTicket(deployed, 'Many thanks for reporting “Scanner”')
+  await submit(deployed, 'Scanner is not found')
+  await assertTicket(deployed, 'Many thanks for reporting “Scanner is not found”')
   await listed(list, 'Scanner', 'review')
   for (const shown of [list, deployed]) assert.deepEqual(await accessibilityProblems(shown), [])
-  const pictures = process.env['SKEIN_PICTURES']
-  if (pictures) await list.screenshot({ path: join(pictures, 'helpdesk.png') })
 
   await complete('node_modules/.bin/skein', 'backup', 'create', 'backup', '--all-spaces', '--files')
   await assertStops(next)
@@ -160,12 +167,16 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster')
   await untilReady(restored, target)
   const again = await visit('/tickets/1')
-  await assertTicket(again, 'Thank you for reporting “Printer”')
+  await assertTicket(again, 'Thank you for reporting “Printer jams on page two”')
   // This run has waited through the deploy and the restore.
   await again.getByRole('button', { name: 'Approve' }).click()
   await listed(list, 'Printer', 'answered')
-  await submit(again, 'Keyboard')
-  await assertTicket(again, 'Many thanks for reporting “Keyboard”')
+  await submit(again, 'Keyboard repeats every letter')
+  await assertTicket(again, 'Many thanks for reporting “Keyboard repeats every letter”')
   await listed(list, 'Keyboard', 'escalated')
   await list.getByText('95 credits left').waitFor()
+  await counted(list, { all: 5, new: 0, review: 3, answered: 1, escalated: 1, '#bug': 1, '#hardware': 3 })
+  const pictures = process.env['SKEIN_PICTURES']
+  await list.setViewportSize({ width: 1_080, height: 510 })
+  if (pictures) await list.screenshot({ path: join(pictures, 'helpdesk.png') })
 })

@@ -1,5 +1,6 @@
 'use server'
 import { redirect } from 'next/navigation'
+import { TAGS } from '../lib/store.ts'
 import { createTicket, decide } from '../lib/tickets.ts'
 
 function textOf(form: FormData, name: string, maxLength: number): string {
@@ -12,7 +13,9 @@ function textOf(form: FormData, name: string, maxLength: number): string {
 export async function submitTicket(form: FormData): Promise<void> {
   const file = form.get('attachment')
   const attachment = file instanceof File && file.size > 0 ? file : undefined
-  redirect(`/tickets/${await createTicket(textOf(form, 'subject', 200), textOf(form, 'message', 20_000), attachment)}`)
+  const tags = TAGS.filter((tag) => form.getAll('tags').includes(tag))
+  const id = await createTicket(textOf(form, 'subject', 200), textOf(form, 'message', 20_000), tags, attachment)
+  redirect(`/tickets/${id}`)
 }
 
 export async function submitVerdict(form: FormData): Promise<void> {

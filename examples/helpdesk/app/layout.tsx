@@ -1,6 +1,5 @@
 import Link from 'next/link'
 import type { ReactNode } from 'react'
-import { Live } from './live.tsx'
 import './style.css'
 
 export const metadata = { title: 'Help desk', icons: 'data:,' }
@@ -11,7 +10,6 @@ export default function Layout({ children }: { children: ReactNode }): ReactNode
       <body>
         <header>
           <Link href="/">Help desk</Link>
-          <Live />
         </header>
         <main>{children}</main>
       </body>

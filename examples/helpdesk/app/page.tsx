@@ -1,25 +1,42 @@
 import Link from 'next/link'
-import { connection } from 'next/server'
+import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
-import { account, FREE_CREDITS, tickets } from '../lib/store.ts'
+import { listsFor } from '../lib/lists.ts'
+import { account, FREE_CREDITS, TAGS } from '../lib/store.ts'
 import { submitTicket } from './actions.ts'
+import { Live } from './live.tsx'
 
-export default async function Tickets(): Promise<ReactNode> {
-  await connection() // no prerendering: a build has no store
-  const newestFirst = (await tickets.scan().all()).toSorted((a, b) => b.value.createdMs - a.value.createdMs)
+type Props = { searchParams: Promise<{ list?: string; after?: string }> }
+
+export default async function Tickets({ searchParams }: Props): Promise<ReactNode> {
+  const { list = 'all', after = '' } = await searchParams
+  const pages = await Promise.all(
+    listsFor(list, after).map(async ({ name, query, options }) => ({ name, ...(await query.page(options)) })),
+  )
+  const { entries, next } = pages.find(({ name }) => name === list) ?? notFound()
   const credits = (await account.get('credits'))?.value ?? FREE_CREDITS
   return (
     <>
+      <nav>
+        {pages.map(({ name, count }) => (
+          <Link key={name} href={{ query: { list: name } }} aria-current={name === list}>
+            {name} <span>{count}</span>
+          </Link>
+        ))}
+      </nav>
       <section>
+        <Live source={`/live?${new URLSearchParams({ list, after })}`} />
         <h1>Tickets</h1>
         <ul>
-          {newestFirst.map(({ key, value }) => (
+          {entries.map(({ key, value }) => (
             <li key={key}>
               <Link href={`/tickets/${key}`}>{value.subject}</Link>
+              <small>{value.tags.map((tag) => `#${tag}`).join(' ')}</small>
               <span className={`status ${value.status}`}>{value.status}</span>
             </li>
           ))}
         </ul>
+        {next && <Link href={{ query: { list, after: next } }}>Older</Link>}
       </section>
       <form action={submitTicket}>
         <h2>New ticket</h2>
@@ -27,8 +44,15 @@ export default async function Tickets(): Promise<ReactNode> {
           Subject <input name="subject" required maxLength={200} />
         </label>
         <label>
-          Message <textarea name="message" rows={4} maxLength={10_000} />
+          Message <textarea name="message" rows={2} maxLength={10_000} />
         </label>
+        <fieldset aria-label="Tags">
+          {TAGS.map((tag) => (
+            <label key={tag}>
+              <input name="tags" type="checkbox" value={tag} /> {tag}
+            </label>
+          ))}
+        </fieldset>
         <label>
           Attachment <input name="attachment" type="file" />
         </label>

@@ -2,10 +2,14 @@
 import { Skein } from 'skein'
 import { answerTicket } from './workflow.ts'
 
+export const STATUSES = ['new', 'review', 'answered', 'escalated'] as const
+export const TAGS = ['billing', 'bug', 'hardware'] as const
+
 export type Ticket = {
   subject: string
   message: string
-  status: 'new' | 'review' | 'answered' | 'escalated'
+  status: (typeof STATUSES)[number]
+  tags: (typeof TAGS)[number][]
   createdMs: number
   attachment?: string
   reply?: string

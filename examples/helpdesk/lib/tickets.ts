@@ -1,7 +1,12 @@
 /** The changes that pages and scripts make. */
 import { attachments, replies, skein, tickets, verdicts, type Ticket, type Verdict } from './store.ts'
 
-export async function createTicket(subject: string, message: string, file?: File): Promise<string> {
+export async function createTicket(
+  subject: string,
+  message: string,
+  tags: Ticket['tags'],
+  file?: File,
+): Promise<string> {
   const id = String(await skein.client.counter('ticket-ids').add())
   // The object comes first, so that no ticket refers to a missing one.
   if (file !== undefined) await attachments.put(id, file)
@@ -9,6 +14,7 @@ export async function createTicket(subject: string, message: string, file?: File
     subject,
     message,
     status: 'new',
+    tags,
     createdMs: Date.now(),
     ...(file && { attachment: file.name }),
   }

@@ -2,12 +2,14 @@ import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
 import { tickets } from '../../../lib/store.ts'
 import { submitVerdict } from '../../actions.ts'
+import { Live } from '../../live.tsx'
 
 export default async function TicketPage({ params }: { params: Promise<{ id: string }> }): Promise<ReactNode> {
   const { id } = await params
   const ticket = (await tickets.get(id))?.value ?? notFound()
   return (
     <section>
+      <Live source={`/tickets/${id}/live`} />
       <h1>{ticket.subject}</h1>
       <span className={`status ${ticket.status}`}>{ticket.status}</span>
       <p>{ticket.message}</p>
