@@ -26,6 +26,8 @@ import { createCoordination, type CoordinationCalls } from './coordination-calls
 import { createJobWaits } from './queue/dispatch/await-job.ts'
 import { createHasQueue } from './queue/has-queue.ts'
 import type { ObservedRevision } from './queue/producer/push.ts'
+import { revisionAt } from './keys/history.ts'
+import type { Interval } from './bytes.ts'
 import { createIndexHost, type IndexHost } from './keys/indexes/declare-index.ts'
 import { attachInternals, type Persist } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
@@ -183,6 +185,7 @@ function createViewContext(
   const store = {
     ...storeOf(clientOf, inOwnSpace.space),
     comparesCounts: async (limits?: CallOptions) => indexes.requests.isSupported(limits),
+    revisionAt: async (timeMs: number, keys: Interval) => revisionAt(calls.call, timeMs, keys),
   }
   const transactions = transactHostOf(calls, closed, inOwnSpace, store)
   const deferredWrites = new DeferredWrites(transactions)

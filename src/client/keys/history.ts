@@ -104,6 +104,11 @@ export async function readBounds(
   return { revisionThen, oldestRevision, oldestMs: oldestMs === 0 ? undefined : oldestMs, newestRevision }
 }
 
+/** The last revision made by a time. 0 means too long ago. */
+export async function revisionAt(call: Call, timeMs: number, keys: Interval): Promise<number> {
+  return (await readBounds(call, { ...keys, since: new Date(timeMs) })).revisionThen
+}
+
 /** Asks for the space's size after `addedBytes` of writes. `quotaBytes` is 0 if there is no quota, or no answer. */
 export async function forecastQuota(
   call: Call,

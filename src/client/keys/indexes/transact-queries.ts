@@ -66,6 +66,7 @@ export async function readQuery(
   const covered = last === undefined ? interval : entriesThrough(interval, last.entry, reverse)
   const count = storedEntries.filter((entry) => hasEntry(covered, entry)).length
   guard(reads, plan, { ...covered, count, revision: page.revision })
+  for (const { kv } of found) reads.newestQueried = Math.max(reads.newestQueried, kv.modRevision ?? 0)
   return found.map(({ kv }) => kv)
 }
 

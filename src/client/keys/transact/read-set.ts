@@ -37,6 +37,8 @@ export class ReadSet {
   /** The single keys that the function has got, by key in Latin-1. */
   readonly keys: Map<string, KeyState> = new Map()
   readonly ranges: RangeRead[] = []
+  /** The newest revision among the records that queries have returned. */
+  newestQueried = 0
   /** Voids the run, even if the function has caught it. */
   outage: SkeinError | undefined
   readonly #store: Store
@@ -47,11 +49,13 @@ export class ReadSet {
   readonly #readBatched = createBatcher(async (keys: readonly Uint8Array[]) => this.#read(keys), MAX_TXN_ITEMS)
   #prefetched: Promise<ReadonlyMap<string, KeyState>> | undefined
   #firstRequest: Promise<unknown> | undefined
-  #revision = 0
+  #revision: number
   #requests = 0
   #hasAssumed = false
 
-  constructor(store: Store, deadline: Deadline, hint: Hint) {
+  /** With `revision` 0, the first response chooses it. */
+  constructor(store: Store, deadline: Deadline, hint: Hint, revision: number = 0) {
+    this.#revision = revision
     this.#store = store
     this.#deadline = deadline
     this.#hint = hint

@@ -19,6 +19,8 @@ export type Proposal<R> = {
   readonly result: R
   /** Whether the reads have held at one instant, even if the compares fail. */
   readonly isSnapshot?: boolean
+  /** The newest revision among the records that queries have returned. */
+  readonly newestQueried?: number
   /** Lets the client's other transactions pass a commit that has to wait. */
   readonly releaseLocks?: () => void
   /** Undefined if the client's defaults will do. */
@@ -38,6 +40,8 @@ export type Store = {
   readonly checkReads?: (intervals: readonly Interval[]) => void
   /** Whether the servers can compare a range's count. */
   readonly comparesCounts?: (limits: CallOptions | undefined) => Promise<boolean>
+  /** The last revision made by a time, or 0 if that is unknown. The user must be permitted to read `keys`. */
+  readonly revisionAt?: (timeMs: number, keys: Interval) => Promise<number>
   /** Reads up to `MAX_TXN_ITEMS` keys at one instant: at `revision`, or now if that is 0. */
   readonly read: (
     keys: readonly Uint8Array[],

@@ -159,7 +159,11 @@ class RetryLoop<R> {
     const compares = reads.compares().map((compare) => ({ compare, space }))
     const limits = this.#deadline.limits()
     const proposal = { compares, operations, result: outcome.result, isSnapshot: reads.isSnapshot(), limits }
-    return this.#commit(run, { ...proposal, releaseLocks: () => this.#locks.release() })
+    return this.#commit(run, {
+      ...proposal,
+      newestQueried: reads.newestQueried,
+      releaseLocks: () => this.#locks.release(),
+    })
   }
 
   /** If the run is stale by then, resolves with a hint for the next. */

@@ -120,7 +120,7 @@ async function runCheck(
   const commit = async (through: Execution, proposal: Proposal<unknown>): Promise<StepCommit | undefined> => {
     commits++
     const wasNotWoken = record.state === 'waiting' && attempt.claim.about?.value.suspension?.isWakeable === true
-    const written = await commitCheck(through, proposal, deadlineMs)
+    const written = await commitCheck(through, check, proposal, deadlineMs)
     if (isLast && wasNotWoken && given.journal.get(name)?.state === 'completed')
       warnUnlessPolling('found its event only at the timeout: commit queue.op.wake(id) with the event')
     return written
@@ -151,12 +151,13 @@ async function runCheck(
 /** Without writes, a snapshot is as good as the latest state. Comparing a busy key would never succeed. */
 async function commitCheck(
   execution: Execution,
+  check: TransactionFunction<unknown>,
   proposal: Proposal<unknown>,
   deadlineMs: number,
 ): Promise<StepCommit | undefined> {
   const { compares, operations, result, isSnapshot } = proposal
   const readOnly = isSnapshot === true ? NO_EFFECTS : { compares, operations: [] }
-  const occurrence = result === undefined ? undefined : await occurrenceOf(execution, compares)
+  const occurrence = result === undefined ? undefined : await occurrenceOf(execution, check, proposal)
   if (occurrence === undefined || occurrence.atMs >= deadlineMs) {
     const timedOut = { ...completedRecord(execution, undefined), state: 'timed-out' } as const
     return execution.commit(timedOut, readOnly, { atMs: deadlineMs, revision: 0 })
