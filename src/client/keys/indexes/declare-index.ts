@@ -17,7 +17,8 @@ import {
 } from './conditions.ts'
 import { IndexRequests, type IndexRead, type IndexResult } from './index-requests.ts'
 import { LiveQueries, type LiveHost } from './live-queries.ts'
-import { checkDefaults, DeclaredIndexes } from './record-checks.ts'
+import { checkStored, DeclaredIndexes } from './record-checks.ts'
+import { SchemaAudits, type SchemaAudit } from './schema-audit.ts'
 import { subscribe } from './subscription.ts'
 import { withQueryParts } from './transact-queries.ts'
 import type { Index, Page, PageOptions, Query } from './types.ts'
@@ -27,14 +28,12 @@ export type IndexHost = {
   readonly requests: IndexRequests
   readonly live: LiveQueries
   readonly declared: DeclaredIndexes
+  readonly audits: SchemaAudits
 }
 
 export function createIndexHost(call: Call, host: LiveHost, deferredWrites: DeferredWrites): IndexHost {
-  return {
-    requests: new IndexRequests(call, host, deferredWrites),
-    live: new LiveQueries(host),
-    declared: new DeclaredIndexes(),
-  }
+  const requests = new IndexRequests(call, host, deferredWrites)
+  return { requests, live: new LiveQueries(host), declared: new DeclaredIndexes(), audits: new SchemaAudits(requests) }
 }
 
 type IndexedView<T> = { readonly view: object; readonly codec: Codec<T>; readonly prefix: Uint8Array }
@@ -55,12 +54,14 @@ export function declareIndex<T, Fields extends readonly string[]>(
   const definition = { prefix, fields: [...fields] }
   const layout = layoutOfIndex(definition)
   host.declared.add({ definition, layout })
+  const audit = host.audits.of({ definition, layout }, codec)
   return {
     where: (conditions) =>
-      createQuery(host, indexed, planQuery(definition, layout, conditions === undefined ? {} : conditions)),
+      createQuery(host, indexed, planQuery(definition, layout, conditions === undefined ? {} : conditions), audit),
     async build(options = {}) {
       checkOptionNames('index.build', options, CALL_OPTIONS)
-      return host.declared.observe({ definition, layout }, host.requests.build(definition, options))
+      await host.declared.observe({ definition, layout }, host.requests.build(definition, options))
+      await audit?.complete(options)
     },
     async drop(options = {}) {
       checkOptionNames('index.drop', options, CALL_OPTIONS)
@@ -74,21 +75,27 @@ function createQuery<T>(
   { requests, live, declared }: IndexHost,
   { view, codec, prefix }: IndexedView<T>,
   plan: QueryPlan,
+  audit: SchemaAudit | undefined,
 ): Query<T> {
   const withIncomplete = hasSchema(codec)
   const readOf = (options: PageOptions): IndexRead => {
     const shape = shapeOf(options)
     return { ...shape, ...intervalAfter(plan, options.after, shape.reverse), withIncomplete, revision: 0 }
   }
-  const send = async (read: IndexRead, limits?: CallOptions): Promise<IndexResult> => {
+  const readPage = async (read: IndexRead, limits?: CallOptions): Promise<IndexResult> => {
     const isWhole = read.from === plan.interval.from && read.to === plan.interval.to
     if (isWhole || !read.withCount) return declared.observe(plan, requests.query(plan.definition, read, limits))
     // The count includes the earlier pages.
     const { count, revision } = await requests.query(plan.definition, { ...read, ...plan.interval, limit: 0 }, limits)
     return { ...(await requests.query(plan.definition, { ...read, withCount: false, revision }, limits)), count }
   }
+  const send = async (read: IndexRead, limits?: CallOptions): Promise<IndexResult> => {
+    const result = await readPage(read, limits)
+    await audit?.advance(limits)
+    return result
+  }
   const pageOf = ({ withCount }: IndexRead, { kvs, more, count, revision, incomplete }: IndexResult): Page<T> => {
-    checkDefaults(plan, codec, incomplete)
+    checkStored(plan, codec, incomplete)
     const last = more ? kvs.at(-1) : undefined
     const entries = kvs.map((kv) => entryOf(codec, prefix.length, kv))
     return { entries, next: last && cursorAt(plan, last), ...(withCount && { count }), revision }
@@ -133,7 +140,7 @@ function createQuery<T>(
     plan,
     async read(read, limits) {
       const result = await send({ ...read, withIncomplete }, limits)
-      checkDefaults(plan, codec, result.incomplete)
+      checkStored(plan, codec, result.incomplete)
       return result
     },
   })

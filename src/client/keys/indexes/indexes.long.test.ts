@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { z } from 'zod'
 import { enableAuth, ROOT } from '../../../lab/scenarios/mixed/users.ts'
-import { codecs, connectClient, type Tx } from '../../index.ts'
+import { codecs, connectClient, type Client, type Tx } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { deskOf, fill, keysOf } from './tickets.testkit.ts'
 
@@ -337,3 +337,36 @@ clusterTest('of two events that queries find, the earlier wins', async ({ client
   assert.equal(await queue.result('one', { timeoutMs: 5_000 }), 'closed')
   await worker.stop()
 })
+
+clusterTest(
+  'a client checks every stored record against its schema, once',
+  async ({ clients: [ann, bob], callsOf }) => {
+    const schema = z.object({
+      email: z.string().toLowerCase(),
+      tags: z.array(z.number()),
+      team: z.object({ plan: z.string().default('free') }).optional(),
+    })
+    const raw = ann.with({ prefix: 'u/' })
+    const usersOf = (client: Client) => client.with({ prefix: 'u/', codec: codecs.json(schema) })
+    await ann.writeMany(Array.from({ length: 400 }, (_, n) => raw.op.put(`${n}`, { email: `${n}`, tags: [1, 2, 3] })))
+    await raw.put('team', { email: 'team', tags: [], team: {} })
+    await raw.put('upper', { email: 'Zoe', tags: [3] })
+    const users = usersOf(bob)
+    // The first records without a plan have no team, and so no default.
+    const free = users.index(['team.plan']).where({ 'team.plan': 'free' })
+    await assert.rejects(free.count(), /would miss records such as "u\/team"/)
+    await users.update('team', (user) => user)
+    assert.equal(await free.count(), 1)
+
+    // Its entry is the last of 1,201.
+    const byEmail = users.index(['tags[]', 'email'])
+    const zoe = byEmail.where({ tags: 3, email: 'zoe' })
+    const changed = /"u\/upper", whose email the schema changes/
+    await assert.rejects(usersOf(ann).index(['tags[]', 'email']).build(), changed)
+    for (let queries = 0; queries < 3; queries++) await zoe.count()
+    for (let queries = 0; queries < 2; queries++) await assert.rejects(zoe.count(), changed)
+    await users.update('upper', (user) => user)
+    assert.equal(await zoe.count(), 1)
+    assert.equal((await callsOf(async () => users.index(['tags[]', 'email']).where({ tags: 1 }).first())).length, 1)
+  },
+)

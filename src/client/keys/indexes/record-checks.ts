@@ -14,7 +14,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { hasSchema, type Codec } from '../../codec.ts'
 
-type Declared = { readonly definition: IndexDefinition; readonly layout: IndexLayout }
+export type Declared = { readonly definition: IndexDefinition; readonly layout: IndexLayout }
 
 /** More than a space can have. An application may declare indexes that it never uses. */
 const MAX_DECLARED = 256
@@ -61,18 +61,20 @@ export class DeclaredIndexes {
   }
 }
 
-/** Throws if the schema fills in an indexed field that one of these records lacks: queries would miss that record. */
-export function checkDefaults<T>(
-  { definition, layout }: Declared,
-  codec: Codec<T>,
-  records: readonly KeyValue[],
-): void {
+/** Throws if the schema defaults or changes an indexed field of one of these records: queries would miss that record. */
+export function checkStored<T>({ definition, layout }: Declared, codec: Codec<T>, records: readonly KeyValue[]): void {
   for (const { key, value } of records) {
     const [stored, output] = [parseIndexedRecord(value), outputOf(codec, value)]
-    const filled = layout.paths.find((path) => fieldOf(stored, path) === undefined && isChanged(path, stored, output))
-    if (filled === undefined) continue
-    const message = `${describeIndex(definition)} would miss records such as ${quoted(key)}, whose ${filled.name} is not stored, but a default of the schema`
-    throw misleading(key, message, 'Store the field in all records: view.update(key, (value) => value) does that.')
+    const changed = layout.paths.find((path) => isChanged(path, stored, output))
+    if (changed === undefined) continue
+    const why =
+      fieldOf(stored, changed) === undefined ? 'is not stored, but a default of the schema' : 'the schema changes'
+    const message = `${describeIndex(definition)} would miss records such as ${quoted(key)}, whose ${changed.name} ${why}`
+    throw misleading(
+      key,
+      message,
+      'Store the schema’s output in all records: view.update(key, (value) => value) does that.',
+    )
   }
 }
 

@@ -107,7 +107,7 @@ export interface Query<T> {
 export interface Index<T, Fields extends readonly string[] = readonly string[]> {
   /** Returns a query, without a request. Throws `invalid-request` for conditions that the index cannot answer. */
   where(conditions?: IndexConditions<T, Fields>): Query<T>
-  /** Creates the index, or restarts a failed or dropped one, and waits until it is ready: by default without a limit. */
+  /** Creates the index, or restarts a failed or dropped one, and waits until it is ready: by default without a limit. With a schema, it also checks all records. */
   build(options?: CallOptions): Promise<void>
   /** Removes the index, and no record. Its queries then reject until `build` is called. */
   drop(options?: CallOptions): Promise<void>

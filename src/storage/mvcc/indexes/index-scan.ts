@@ -5,7 +5,6 @@
 import { concatBytes, err, failure, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import {
-  ALL_ENTRIES,
   describeIndex,
   entriesAfter,
   entriesOfRecord,
@@ -45,7 +44,7 @@ export class IndexScan {
     this.#reverse = reverse
     // The engine limits its keys. No entry sorts between a longer bound and this much of it.
     const fitted = (bound: string): string => bound.slice(0, MAX_ENTRY_BYTES + 1)
-    this.#rest = { from: from < ALL_ENTRIES.from ? ALL_ENTRIES.from : fitted(from), to: fitted(to) }
+    this.#rest = { from: fitted(from), to: fitted(to) }
   }
 
   isDone(): boolean {
