@@ -59,6 +59,7 @@ export class Write {
   /** Whether the marker that lets recovery roll back this write after a crash has been stored in the engine. */
   #isMarked = false
   #pairs = 0
+  #comparedEntries = 0
   #responseBytes = 0
   /** Builds the response of the range operation in progress. */
   #collector: RangeCollector | undefined
@@ -144,7 +145,8 @@ export class Write {
 
   /** Call before the first change. Undefined if the compare names no index. */
   compareIndex(compare: Compare): Work<Result<boolean> | undefined> {
-    const comparing = { revision: this.#before, isLogged: this.#isLogged, slice: this.#slice }
+    const addCompared = (count: number): number => (this.#comparedEntries += count)
+    const comparing = { revision: this.#before, isLogged: this.#isLogged, slice: this.#slice, addCompared }
     return indexCompareHolds(this.#parts.indexes, compare, comparing)
   }
 

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { z } from 'zod'
 import { enableAuth, ROOT } from '../../../lab/scenarios/mixed/users.ts'
-import { codecs, connectClient, type Client, type Tx } from '../../index.ts'
+import { codecs, connectClient, type Client, type Query, type Tx } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
-import { deskOf, fill, keysOf } from './tickets.testkit.ts'
+import { deskOf, fill, keysOf, type Ticket } from './tickets.testkit.ts'
 
 const INVALID = { code: 'invalid-request' }
 
@@ -368,5 +368,47 @@ clusterTest(
     await users.update('upper', (user) => user)
     assert.equal(await zoe.count(), 1)
     assert.equal((await callsOf(async () => users.index(['tags[]', 'email']).where({ tags: 1 }).first())).length, 1)
+  },
+)
+
+clusterTest('the limit of compared entries applies to each commit, even among others', async ({ clients: [ann] }) => {
+  await fill(ann, 5_200)
+  const { tickets, byStatus, open } = deskOf(ann)
+  const queries = [open, byStatus.where({ status: 'closed' }), byStatus.where()]
+  await byStatus.build()
+  const counting = (key: string, counted: readonly Query<Ticket>[]) => async (tx: Tx) =>
+    tx.do(ann.with({}).op.put(key, await Promise.all(counted.map(async (query) => tx.count(query)))))
+  await assert.rejects(ann.transact(counting('all', queries)), {
+    ...INVALID,
+    message: /10000 records together, not 10400/,
+  })
+  const twice = [byStatus.where(), byStatus.where()]
+  // These are coalesced into one request, as are the completions of jobs.
+  await Promise.all(['a', 'b', 'c'].map(async (key) => ann.transact(counting(key, twice))))
+  const queue = ann.queue<number, unknown>('q')
+  for (const id of ['d', 'e', 'f']) await queue.push(1, { id, keepResult: '1h', attempts: 1 })
+  const worker = queue.work(async (job) => job.transact(counting(job.id, twice)), { concurrency: 3 })
+  for (const id of ['d', 'e', 'f']) await queue.result(id, { timeoutMs: 5_000 })
+  await worker.stop()
+  assert.equal(await ann.transact(async (tx) => tx.count(tickets)), 5_200)
+})
+
+clusterTest(
+  'a commit runs again if the index of its query has stopped being maintained',
+  async ({ clients: [ann, bob] }) => {
+    await fill(ann, 2)
+    const { tickets, open } = deskOf(ann)
+    let runs = 0
+    const booking = ann.transact(async (tx) => {
+      const isFree = (await tx.count(deskOf(ann).byStatus.where({ status: 'open', n: 7 }))) === 0
+      if (runs++ === 0) {
+        await deskOf(bob).byStatus.drop()
+        await deskOf(bob).tickets.put('rival', { status: 'open', n: 7 })
+      }
+      if (isFree) tx.do(tickets.op.put('mine', { status: 'open', n: 7 }))
+    })
+    await assert.rejects(booking, { code: 'index-unavailable' })
+    assert.equal(await tickets.get('mine'), undefined)
+    await assert.rejects(open.count(), /was dropped/)
   },
 )

@@ -1,5 +1,5 @@
 /** Queries in transaction functions: they see the run's own writes, and each costs the commit one compare. */
-import { latin1 } from '../../../platform/base/index.ts'
+import { equalBytes, latin1 } from '../../../platform/base/index.ts'
 import type { Compare, KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval, IndexCompare } from '../../../protocol/wire/index.ts'
 import {
@@ -80,6 +80,9 @@ export async function countQuery(reads: ReadSet, { plan, read }: QueryParts): Pr
 
 function guard(reads: ReadSet, { definition, head }: QueryPlan, read: Omit<IndexCompare, 'definition'>): void {
   const keys = indexedKeys(definition.prefix)
-  const compare: Compare = { ...neverHolds(keys), index: INDEX_COMPARE.encode({ definition, ...read }) }
+  const index = INDEX_COMPARE.encode({ definition, ...read })
+  // A repeated query must not count twice towards the limit of compared entries.
+  if (reads.ranges.some(({ compare }) => compare?.index !== undefined && equalBytes(compare.index, index))) return
+  const compare: Compare = { ...neverHolds(keys), index }
   reads.ranges.push({ requested: keys, covered: keys, found: [], compare, lockName: nameOfIndex(definition) + head })
 }

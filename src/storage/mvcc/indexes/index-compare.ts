@@ -13,7 +13,13 @@ import { IndexScan } from './index-scan.ts'
 
 const CHUNK = 128
 
-type Comparing = { readonly revision: number; readonly isLogged: boolean; readonly slice: () => Slice }
+type Comparing = {
+  readonly revision: number
+  readonly isLogged: boolean
+  readonly slice: () => Slice
+  /** Adds to the entries that the whole request compares, and returns their number. */
+  readonly addCompared: (count: number) => number
+}
 
 /**
  * Undefined unless the compare names a built index, and has its keys, for which the caller was authorized. It is then
@@ -22,7 +28,7 @@ type Comparing = { readonly revision: number; readonly isLogged: boolean; readon
 export function* indexCompareHolds(
   indexes: FieldIndexes,
   compare: Compare,
-  { revision, isLogged, slice }: Comparing,
+  { revision, isLogged, slice, addCompared }: Comparing,
 ): Work<Result<boolean> | undefined> {
   const decoded = compare.index && INDEX_COMPARE.decode(compare.index)
   if (decoded?.ok !== true) return undefined
@@ -32,9 +38,10 @@ export function* indexCompareHolds(
   // An older version's restore keeps definitions, but builds none.
   if (index?.phase.type !== 'ready') return undefined
   if (!equalBytes(key, compare.key) || !equalBytes(rangeEnd, compare.rangeEnd)) return undefined
-  if (read.count > MAX_COMPARED_ENTRIES) {
-    const limit = `a query in a transaction that writes matches at most ${MAX_COMPARED_ENTRIES} records`
-    return err(failure('invalid-request', `${limit}, not ${read.count}: narrow it, or give it a limit`))
+  const compared = addCompared(read.count)
+  if (compared > MAX_COMPARED_ENTRIES) {
+    const limit = `the queries of a transaction that writes match at most ${MAX_COMPARED_ENTRIES} records together`
+    return err(failure('invalid-request', `${limit}, not ${compared}: narrow them, or give them limits`))
   }
   const scan = new IndexScan(indexes, index, read, revision, false)
   let count = 0
