@@ -229,7 +229,17 @@ export function createCore(world: World, given: ClientOptions): Core {
     ...createMemberCalls(call),
     ...createKeyCalls(call, { ttlLeases, foreignLeases }, views, () => client),
     undo: async (given) =>
-      undo({ call, client, cluster: calls.cluster, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
+      undo(
+        {
+          call,
+          client,
+          indexes: indexes.requests,
+          cluster: calls.cluster,
+          pinHistory: leases.pinHistory,
+          warn: warnThrottled,
+        },
+        given,
+      ),
     with: (view) => createView({ ...views, client }, scopeOf(view)),
     transact: async (body, given) => transact(transactions, body, given),
     indexes: indexes.requests.list,

@@ -39,7 +39,7 @@ export function crossShardHandlers(
     if (!session.ok) return rejectCall(call, session.error)
     const request = asLogged(requests, decoded.value)
     // Charged when the keys are locked, because a committed transaction must complete even in a full shard.
-    const costBytes = 'request' in request ? costOfTxn(request.request) : 0
+    const costBytes = 'request' in request ? costOfTxn(request.request, requests) : 0
     const write = {
       kind: 'crossShard',
       caller: call,

@@ -57,14 +57,14 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writing =
     <T extends object>(
       kind: WriteKind,
-      cost: (request: T) => number = costsNothing,
+      cost: (request: T, space: Requests) => number = costsNothing,
       /** Optional hook that delays the response to an applied write until the hook calls `answer`. */
       settle?: (request: T, response: () => void) => void,
     ): Use<T> =>
     (request, bytes, call) => {
       const refusal = checkRequestSize(bytes.length, request)
       if (refusal !== undefined) return rejectCall(call, refusal)
-      return write(kind, bytes, call, cost(request), (result) => {
+      return write(kind, bytes, call, cost(request, requests), (result) => {
         const respond = (): void => respondToWrite(call, result)
         if (result.ok && settle !== undefined) settle(request, respond)
         else respond()

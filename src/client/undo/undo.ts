@@ -19,10 +19,17 @@ import {
   SkeinError,
   utf8,
 } from '../../platform/base/index.ts'
-import { PIN_DURATION, pinLeaseId, type HistoryPin } from '../../protocol/wire/index.ts'
+import {
+  PIN_DURATION,
+  pinLeaseId,
+  sizeOfEntries,
+  type HistoryPin,
+  type IndexLayout,
+} from '../../protocol/wire/index.ts'
 import { keysOf } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { forecastQuota } from '../keys/history.ts'
+import type { IndexRequests } from '../keys/indexes/index-requests.ts'
 import { when } from '../keys/transaction.ts'
 import type { PinHistory } from '../leases/leases.ts'
 import { SETTINGS } from '../queue/key-layout.ts'
@@ -42,6 +49,7 @@ import { createWriter } from './writer.ts'
 export type UndoHost = {
   readonly call: Call
   readonly client: StoreCalls
+  readonly indexes: Pick<IndexRequests, 'maintained'>
   readonly cluster: Pick<KnownCluster, 'last'>
   readonly pinHistory: PinHistory
   readonly warn: Warn
@@ -93,7 +101,7 @@ function pinOf(options: UndoOptions, revision: number): HistoryPin {
 }
 
 async function revert(
-  { call, client, cluster }: UndoHost,
+  { call, client, cluster, indexes }: UndoHost,
   options: UndoOptions & { readonly dryRun: boolean },
   target: Target,
   each: CallOptions,
@@ -107,7 +115,8 @@ async function revert(
     if (isOtherCluster(clusterId, found)) throw new SkeinError(otherCluster('the undo', clusterId, found))
   }
   const snapshots = createSnapshots(client, keysOf(options), { old: revision, now: untilRevision }, each)
-  const { addedBytes, steps, restrictions, orderedQueues } = await measure(plan(snapshots, includeLeased))
+  const layouts = await indexes.maintained(keysOf(options).key, each)
+  const { addedBytes, steps, restrictions, orderedQueues } = await measure(plan(snapshots, includeLeased), layouts)
   if (addedBytes > 0) checkFit(await forecastQuota(call, options, { addedBytes, pinnedRevision: revision }), addedBytes)
   // A plan that is not kept reads the history again while it writes.
   if (addedBytes > 0 && !isPinned && steps === undefined)
@@ -213,7 +222,7 @@ type Measured = {
 }
 
 /** Estimates what the steps add to the space, and collects what is needed before the first write. */
-async function measure(all: AsyncIterable<UndoStep>): Promise<Measured> {
+async function measure(all: AsyncIterable<UndoStep>, indexes: readonly IndexLayout[]): Promise<Measured> {
   const restrictions: Write[] = []
   const orderedQueues = new Set<KeyName>()
   let steps: UndoStep[] | undefined = []
@@ -225,8 +234,13 @@ async function measure(all: AsyncIterable<UndoStep>): Promise<Measured> {
     if (step.type === 'skip') continue
     if (isRestriction(step)) restrictions.push(step)
     if (step.queue?.isOrdered === true) orderedQueues.add(step.queue.prefix)
-    for (const { key, old } of step.changes)
-      if (old !== undefined) addedBytes += KEY_COPIES * key.length + old.value.length + RECORD_OVERHEAD_BYTES
+    for (const { key, old, now } of step.changes) {
+      if (old === undefined) continue
+      addedBytes += KEY_COPIES * key.length + old.value.length + RECORD_OVERHEAD_BYTES
+      // Entries have no history, so those of the current value make room.
+      const freedBytes = now === undefined ? 0 : sizeOfEntries(indexes, key, now.value)
+      addedBytes += Math.max(0, sizeOfEntries(indexes, key, old.value) - freedBytes)
+    }
   }
   return { addedBytes, steps, restrictions, orderedQueues }
 }

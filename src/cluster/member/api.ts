@@ -90,6 +90,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
           frees: freesOf(write.caller.metadata.get(FREES_METADATA)),
         })
       }),
+    sizeOfEntries: (key, value) => replica.store.sizeOfEntries(key, value),
     forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),
     users,

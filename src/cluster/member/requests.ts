@@ -232,6 +232,8 @@ export interface Requests {
     keys: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
     revision: number,
   ): Uint8Array | undefined
+  /** Estimates what a put adds to the space's secondary indexes. */
+  readonly sizeOfEntries: (key: Uint8Array, value: Uint8Array) => number
   /** Predicts the space's size after writes that are made while its history is pinned. */
   forecastQuota(query: QuotaQuery, done: (forecast: QuotaForecast) => void): void
   /**

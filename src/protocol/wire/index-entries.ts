@@ -19,6 +19,8 @@ export type EntryInterval = { readonly from: string; readonly to: string }
 export type UnfitRecord = { readonly reason: string }
 
 export const MAX_ENTRY_BYTES = 1_900
+/** The start of an entry's engine key, and LMDB's node. */
+const ENTRY_OVERHEAD_BYTES = 20
 const MAX_FIELDS = 8
 const MAX_PATH_LENGTH = 200
 const MAX_PREFIX_BYTES = 900
@@ -158,6 +160,20 @@ export function entriesOfRecord(
     entries.push(entry)
   }
   return sizeBytes > MAX_BYTES_PER_RECORD ? { reason: `its entries exceed ${MAX_BYTES_PER_RECORD} bytes` } : entries
+}
+
+/** Estimates what a record's entries take in the engine, for the quota. */
+export function sizeOfEntries(indexes: readonly IndexLayout[], keyBytes: Uint8Array, value: Uint8Array): number {
+  if (indexes.length === 0) return 0
+  const key = latin1(keyBytes)
+  const covering = indexes.filter(({ prefix }) => key.startsWith(prefix))
+  const record = covering.length === 0 ? undefined : parseIndexedRecord(value)
+  let sizeBytes = 0
+  for (const index of covering) {
+    const entries = entriesOfRecord(index, key, record)
+    if (!('reason' in entries)) for (const entry of entries) sizeBytes += ENTRY_OVERHEAD_BYTES + entry.length
+  }
+  return sizeBytes
 }
 
 function encodeElements(array: unknown): readonly string[] | undefined {

@@ -139,6 +139,8 @@ export interface MvccStore {
   >
   /** The secondary indexes, including failed and dropped ones. */
   indexes(): readonly IndexRecord[]
+  /** Estimates what a put would add to them. */
+  sizeOfEntries(key: Uint8Array, value: Uint8Array): number
   /** Compares them with the keys, and describes the first mismatch. */
   checkIndexes(): Work<string | undefined>
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
@@ -256,6 +258,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     indexes: () => state.indexes.all(),
+    sizeOfEntries: (key, value) => state.indexes.sizeOfEntries(key, value),
     checkIndexes: () => checkIndexes(state.indexes),
     read(request) {
       if ('indexCall' in request) return new IndexCursor(state.indexes, state, request)

@@ -1,7 +1,13 @@
 /** The requests of indexes. A query creates its index if that is missing, and waits for the build. */
 import { EMPTY, failure, fromLatin1, jitteredBackoffMs, SkeinError, text } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS } from '../../../protocol/etcd/index.ts'
-import type { EntryInterval, IndexDefinition, IndexRecord, IndexResponse } from '../../../protocol/wire/index.ts'
+import type {
+  EntryInterval,
+  IndexDefinition,
+  IndexLayout,
+  IndexRecord,
+  IndexResponse,
+} from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
   INDEX_COMMAND,
@@ -10,6 +16,7 @@ import {
   INDEX_REQUEST,
   INDEX_RESPONSE,
   indexedKeys,
+  layoutOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { toBytes } from '../../bytes.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
@@ -96,9 +103,23 @@ export class IndexRequests {
     await this.#send(INDEX_PATHS.change, INDEX_COMMAND.encode({ type, definition }), options)
   }
 
-  readonly list: IndexCalls['indexes'] = async ({ prefix = '', ...options } = {}) => {
-    const request = { ...NOTHING, prefix: toBytes('the prefix', prefix), fields: [], from: EMPTY, to: EMPTY }
-    return recordsIn(await this.#send(INDEX_PATHS.list, INDEX_REQUEST.encode(request), options)).map(statusOf)
+  readonly list: IndexCalls['indexes'] = async ({ prefix = '', ...options } = {}) =>
+    (await this.#listRecords(toBytes('the prefix', prefix), options)).map(statusOf)
+
+  /** The indexes that writes under a prefix maintain, as far as the servers and the user's permissions tell. */
+  async maintained(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexLayout[]> {
+    // An index may have a shorter prefix, which the user need not be permitted to read.
+    for (const listed of [EMPTY, prefix]) {
+      try {
+        const records = await this.#listRecords(listed, options)
+        const active = records.filter(({ phase }) => phase.type === 'ready' || phase.type === 'building')
+        return active.map(({ definition }) => layoutOfIndex(definition))
+      } catch (error) {
+        if (!(error instanceof SkeinError) || !['unimplemented', 'permission-denied'].includes(error.code)) throw error
+        if (error.code === 'unimplemented') break
+      }
+    }
+    return []
   }
 
   /** Whether the cluster has the feature level of indexes. */
@@ -112,6 +133,11 @@ export class IndexRequests {
       },
     )
     return this.#isSupported
+  }
+
+  async #listRecords(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexRecord[]> {
+    const request = { ...NOTHING, prefix, fields: [], from: EMPTY, to: EMPTY }
+    return recordsIn(await this.#send(INDEX_PATHS.list, INDEX_REQUEST.encode(request), options))
   }
 
   async #create(definition: IndexDefinition, options: CallOptions | undefined): Promise<void> {

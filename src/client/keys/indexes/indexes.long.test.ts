@@ -412,3 +412,34 @@ clusterTest(
     await assert.rejects(open.count(), /was dropped/)
   },
 )
+
+clusterTest(
+  'the quota counts the entries of a write and of an undo beforehand',
+  async ({ simulation, clients: [ann] }) => {
+    const notes = ann.with({ prefix: 'n/' })
+    const byWord = notes.index(['words[]', 'title'])
+    // 400 bytes, with 13,000 of entries.
+    const note = { words: Array.from({ length: 100 }, (_, i) => i), title: 'x'.repeat(100) }
+    const puts = Array.from({ length: 100 }, (_, n) => notes.op.put(`${n}`, note))
+    const { revision } = await ann
+      .txn()
+      .do(...puts)
+      .commit()
+    await notes.deleteRange({})
+    await byWord.build()
+    await assert.rejects(ann.undo({ prefix: 'n/', revision }), {
+      code: 'quota-exceeded',
+      message: /nothing was reverted/,
+    })
+    await assert.rejects(
+      ann
+        .txn()
+        .do(...puts)
+        .commit({ timeoutMs: 60_000 }),
+      { code: 'quota-exceeded' },
+    )
+    await simulation.sleep(1_000)
+    assert.equal(await byWord.where({ words: 1 }).count(), 0)
+  },
+  { quotaBytes: 1_000_000 },
+)

@@ -96,6 +96,7 @@ const WITHOUT_KEYS = {
   leases: { keepAlive: refuse, timeToLive: refuse, list: refuse },
   minLeaseTtl: 0,
   timeOfChanges: () => NO_REPLICA,
+  sizeOfEntries: () => 0,
   forecastQuota: failNotForwarded,
   queueWithPackedOptions: failNotForwarded,
   watch: failNotForwarded,

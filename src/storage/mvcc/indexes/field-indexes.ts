@@ -18,6 +18,7 @@ import {
   layoutOfIndex,
   nameOfIndex,
   parseIndexedRecord,
+  sizeOfEntries,
 } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { indexKey, kindInterval } from '../key-layout.ts'
@@ -88,6 +89,13 @@ export class FieldIndexes {
 
   find(definition: IndexDefinition): FieldIndex | undefined {
     return this.#byName.get(nameOfIndex(definition))
+  }
+
+  /** Estimates what the entries of a put would add. */
+  sizeOfEntries(key: Uint8Array, value: Uint8Array): number {
+    if (this.#byName.size === 0) return 0
+    const maintained = this.all().filter(({ phase }) => phase.type === 'ready' || phase.type === 'building')
+    return sizeOfEntries(maintained, key, value)
   }
 
   add(writer: EngineWriter, definition: IndexDefinition, phase: IndexPhase): void {
