@@ -187,10 +187,11 @@ const dialOptions = ({ options, settings }: MemberContext) => ({
   fullMeshServers: options.tuning?.fullMeshServers,
 })
 
-/** Leader features that need a minimum cluster feature level: timestamps of changes, uptime, and leader leases. */
+/** Leader features that need a minimum cluster feature level: timestamps of changes, uptime, index hashes and leader leases. */
 const leaderFeatures = (levels: MemberState['levels']) => ({
   mayLogTime: () => levels.current >= LEVELS.revisionTimes,
   mayLogUptime: () => levels.current >= LEVELS.uptime,
+  mayHashIndexes: () => levels.current >= LEVELS.indexes,
   mayRequestLeases: () => levels.current >= LEVELS.leaderLeases,
 })
 

@@ -125,6 +125,8 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'read', text: `${frame.answers.length} lease responses` }
     case 'hashRequest':
       return { topic: 'other', text: `which hash has revision ${frame.revision}?` }
+    case 'indexHash':
+      return { topic: 'other', text: `hash of indexes ${frame.hash.toString(16)}` }
     case 'hashReply':
       return {
         topic: 'other',

@@ -117,6 +117,7 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
       failure,
     },
   ],
+  indexHash: [42, { group, id: count, appliedIndex: index, hash: u32 }],
   clock: [18, { wallMs: count }],
   pastKnown: [19, { sinceMs: count, runs: list(record<HistoryPosition>({ run: text(), number: count })) }],
   pastEvents: [20, { events: list(text()) }],

@@ -160,6 +160,14 @@ export type PeerFrame =
       readonly result?: { readonly hash: number; readonly revision: number; readonly compactedRevision: number }
       readonly failure?: { readonly code: FailureCode; readonly message: string }
     }
+  /** Precedes a `hashReply`: the hash of the secondary indexes' definitions. Requires their feature level. */
+  | {
+      readonly type: 'indexHash'
+      readonly group: GroupId
+      readonly id: number
+      readonly appliedIndex: LogIndex
+      readonly hash: number
+    }
   /** All replicas that the sender serves. Supersedes its earlier frame. Requires the feature level for spaces. */
   | ({ readonly type: 'spaces' } & Announcement)
   /** Anti-entropy between CRDT replicas. Requires the feature level for available spaces. */

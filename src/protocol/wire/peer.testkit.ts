@@ -252,6 +252,13 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
   }),
   causal: fc.record({ type: fc.constant('causal' as const), group, message: causalMessage }),
   hashRequest: fc.record({ type: fc.constant('hashRequest' as const), group, id: count, revision: count }),
+  indexHash: fc.record({
+    type: fc.constant('indexHash' as const),
+    group,
+    id: count,
+    appliedIndex: fc.nat().map(logIndex),
+    hash: fc.nat(),
+  }),
   hashReply: fc.record(
     {
       type: fc.constant('hashReply' as const),
@@ -512,6 +519,7 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
     ],
   },
   hashRequest: { type: 'hashRequest', group: G, id: 3, revision: 258 },
+  indexHash: { type: 'indexHash', group: G, id: 3, appliedIndex: logIndex(258), hash: 0xdeadbeef },
   hashReply: {
     type: 'hashReply',
     group: G,

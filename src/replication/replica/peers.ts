@@ -66,6 +66,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
       return replica.schedule()
     case 'hashRequest':
     case 'hashReply':
+    case 'indexHash':
       return replica.consistency.onFrame(from, frame)
     case 'raft':
     case 'spaces':

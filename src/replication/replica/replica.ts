@@ -9,6 +9,8 @@ import type { World } from '../../platform/world/index.ts'
 import { createApplier, type Applier } from './apply/applier.ts'
 import { createCommitNotices } from './proposals/commit-notices.ts'
 import { createConsistency, type Consistency } from './maintenance/consistency.ts'
+import { sampleDefinitions } from './maintenance/index-definitions.ts'
+import { restoreRefusal } from './spaces/restoring.ts'
 import { createDiskStalls } from './maintenance/disk-stalls.ts'
 import { isBeforeCutover } from './etcd-mirror.ts'
 import { createLeaseManager, type LeaseManager } from './leases/lease-manager.ts'
@@ -247,6 +249,11 @@ function openConsistency(
     transport: environment.transport,
     store: () => applier.store,
     scope: () => hashScope(applier),
+    definitions() {
+      const isSettled = applier.ifWhole() !== undefined && restoreRefusal(applier.restoreRecord) === undefined
+      if (!isSettled || environment.mayHashIndexes?.() !== true) return undefined
+      return sampleDefinitions(applier.store, applier.appliedIndex, world.checksum)
+    },
     uptime: { timers: (task) => replica().uptime.timers(task) },
     leads: () => replica().role === 'leader',
     config: () => raft.status().config,

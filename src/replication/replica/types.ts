@@ -164,6 +164,8 @@ export type ReplicaEnvironment = {
   readonly mayLogTime?: () => boolean
   /** Whether all members support the `uptime` command. Default: no. */
   readonly mayLogUptime?: () => boolean
+  /** Whether all members support the frame `indexHash`. Default: no. */
+  readonly mayHashIndexes?: () => boolean
   /** Whether all members support leader leases. If omitted, every linearizable read uses ReadIndex. */
   readonly mayRequestLeases?: () => boolean
   /**

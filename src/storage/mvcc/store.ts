@@ -139,6 +139,8 @@ export interface MvccStore {
   >
   /** The secondary indexes, including failed and dropped ones. */
   indexes(): readonly IndexRecord[]
+  /** Grows whenever one is added, removed or changes its phase. */
+  indexChangeCount(): number
   /** Estimates what a put would add to them. */
   sizeOfEntries(key: Uint8Array, value: Uint8Array): number
   /** Compares them with the keys, and describes the first mismatch. */
@@ -258,6 +260,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     indexes: () => state.indexes.all(),
+    indexChangeCount: () => state.indexes.changeCount,
     sizeOfEntries: (key, value) => state.indexes.sizeOfEntries(key, value),
     checkIndexes: () => checkIndexes(state.indexes),
     read(request) {

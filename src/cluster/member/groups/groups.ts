@@ -30,6 +30,7 @@ export type GroupEnvironment = Omit<
   | 'clocks'
   | 'mayLogTime'
   | 'mayLogUptime'
+  | 'mayHashIndexes'
   | 'mayRequestLeases'
   | 'distanceTo'
   | 'tasks'
@@ -76,7 +77,7 @@ export interface Groups {
 /** The part of `ReplicaEnvironment` that is the same for all replicas on this server. */
 type SharedEnvironment = Pick<
   ReplicaEnvironment,
-  'clocks' | 'mayLogTime' | 'mayLogUptime' | 'mayRequestLeases' | 'tasks' | 'onOutdated'
+  'clocks' | 'mayLogTime' | 'mayLogUptime' | 'mayHashIndexes' | 'mayRequestLeases' | 'tasks' | 'onOutdated'
 > & {
   /** Network distance to another server: 0 for the same machine, 1 for the same zone, otherwise 2. */
   readonly distanceTo: (server: MemberId) => number | undefined

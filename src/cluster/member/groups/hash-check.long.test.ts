@@ -114,3 +114,21 @@ clusterTest('a wrong index entry raises CORRUPT for its replica', COMPARED, asyn
   assert.deepEqual(await client.maintenance.alarms(), [{ memberId, alarm: ALARM_TYPE.corrupt }])
   client.close()
 })
+
+clusterTest('a wrong definition raises CORRUPT, and builds and drops do not', COMPARED, async (it) => {
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [(await it.leader()).address] })
+  // Without records, no entry can give it away.
+  const index = client.with({ prefix: 't/' }).index(['priority'])
+  for (let i = 0; i < 150; i++) await index.drop().then(async () => index.build())
+  await it.fill(await it.leader(), 100)
+  await it.simulation.sleep(2_000)
+  assert.deepEqual(await client.maintenance.alarms(), [])
+  const [sick = assert.fail()] = await it.followers()
+  const memberId = sick.running?.memberId
+  await damage(sick, 'priority')
+  it.lose(sick)
+  await it.until('the definition is found', () => it.count('index-definitions-differ') > 0, 90_000)
+  await it.simulation.sleep(1_000)
+  assert.deepEqual(await client.maintenance.alarms(), [{ memberId, alarm: ALARM_TYPE.corrupt }])
+  client.close()
+})

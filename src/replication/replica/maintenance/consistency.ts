@@ -9,6 +9,7 @@ import type { World } from '../../../platform/world/index.ts'
 import { createHashCheck } from './hash-check.ts'
 import { createHashes } from './hash-queue.ts'
 import { createIndexChecker } from './index-checker.ts'
+import type { DefinitionsSample } from './index-definitions.ts'
 import type { ProposalRequest, Replica, ReplicaOptions, StoreView, Transport } from '../types.ts'
 
 export type ConsistencyHost = {
@@ -18,12 +19,13 @@ export type ConsistencyHost = {
   readonly store: () => StoreView
   /** The keys and revisions that a consistency hash may cover after a shard split; undefined for all. */
   readonly scope: () => HashScope | undefined
+  readonly definitions: () => DefinitionsSample | undefined
   readonly leads: () => boolean
   readonly config: () => Config
   readonly propose: (request: ProposalRequest) => void
 }
 
-export type ConsistencyFrame = Extract<PeerFrame, { type: 'hashRequest' | 'hashReply' }>
+export type ConsistencyFrame = Extract<PeerFrame, { type: 'hashRequest' | 'hashReply' | 'indexHash' }>
 
 export interface Consistency extends Pick<Replica, 'hashKeys'> {
   onFrame(from: MemberId, frame: ConsistencyFrame): void
@@ -55,6 +57,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
         indexChecker.start()
         hashes.compute('own', revision, done)
       },
+      definitions: host.definitions,
       send: (to, frame) => void host.transport.sendControl(to, frame),
       raise,
     },
@@ -63,6 +66,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
     hashKeys: (kind, revision, done) => hashes.compute(kind, revision, done),
     onFrame(from, frame) {
       if (frame.type === 'hashRequest') hashCheck.onRequest(from, frame)
+      else if (frame.type === 'indexHash') hashCheck.onIndexHash(from, frame)
       else hashCheck.onReply(from, frame)
     },
     close() {

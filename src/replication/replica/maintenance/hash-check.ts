@@ -11,6 +11,7 @@ import type { KeysHash } from '../../../storage/mvcc/index.ts'
 import type { StepDone, Tasks, Uptime } from '../../../platform/tasks/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
+import { isComparable, type DefinitionsHash, type DefinitionsSample } from './index-definitions.ts'
 
 /** How long the leader waits for members' hashes; hashing a large store is slow. */
 const RESPONSE_TIMEOUT_MS = 60_000
@@ -28,6 +29,8 @@ export type HashCheckHost = {
   readonly uptime: Uptime
   readonly others: () => readonly MemberId[]
   readonly hash: (revision: number, done: (result: Result<KeysHash>) => void) => void
+  /** Undefined below the feature level of indexes, and while a write or a restore is incomplete. */
+  readonly definitions: () => DefinitionsSample | undefined
   readonly send: (to: MemberId, frame: PeerFrame) => void
   readonly raise: (member: MemberId) => void
 }
@@ -35,6 +38,7 @@ export type HashCheckHost = {
 export interface HashCheck {
   onRequest(from: MemberId, frame: Extract<PeerFrame, { type: 'hashRequest' }>): void
   onReply(from: MemberId, frame: Extract<PeerFrame, { type: 'hashReply' }>): void
+  onIndexHash(from: MemberId, frame: Extract<PeerFrame, { type: 'indexHash' }>): void
   close(): void
 }
 
@@ -43,6 +47,8 @@ type Round = {
   readonly own: KeysHash
   readonly members: readonly MemberId[]
   readonly replies: Map<MemberId, KeysHash | undefined>
+  readonly ownDefinitions: DefinitionsSample | undefined
+  readonly definitions: Map<MemberId, DefinitionsHash>
   readonly timer: Timer
   readonly ended: StepDone
 }
@@ -72,12 +78,14 @@ export function createHashCheck(
 
   const startRound = (ended: StepDone): void => {
     if (!host.leads()) return ended(outcome())
+    // Before the keys, so that a replica which has reached their revision is seldom behind this sample.
+    const ownDefinitions = host.definitions()
     return host.hash(0, (own) => {
       if (isClosed || !own.ok || !host.leads()) return ended(own)
       const members = host.others()
       const id = nextId++
       const timer = world.clock.setTimer(RESPONSE_TIMEOUT_MS, finishRound)
-      round = { id, own: own.value, members, replies: new Map(), timer, ended }
+      round = { id, own: own.value, members, replies: new Map(), ownDefinitions, definitions: new Map(), timer, ended }
       for (const member of members)
         host.send(member, { type: 'hashRequest', group: host.group, id, revision: own.value.revision })
       if (members.length === 0) finishRound()
@@ -86,11 +94,12 @@ export function createHashCheck(
 
   const finishRound = (): void => {
     if (round === undefined) return
-    const { own, members, replies, timer, ended } = round
+    const { own, members, replies, ownDefinitions, definitions, timer, ended } = round
     round = undefined
     timer.cancel()
     if (everyMs !== undefined && everyMs > POLL_MS) host.uptime.timers('hash-check')?.start('interval', everyMs)
     if (isClosed || !host.leads()) return ended()
+    compareDefinitions(world, host, ownDefinitions, definitions)
     const compared = new Map<MemberId, number>([[host.self, own.hash]])
     for (const [member, reply] of replies) {
       const isSame = reply?.revision === own.revision && reply.compactedRevision === own.compactedRevision
@@ -133,6 +142,15 @@ export function createHashCheck(
     onRequest(from, { id, revision }) {
       host.hash(revision, (result) => {
         if (isClosed) return
+        const sample = host.definitions()
+        if (sample !== undefined)
+          host.send(from, {
+            type: 'indexHash',
+            group: host.group,
+            id,
+            appliedIndex: sample.appliedIndex,
+            hash: sample.hash,
+          })
         const frame = { type: 'hashReply', group: host.group, id } as const
         if (result.ok) host.send(from, { ...frame, result: result.value })
         else host.send(from, { ...frame, failure: { code: result.error.code, message: result.error.message } })
@@ -147,11 +165,30 @@ export function createHashCheck(
       round.replies.set(from, frame.result)
       if (round.replies.size === round.members.length) finishRound()
     },
+    onIndexHash(from, frame) {
+      if (frame.id === round?.id && round.members.includes(from)) round.definitions.set(from, frame)
+    },
     close() {
       isClosed = true
       task?.end()
       round?.timer.cancel()
     },
+  }
+}
+
+function compareDefinitions(
+  world: World,
+  host: HashCheckHost,
+  first: DefinitionsSample | undefined,
+  replies: ReadonlyMap<MemberId, DefinitionsHash>,
+): void {
+  const last = host.definitions()
+  if (first === undefined || last === undefined) return
+  const compared = new Map<MemberId, number>([[host.self, last.hash]])
+  for (const [member, reply] of replies) if (isComparable(reply, first, last)) compared.set(member, reply.hash)
+  for (const member of divergentMembers(compared, host.self)) {
+    world.diagnostics.log('error', 'index-definitions-differ', { member: member.toString(16) })
+    host.raise(member)
   }
 }
 

@@ -63,6 +63,8 @@ export class FieldIndexes {
   readonly reader: EngineReader
   readonly space: SpaceId
   readonly host: IndexHost
+  /** How often an index has been added, removed or changed its phase, since the store was opened. */
+  changeCount = 0
   /** In the order of their ids. */
   readonly #byName = new Map<string, FieldIndex>()
   readonly #unsaved = new Set<FieldIndex>()
@@ -105,12 +107,14 @@ export class FieldIndexes {
 
   remove(writer: EngineWriter, index: FieldIndex): void {
     invariant(index.entryCount === 0, 'removed-index-is-empty')
+    this.changeCount++
     this.#byName.delete(nameOfIndex(index.definition))
     this.#unsaved.delete(index)
     writer.remove(indexKey(this.space, 'index', index.id))
   }
 
   setPhase(writer: EngineWriter, index: FieldIndex, phase: IndexPhase): void {
+    this.changeCount++
     index.phase = phase
     if (phase.type === 'failed' || phase.type === 'dropped') index.hasGarbage ||= index.entryCount > 0
     this.#unsaved.add(index)
