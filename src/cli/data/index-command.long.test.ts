@@ -1,5 +1,8 @@
 /** `skein index` on a real server. */
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { runHere } from '../cli.testkit.ts'
@@ -8,14 +11,20 @@ test('an operator builds, lists, queries and drops an index', async (t) => {
   const cluster = await startCluster(1)
   t.after(async () => cluster.close())
   const skein = async (line: string, succeeds = true): Promise<string> => {
-    const ran = await runHere([...line.split(' '), '--endpoints', cluster.endpoints.join(), '--timeout', '2m'])
+    const ran = await runHere([...line.split(/(?<!,) /), '--endpoints', cluster.endpoints.join(), '--timeout', '2m'])
     assert.equal(ran.code === 0, succeeds, `${line}: ${ran.stderr}`)
     return ran.stdout + ran.stderr
   }
   for (const n of [1, 2, 3]) await skein(`put t/${n} {"status":"open","n":${-n}}`)
   for (const verb of ['query', 'drop']) assert.match(await skein(`index ${verb} t/ status,n`, false), /no index of/)
   assert.match(await skein('index list'), /no indexes/)
-  await skein('index build t/ status,n')
+  await skein('index build t/ status, n')
+  const directory = mkdtempSync(join(tmpdir(), 'skein-index-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  assert.match(
+    await skein(`backup create ${join(directory, 'db')} --as etcd`),
+    /warning: .* omits that of "t\/" by status, n/,
+  )
   assert.match(await skein('index list'), /t\/ +status,n +3 +\d+ +ready/)
   const [, cursor] = /^t\/3\n.*\nt\/2\n[^]*--after (\S+)/.exec(await skein('index query t/ status,n --limit 2')) ?? []
   assert.match(await skein(`index query t/ status,n --after ${cursor} --json`), /"entries":\[\{"key":"1"/)

@@ -61,7 +61,7 @@ export const INDEX_COMMAND: Command = noun({
       summary: 'create or restart an index, and wait until it is ready',
       usage: 'PREFIX FIELDS',
       run: connected(async (client, [prefix = '', fields = ''], output) => {
-        await client.with({ prefix }).index(fields.split(',')).build()
+        await client.with({ prefix }).index(fieldsIn(fields)).build()
         if (output.json) output.object({ built: true })
         else output.print('the index is ready')
       }),
@@ -79,10 +79,13 @@ export const INDEX_COMMAND: Command = noun({
   ],
 })
 
+/** Messages and the console print a space after each comma. */
+const fieldsIn = (list: string): readonly string[] => list.split(/, */)
+
 /** A query with a misspelt field must not create an index. */
 async function existingIndex(client: Client, [prefix = '', fields = '']: readonly string[]): Promise<Index<unknown>> {
   const found = (await client.indexes({ prefix })).find(
-    (index) => index.prefix === prefix && index.fields.join() === fields,
+    (index) => index.prefix === prefix && [fields, fieldsIn(fields).join()].includes(index.fields.join()),
   )
   if (found === undefined)
     refuse(

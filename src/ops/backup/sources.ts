@@ -15,7 +15,7 @@ export type SourceOptions = {
   readonly format: 'skein' | 'etcd'
   /** Resolves with an address for each member. */
   readonly servers: (client: Client) => Promise<readonly string[]>
-  /** Called for a sharded space that was saved, but not at one instant. */
+  /** Called for a sharded space that was saved, but not at one instant, and for what etcd's format omits. */
   readonly warn: (message: string) => void
 }
 
@@ -91,15 +91,28 @@ export function sourcesOf(
   return new Map<string, SpaceSource>([...unsharded, ...sharded])
 }
 
-export const stateOf = (client: Client, { serializable, format, servers }: SourceOptions): SpaceSource => ({
+export const stateOf = (client: Client, { serializable, format, servers, warn }: SourceOptions): SpaceSource => ({
   minRevision: async () => (serializable ? 0 : revisionNow(client)),
   async *chunks(server) {
+    // The listing needs a quorum.
+    if (format === 'etcd' && !serializable) await warnOfIndexes(client, warn)
     for await (const { bytes } of client.maintenance.snapshot(server, format)) yield bytes
   },
   servers: async () => servers(client),
   capture: () => sessionCapture(client.maintenance.backupSession()),
   hasQueues: async (signal) => (await client.queues({ signal })).length > 0,
 })
+
+async function warnOfIndexes(client: Client, warn: SourceOptions['warn']): Promise<void> {
+  const indexes = await client.indexes().catch((error: unknown) => {
+    // Older servers have none, and the snapshot reports any other problem.
+    if (!(error instanceof SkeinError)) throw error
+    return []
+  })
+  for (const { prefix, fields, state } of indexes)
+    if (state !== 'dropped')
+      warn(`etcd has no indexes, so the snapshot omits that of ${JSON.stringify(prefix)} by ${fields.join(', ')}`)
+}
 
 const valuesOf = (client: Client, space: SpaceInfo, { checksums }: SourceOptions): SpaceSource => ({
   minRevision: async () => Promise.resolve(0),
