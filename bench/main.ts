@@ -6,6 +6,7 @@ import { benchFlow } from './flow.ts'
 import { benchLargeCluster } from './large-cluster/index.ts'
 import { benchOtherBuild, benchPerformance } from './performance/index.ts'
 import { benchHistogram } from './histogram.ts'
+import { benchIndexBuild } from './index-build.ts'
 import { benchIndexes } from './indexes.ts'
 import { benchLab, benchScenarios } from './lab.ts'
 import { benchNetwork } from './network.ts'
@@ -43,6 +44,8 @@ transactions
     Transaction functions on spread keys and on a hot key, against PostgreSQL's SERIALIZABLE.
 indexes [RECORDS]
     CPU time of builds, writes, pages and counts with secondary indexes, against PostgreSQL's jsonb.
+index-build [RECORDS]
+    An index of a million records on three servers: elections, the slowest put, and a restart halfway.
 steps
     Durable steps against DBOS on PostgreSQL. It installs DBOS from npm into a temporary directory.
 sleepers [RUNS]
@@ -90,6 +93,7 @@ else if (what === 'applications') await benchApplications(Number(count ?? 4_000)
 else if (what === 'flow') await benchFlow(isSmoke)
 else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
+else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))

@@ -1,17 +1,19 @@
 /** Bugs that break the invariants of secondary indexes and live queries. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
+const CALLS = 'src/client/keys/indexes/indexes.long.test.ts'
+const HASHES = 'src/cluster/member/groups/hash-check.long.test.ts'
 const MODEL = { file: 'src/storage/mvcc/indexes/model.long.test.ts', name: 'queries agree with a plain model' }
 const MIXED = {
   file: 'src/lab/scenarios/mixed/features.long.test.ts',
   name: 'indexes and live queries agree with their records beside an undo and a restore',
 }
 const PHANTOMS = {
-  file: 'src/client/keys/indexes/indexes.long.test.ts',
+  file: CALLS,
   name: 'a transaction sees its own writes, and no phantoms',
 }
 const CURSOR = {
-  file: 'src/client/keys/indexes/indexes.long.test.ts',
+  file: CALLS,
   name: 'mistakes are refused, and a forged cursor stays within its query',
 }
 const LIVE = {
@@ -141,5 +143,79 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: RESTORE,
+  },
+  {
+    name: 'index-wait-accepts-late-event',
+    bug: 'a wait for a query accepts an event from after its timeout',
+    edits: [
+      {
+        file: 'src/client/queue/steps/occurrence.ts',
+        text: '=== undefined) return deadlineMs',
+        replacement: '=== undefined) return 0',
+      },
+    ],
+    test: { file: CALLS, name: 'behind a backlog, a wait for a query rejects a late event' },
+  },
+  {
+    name: 'index-audit-stops-early',
+    bug: 'a client checks only the first records against its schema',
+    edits: [
+      { file: 'src/client/keys/indexes/schema-audit.ts', text: 'more ? next : undefined', replacement: 'undefined' },
+    ],
+    test: { file: CALLS, name: 'a client checks every stored record against its schema, once' },
+  },
+  {
+    name: 'index-limit-per-compare',
+    bug: 'each query of a commit has the whole limit',
+    edits: [
+      {
+        file: 'src/storage/mvcc/write.ts',
+        text: 'this.#comparedEntries += count',
+        replacement: 'this.#comparedEntries = count',
+      },
+    ],
+    test: { file: CALLS, name: 'the limit of compared entries applies to each commit, even among others' },
+  },
+  {
+    name: 'index-compares-unbuilt',
+    bug: 'a commit trusts an index that is no longer maintained',
+    edits: [
+      {
+        file: 'src/storage/mvcc/indexes/index-compare.ts',
+        text: "if (index?.phase.type !== 'ready') return undefined",
+        replacement: "if (index?.phase.type !== 'ready') return ok(true)",
+      },
+    ],
+    test: { file: CALLS, name: 'a commit runs again if the index of its query has stopped being maintained' },
+  },
+  {
+    name: 'index-entries-cost-nothing',
+    bug: 'the quota admits a write without its entries',
+    edits: [{ file: 'src/api/etcd/quota-cost.ts', text: ' + space.sizeOfEntries(key, value)', replacement: '' }],
+    test: { file: CALLS, name: 'the quota counts the entries of a write and of an undo beforehand' },
+  },
+  {
+    name: 'index-hash-omits-fields',
+    bug: 'the hash check misses a damaged definition',
+    edits: [
+      {
+        file: 'src/replication/replica/maintenance/index-definitions.ts',
+        text: 'nameOfIndex(definition)',
+        replacement: 'definition.fields.length',
+      },
+    ],
+    test: { file: HASHES, name: 'a wrong definition raises CORRUPT, and builds and drops do not' },
+  },
+  {
+    name: 'index-hash-compares-changes',
+    bug: 'the hash check compares definitions from before and after a change',
+    edits: [
+      {
+        file: 'src/replication/replica/maintenance/index-definitions.ts',
+        text: 'first.changeCount === last.changeCount',
+        replacement: 'true',
+      },
+    ],
+    test: { file: HASHES, name: 'a wrong definition raises CORRUPT, and builds and drops do not' },
   },
 ]

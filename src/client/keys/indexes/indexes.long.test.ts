@@ -294,35 +294,32 @@ clusterTest(
   { quotaBytes: 4_000_000 },
 )
 
-for (const [eventMs, expected] of [
-  [1_000, ['1', 2]],
-  [10_000, ['late', 'late']],
+for (const [title, eventMs, expected] of [
+  ['behind a backlog, a wait for a query accepts an event in time', 1_000, ['1', 2]],
+  ['behind a backlog, a wait for a query rejects a late event', 10_000, ['late', 'late']],
 ] as const)
-  clusterTest(
-    `behind a backlog, a wait for a query dates an event after ${eventMs} ms`,
-    async ({ simulation, clients: [ann] }) => {
-      await fill(ann, 2)
-      const { tickets, byStatus, open } = deskOf(ann)
-      const reopened = byStatus.where({ status: 'open', n: { gt: 0 } })
-      const queue = ann.queue<number, unknown>('q')
-      await queue.push(1, { id: 'one', keepResult: '1h' })
-      const worker = queue.work(async (job) => {
-        const events = await Promise.all([
-          job.waitFor('record', async (tx) => (await tx.range(reopened))[0]?.key, { timeout: '5s' }),
-          job.waitFor('count', async (tx) => ((await tx.count(open)) > 1 ? 2 : undefined), { timeout: '5s' }),
-        ])
-        return events.map((event) => event ?? 'late')
-      })
-      while ((await queue.get('one'))?.state !== 'delayed') await simulation.sleep(100)
-      await queue.pause()
-      // The record is older than the wait, and its second change does not make the event a later one.
-      for (const ms of [eventMs, 10_000])
-        await simulation.sleep(ms).then(async () => tickets.put('1', { status: 'open', n: ms }))
-      await queue.resume()
-      assert.deepEqual(await queue.result('one', { timeoutMs: 5_000 }), expected)
-      await worker.stop()
-    },
-  )
+  clusterTest(title, async ({ simulation, clients: [ann] }) => {
+    await fill(ann, 2)
+    const { tickets, byStatus, open } = deskOf(ann)
+    const reopened = byStatus.where({ status: 'open', n: { gt: 0 } })
+    const queue = ann.queue<number, unknown>('q')
+    await queue.push(1, { id: 'one', keepResult: '1h' })
+    const worker = queue.work(async (job) => {
+      const events = await Promise.all([
+        job.waitFor('record', async (tx) => (await tx.range(reopened))[0]?.key, { timeout: '5s' }),
+        job.waitFor('count', async (tx) => ((await tx.count(open)) > 1 ? 2 : undefined), { timeout: '5s' }),
+      ])
+      return events.map((event) => event ?? 'late')
+    })
+    while ((await queue.get('one'))?.state !== 'delayed') await simulation.sleep(100)
+    await queue.pause()
+    // The record is older than the wait, and its second change does not make the event a later one.
+    for (const ms of [eventMs, 10_000])
+      await simulation.sleep(ms).then(async () => tickets.put('1', { status: 'open', n: ms }))
+    await queue.resume()
+    assert.deepEqual(await queue.result('one', { timeoutMs: 5_000 }), expected)
+    await worker.stop()
+  })
 
 clusterTest('of two events that queries find, the earlier wins', async ({ clients: [ann] }) => {
   const { tickets, byStatus } = deskOf(ann)

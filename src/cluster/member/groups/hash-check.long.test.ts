@@ -119,7 +119,7 @@ clusterTest('a wrong definition raises CORRUPT, and builds and drops do not', CO
   const client = connectClient(it.simulation.process('operator').world, { endpoints: [(await it.leader()).address] })
   // Without records, no entry can give it away.
   const index = client.with({ prefix: 't/' }).index(['priority'])
-  for (let i = 0; i < 150; i++) await index.drop().then(async () => index.build())
+  for (let i = 0; i < 60; i++) await index.drop().then(async () => index.build())
   await it.fill(await it.leader(), 100)
   await it.simulation.sleep(2_000)
   assert.deepEqual(await client.maintenance.alarms(), [])

@@ -5,6 +5,9 @@ import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { SMALL, type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
+/** With so many entries per record, a build takes twenty steps. */
+const TAGS = Array.from({ length: 25 }, (_, i) => i)
+
 /** Keeps a follower down until the leader has compacted the entries it needs. */
 async function fallBehind(it: ClusterTest, sizeBytes = 200): Promise<{ leader: SimServer; behind: SimServer }> {
   const [behind] = (await it.followers()) as [SimServer]
@@ -39,6 +42,43 @@ clusterTest('a follower that is far behind gets a snapshot, once', {}, async (it
   await caughtUp(it, behind)
   assert.equal(it.count('snapshot-begins', { from: it.cluster.leader()?.running?.memberId }), 1)
   assert.equal(it.count('snapshot-sent', { success: true }), 1)
+})
+
+clusterTest('a snapshot carries a ready index, and a build that its receiver completes as leader', {}, async (it) => {
+  const { leader, behind } = await fallBehind(it, 20)
+  const clientOf = ({ name, address }: SimServer) =>
+    connectClient(it.simulation.process(`client of ${name}`).world, { endpoints: [address], timeoutMs: 30_000 })
+  const [writer, reader] = [clientOf(leader), clientOf(behind)]
+  const { op } = writer.with({ prefix: 't/' })
+  await writer.writeMany(Array.from({ length: 800 }, (_, n) => op.put(`${n}`, { n, tags: TAGS })))
+  await writer.with({ prefix: 't/' }).index(['n']).build()
+  await it.fill(leader, 100)
+  await it.simulation.sleep(400)
+  const building = writer.with({ prefix: 't/' }).index(['tags[]']).build()
+  while (((await writer.indexes())[1]?.scannedKeys ?? 0) === 0) await it.simulation.sleep(1)
+  // Without a quorum the build stands still, until the follower has the snapshot.
+  const third = it.cluster.servers.find((server) => server !== leader && server !== behind) as SimServer
+  third.crash()
+  behind.start()
+  while (it.count('snapshot-sent', { success: true }) === 0) await it.simulation.sleep(1)
+  assert.deepEqual(
+    (await reader.indexes()).map(({ state }) => state),
+    ['ready', 'building'],
+  )
+  assert.equal(await it.moveLeader(await it.leader(), behind), 'ok')
+  assert.equal((await reader.indexes())[1]?.state, 'building')
+  await building
+  await writer.delete('t/0')
+  const tickets = reader.with({ prefix: 't/' })
+  assert.deepEqual(
+    [await tickets.index(['n']).where().count(), await tickets.index(['tags[]']).where({ tags: 3 }).count()],
+    [799, 799],
+  )
+  assert.deepEqual(
+    (await reader.indexes()).map(({ entries }) => entries),
+    [799, 799 * TAGS.length],
+  )
+  for (const client of [writer, reader]) client.close()
 })
 
 clusterTest('snapshot: a write that it contains and the follower resends is applied once', {}, async (it) => {
