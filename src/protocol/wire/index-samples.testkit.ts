@@ -1,5 +1,8 @@
 /** Samples of the frozen formats of secondary indexes. */
+import fc from 'fast-check'
+import { groupId, logIndex } from '../../platform/base/index.ts'
 import type { IndexCommand, IndexCompare, IndexRecord } from './index-service.ts'
+import type { PeerFrame } from './peer-types.ts'
 
 const INDEX = { prefix: Uint8Array.of(116, 47), fields: ['tags[]', 'total.cents'] }
 const INDEX_SIZES = { id: 1, definition: INDEX, hasGarbage: false, entryCount: 2, sizeBytes: 60 }
@@ -21,3 +24,11 @@ export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
   failed: { ...INDEX_SIZES, phase: { type: 'failed', key: 't/3', reason: 'too long' } },
   dropped: { ...INDEX_SIZES, phase: { type: 'dropped' } },
 }
+
+export const arbitraryIndexHash: fc.Arbitrary<PeerFrame> = fc.record({
+  type: fc.constant('indexHash' as const),
+  group: fc.nat().map(groupId),
+  id: fc.maxSafeNat(),
+  appliedIndex: fc.nat().map(logIndex),
+  hash: fc.nat(),
+})

@@ -7,6 +7,7 @@ import { FAILURES, groupId, logIndex, memberId, spaceId, term, utf8 } from '../.
 import type { CrdtMessage, Change, Dot, DottedValue, VersionVector } from './crdt-types.ts'
 import type { Command, CommandKind } from './command.ts'
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
+import { arbitraryIndexHash } from './index-samples.testkit.ts'
 import type { PeerFrame } from './peer-types.ts'
 import { arbitraryReport, exampleReport } from './report.testkit.ts'
 
@@ -252,13 +253,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
   }),
   causal: fc.record({ type: fc.constant('causal' as const), group, message: causalMessage }),
   hashRequest: fc.record({ type: fc.constant('hashRequest' as const), group, id: count, revision: count }),
-  indexHash: fc.record({
-    type: fc.constant('indexHash' as const),
-    group,
-    id: count,
-    appliedIndex: fc.nat().map(logIndex),
-    hash: fc.nat(),
-  }),
+  indexHash: arbitraryIndexHash,
   hashReply: fc.record(
     {
       type: fc.constant('hashReply' as const),
