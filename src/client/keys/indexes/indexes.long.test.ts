@@ -302,7 +302,7 @@ for (const [title, eventMs, expected] of [
     await fill(ann, 2)
     const { tickets, byStatus, open } = deskOf(ann)
     const reopened = byStatus.where({ status: 'open', n: { gt: 0 } })
-    const queue = ann.queue<number, unknown>('q')
+    const queue = ann.queue<number>('q')
     await queue.push(1, { id: 'one', keepResult: '1h' })
     const worker = queue.work(async (job) => {
       const events = await Promise.all([
@@ -324,7 +324,7 @@ for (const [title, eventMs, expected] of [
 clusterTest('of two events that queries find, the earlier wins', async ({ clients: [ann] }) => {
   const { tickets, byStatus } = deskOf(ann)
   for (const status of ['closed', 'open'] as const) await tickets.put(status, { status, n: 0 })
-  const queue = ann.queue<number, unknown>('q')
+  const queue = ann.queue<number>('q')
   await queue.push(1, { id: 'one', keepResult: '1h' })
   const worker = queue.work(async (job) => {
     const waitFor = (status: 'open' | 'closed') => () =>
@@ -382,7 +382,7 @@ clusterTest('the limit of compared entries applies to each commit, even among ot
   const twice = [byStatus.where(), byStatus.where()]
   // These are coalesced into one request, as are the completions of jobs.
   await Promise.all(['a', 'b', 'c'].map(async (key) => ann.transact(counting(key, twice))))
-  const queue = ann.queue<number, unknown>('q')
+  const queue = ann.queue<number>('q')
   for (const id of ['d', 'e', 'f']) await queue.push(1, { id, keepResult: '1h', attempts: 1 })
   const worker = queue.work(async (job) => job.transact(counting(job.id, twice)), { concurrency: 3 })
   for (const id of ['d', 'e', 'f']) await queue.result(id, { timeoutMs: 5_000 })
