@@ -3,14 +3,18 @@
  * replica hashes them at its applied index. The leader compares a hash only if its own definitions were constant there.
  */
 import { utf8, type LogIndex } from '../../../platform/base/index.ts'
-import type { Checksum } from '../../../storage/mvcc/index.ts'
+import type { World } from '../../../platform/world/index.ts'
 import { nameOfIndex } from '../../../protocol/wire/index.ts'
 import type { StoreView } from '../types.ts'
 
 export type DefinitionsHash = { readonly appliedIndex: LogIndex; readonly hash: number }
 export type DefinitionsSample = DefinitionsHash & { readonly store: StoreView; readonly changeCount: number }
 
-export function sampleDefinitions(store: StoreView, appliedIndex: LogIndex, checksum: Checksum): DefinitionsSample {
+export function sampleDefinitions(
+  store: StoreView,
+  appliedIndex: LogIndex,
+  checksum: World['checksum'],
+): DefinitionsSample {
   const described = store.indexes().map(({ id, definition, phase }) => `${id} ${nameOfIndex(definition)} ${phase.type}`)
   return { appliedIndex, hash: checksum(utf8(described.join())), store, changeCount: store.indexChangeCount() }
 }
