@@ -18,6 +18,9 @@ import {
   decodeRestoreProgress,
   encodeFollowEntry,
   encodeRestoreEntry,
+  type Erasure,
+  ERASURE_REQUEST,
+  ERASURE_RESPONSE,
   FINISH_UPGRADE_PATH,
   LOG_TAILS_PATH,
   LOG_TAILS_RESPONSE,
@@ -89,6 +92,8 @@ export interface Maintenance {
   logTails(endpoint: Address): Promise<readonly LogTail[]>
   /** Defragments this server's database file. The server keeps serving meanwhile. */
   defragment(endpoint: Address, options?: CallOptions): Promise<void>
+  /** Defragments, and resolves with what that has erased, unless the server is older than 0.10.0. @internal */
+  erase(endpoint: Address, options?: CallOptions): Promise<Erasure | undefined>
   /**
    * Hashes this server's keys at a revision (0: the latest). Hashes are comparable between servers with the same
    * compaction revision.
@@ -188,6 +193,11 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     async defragment(endpoint, options) {
       const rpc = { path: `${PATH}/Defragment`, message: EMPTY, writes: false, decode: DEFRAGMENT_RESPONSE.decode }
       await host.callAt(endpoint, rpc, options)
+    },
+    async erase(endpoint, options) {
+      const message = ERASURE_REQUEST.encode({ reportsErasure: true })
+      const rpc = { path: `${PATH}/Defragment`, message, writes: false, decode: ERASURE_RESPONSE.decode }
+      return (await host.callAt(endpoint, rpc, options)).erasure
     },
     hashKv(endpoint, revision, options) {
       const message = HASH_KV_REQUEST.encode({ revision })

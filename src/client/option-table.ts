@@ -358,6 +358,7 @@ const MAINTENANCE: Table<Client['maintenance']> = {
   follow: [1, CALL],
   restore: [1, CALL],
   defragment: [1, CALL],
+  erase: [1, CALL],
   hashKv: [2, CALL],
 }
 const DEAD: Table<JobQueue<unknown>['dead']> = {

@@ -3,7 +3,15 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { skein } from '../../src/cli/cli.testkit.ts'
+import type { RunningServer } from '../../src/cluster/member/index.ts'
+import { Skein } from '../../src/index.ts'
+import type { World } from '../../src/platform/world/index.ts'
+import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { pinLeaseId, pinName } from '../../src/protocol/wire/index.ts'
+import { startServer } from '../../src/server/index.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { allListed, startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 import { commandsOf, enableUsers, securedClusters } from './runbooks.testkit.ts'
 
 const [SECRET, KEPT] = ['the confidential text', 'the text of another tenant']
@@ -30,11 +38,88 @@ test('erased values are in no file of a server or of a later backup', { skip: mi
   }
   assert.ok(filesWith(directory, SECRET).length >= 3)
 
-  const [remove, write, reclaim, defragment] = commandsOf('security', 'Erasing data')
+  const [remove, write, reclaim, reclaimAgain] = commandsOf('security', 'Erasing data')
   for (const words of [remove, write, reclaim]) await run(words)
   await run(['backup', 'create', join(directory, 'backup'), '--all-spaces'])
   assert.deepEqual(filesWith(directory, SECRET), [])
   assert.notDeepEqual(filesWith(join(directory, 'backup'), KEPT), [])
-  await run(defragment)
+  await run(reclaimAgain)
   assert.equal((await client.range({ prefix: 'tenants/', countOnly: true })).count, 60)
+})
+
+test('reclaim fails while an undo pins the deleted values', { skip: missing('openssl') }, async (t) => {
+  const { client, run, directory } = await securedClusters(t)(1)
+  await enableUsers(client)
+  const [remove, write, reclaim] = commandsOf('security', 'Erasing data')
+  const { revision } = await client.put('tenants/acme/1', SECRET)
+  await client.grantLease(600, { id: pinLeaseId(1), holder: pinName(revision) })
+  for (const words of [remove, write]) await run(words)
+  assert.match(await run(reclaim, 1), /is not erased: an undo pins the history/)
+  assert.equal((await client.range({ key: 'tenants/acme/1', revision })).count, 1)
+
+  // The pin outlasts the revision that it protected.
+  await client.compact(revision + 1)
+  await client.put('tenants/acme/2', SECRET)
+  for (const words of [remove, write, reclaim]) await run(words)
+  assert.deepEqual(filesWith(directory, SECRET), [])
+})
+
+const stop = async (running: RunningServer): Promise<void> => new Promise((resolve) => running.stop(resolve))
+
+/** Restarts the last server. An isolated one dials no peer, and listens where only the caller finds it. */
+async function restartLast({ servers, directory }: TestCluster, isolatedAt?: string): Promise<RunningServer> {
+  const { name, address } = servers.at(-1) ?? assert.fail()
+  const node = openNodeWorld({ onFail: assert.ifError })
+  const world: World =
+    isolatedAt === undefined ? node : { ...node, network: { ...node.network, dial: () => undefined } }
+  const options = {
+    name,
+    dataDirectory: join(directory, name),
+    listen: isolatedAt ?? address,
+    advertise: address,
+    cluster: servers.map((server) => ({ name: server.name, address: server.address })),
+    clusterKey: new Uint8Array(32).fill(7),
+  }
+  return new Promise((resolve, reject) =>
+    startServer(
+      world,
+      options,
+      () => undefined,
+      (result) => (result.ok ? resolve(result.value) : reject(new Error(result.error.message))),
+    ),
+  )
+}
+
+test('reclaim fails while a follower has not applied the compaction', async (t) => {
+  const cluster = await startCluster(3)
+  const reachable = cluster.endpoints.slice(0, -1)
+  const client = Skein.connect({ endpoints: reachable, timeoutMs: 60_000 })
+  let last = cluster.servers.at(-1)?.running ?? assert.fail()
+  t.after(async () => {
+    client.close()
+    await stop(last)
+    await cluster.close()
+  })
+  await allListed(cluster.endpoints)
+  await client.put('tenants/acme/1', SECRET)
+  await using atLast = Skein.connect({ endpoints: cluster.endpoints.slice(-1), dialLeaders: false, timeoutMs: 60_000 })
+  await atLast.get('tenants/acme/1')
+  await stop(last)
+  const isolatedAt = `127.0.0.1:${(await freePorts(1))[0]}`
+  last = await restartLast(cluster, isolatedAt)
+  await client.deleteRange({ prefix: 'tenants/acme/' })
+  await client.put('erased/last', 'done')
+
+  const reclaim = ['reclaim', '--space', 'default', '--endpoints']
+  const failed = await skein([...reclaim, [...reachable, isolatedAt].join()])
+  assert.equal(failed.code, 1, failed.stdout + failed.stderr)
+  assert.ok(failed.stderr.includes(`is not erased: ${isolatedAt} lags`), failed.stderr)
+  assert.notDeepEqual(filesWith(cluster.directory, SECRET), [])
+
+  await stop(last)
+  last = await restartLast(cluster)
+  await atLast.get('erased/last')
+  const repeated = await skein([...reclaim, cluster.endpoints.join()])
+  assert.equal(repeated.code, 0, repeated.stderr)
+  assert.deepEqual(filesWith(cluster.directory, SECRET), [])
 })

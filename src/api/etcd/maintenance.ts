@@ -14,12 +14,12 @@ import {
   HASH_KV_REQUEST,
   MOVE_LEADER_REQUEST,
   DISK_FULL_TEXT,
-  DEFRAGMENT_RESPONSE,
   HASH_KV_RESPONSE,
   HASH_RESPONSE,
   MOVE_LEADER_RESPONSE,
   STATUS_RESPONSE,
 } from '../../protocol/etcd/index.ts'
+import { ERASURE_REQUEST, ERASURE_RESPONSE } from '../../protocol/wire/index.ts'
 import { respondWith, rejectCall, sessionOf } from './call.ts'
 import { downgradeHandler } from './downgrade.ts'
 import { ETCD_VERSION } from './version.ts'
@@ -146,12 +146,15 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       return respondWith(requests, call, { ok: true, value: { body, revision: result.value.revision } })
     })
 
-  const defragment: UnaryHandler = (_bytes, call) =>
+  const defragment: UnaryHandler = (bytes, call) => {
+    const request = ERASURE_REQUEST.decode(bytes)
+    const reportsErasure = request.ok && request.value.reportsErasure
     requests.defragment((result) => {
       if (!result.ok) return rejectCall(call, result.error)
       // As in etcd, the Defragment response has no header.
-      return call.respond([DEFRAGMENT_RESPONSE.encode({})])
+      return call.respond([ERASURE_RESPONSE.encode(reportsErasure ? { erasure: result.value } : {})])
     })
+  }
 
   return new Map([
     ['/etcdserverpb.Maintenance/Defragment', defragment],

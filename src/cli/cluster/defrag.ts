@@ -1,6 +1,7 @@
 /** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
 import type { Client } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
+import type { Erasure } from '../../protocol/wire/index.ts'
 import { reachableAddresses } from './survey.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
 import { CLIENT_OPTIONS, type CommandSession } from '../client-session.ts'
@@ -32,12 +33,14 @@ export async function defragmentEach(
   addresses: readonly string[],
   timeoutMs: number,
   output: Output,
+  onErased?: (address: string, erasure: Erasure | undefined) => void,
 ): Promise<number> {
   let code: number = EXIT.ok
   for (const address of addresses) {
     try {
       const { dbSize: before } = await client.status(address)
-      await client.maintenance.defragment(address, { timeoutMs })
+      const erasure = await client.maintenance.erase(address, { timeoutMs })
+      onErased?.(address, erasure)
       const { dbSize: after } = await client.status(address)
       if (output.json) output.object({ event: 'defragmented', endpoint: address, before, after })
       else output.print(`Finished defragmenting ${address}: ${before} bytes, now ${after}`)

@@ -68,6 +68,7 @@ export {
 } from './history-pins.ts'
 export * from './key-history-service.ts'
 export * from './store-service.ts'
+export * from './erasure.ts'
 export * from './log-tails.ts'
 export * from './cluster-key-proof.ts'
 export * from './peer-service.ts'

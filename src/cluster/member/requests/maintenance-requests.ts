@@ -1,7 +1,7 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
 import { err, failure, LEVELS, NEWEST_FEATURE, ok, type Done } from '../../../platform/base/index.ts'
 import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
-import type { FollowRecord } from '../../../protocol/wire/index.ts'
+import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import { identify } from '../members/cluster-identity.ts'
 import type { Readiness } from '../members/readiness.ts'
@@ -9,7 +9,7 @@ import type { Requests } from '../requests.ts'
 import type { ServedSpace } from '../served-space.ts'
 import { createBackupRequests } from './backup-requests.ts'
 import { keyFingerprint, proveKey } from '../../../replication/transport/index.ts'
-import { whenCompactedHistoryRemoved } from '../storage/compacted-history.ts'
+import { replicaErasures, whenCompactedHistoryRemoved } from '../storage/compacted-history.ts'
 
 export type MaintenanceRequests = Pick<
   Requests,
@@ -70,7 +70,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     },
     defragment(done) {
       // A full disk takes no checkpoint.
-      if (storage.isFull()) return defragmentNow(member, done)
+      if (storage.isFull()) return defragmentNow(member, { isLogPurged: false, replicas: [] }, done)
       const replicas = member.groups.all().map(({ replica }) => replica)
       return whenCompactedHistoryRemoved(world.clock, replicas, () => purgeAndDefragment(member, done))
     },
@@ -80,12 +80,18 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
 const STOPPING = failure('stopping', 'the server is stopping')
 
 /** The WAL has the compacted values too. It goes first, which leaves more room for the copy of the database. */
-function purgeAndDefragment(member: MemberState, done: Done<void>): void {
+function purgeAndDefragment(member: MemberState, done: Done<Erasure>): void {
   if (member.isClosed) return done(err(STOPPING))
-  return member.storage.purgeLog((purged) => (purged.ok ? defragmentNow(member, done) : done(purged)))
+  // What a replica removes from now on may stay in the WAL or in the new file.
+  const erasure = { isLogPurged: true, replicas: replicaErasures(member) }
+  return member.storage.purgeLog((purged) => (purged.ok ? defragmentNow(member, erasure, done) : done(purged)))
 }
 
-function defragmentNow({ world, storage: { engine }, storageGuard, isClosed }: MemberState, done: Done<void>): void {
+function defragmentNow(
+  { world, storage: { engine }, storageGuard, isClosed }: MemberState,
+  erasure: Erasure,
+  done: Done<Erasure>,
+): void {
   if (isClosed) return done(err(STOPPING))
   const beforeBytes = engine.stats().diskBytes
   const onEnd = storageGuard.beginDefragmentation()
@@ -97,7 +103,7 @@ function defragmentNow({ world, storage: { engine }, storageGuard, isClosed }: M
       after: engine.stats().diskBytes,
       ...errorFields,
     })
-    done(result)
+    done(result.ok ? ok(erasure) : result)
   })
 }
 
