@@ -8,8 +8,10 @@ import { operationOf } from './apply/operations.ts'
 import { step, type ReplicaState } from './state.ts'
 import type { Answer, ProposalRequest } from './types.ts'
 
-/** Engine backpressure lasting longer than this means a full or hung disk, not just load. */
+/** Writes wait out shorter engine backpressure. */
 const ENGINE_PRESSURE_GRACE_MS = 1_000
+/** A checkpoint that takes this long means a hung disk, not just load, so clients should try another server. */
+const HUNG_CHECKPOINT_MS = 10_000
 
 export const STOPPING: Failure = failure('stopping', 'cannot complete the request: this server is shutting down')
 
@@ -61,6 +63,8 @@ function checkWritable(replica: ReplicaState, nowMs: number): Failure | undefine
     return failure('disk-full', 'this server has no space left on its disk: writes are refused until there is')
   }
   if (enginePressureSinceMs !== undefined && nowMs - enginePressureSinceMs >= ENGINE_PRESSURE_GRACE_MS) {
+    const isSlow = !replica.environment.engine.isDiskFull() && nowMs - enginePressureSinceMs < HUNG_CHECKPOINT_MS
+    if (isSlow) return failure('too-many-requests', 'this server is waiting for a slow checkpoint of its database')
     return failure('disk-full', 'the storage engine of this server can write nothing to its disk: writes are refused')
   }
   return isLeaderless(replica, nowMs) ? noLeader(replica) : undefined

@@ -177,6 +177,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
     appliedIndex: (group) => applied.get(group) ?? logIndex(0),
     durableIndex: (group) => durable.get(group) ?? logIndex(0),
     underPressure: false,
+    isDiskFull: () => checkpoints.committer.refusal !== undefined,
     checkpoint(done) {
       invariant(!isClosed, 'engine-open')
       checkBetweenBatches()

@@ -134,6 +134,7 @@ function engineOver(memory: Memory): Engine {
     get underPressure() {
       return memory.underPressure
     },
+    isDiskFull: () => memory.hasFailed,
     checkpoint: (done) => checkpoint(memory, done),
     openSnapshot: (max) => openSnapshot(memory, max),
     openRestore(group, start, end) {

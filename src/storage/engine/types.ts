@@ -100,6 +100,8 @@ export interface Engine extends EngineReader {
    * `onPressure(false)`.
    */
   readonly underPressure: boolean
+  /** Whether the disk has refused the last checkpoint. */
+  isDiskFull(): boolean
   /** Makes all write batches applied so far durable. Several calls may share one commit. */
   checkpoint(done: (result: Result<void>) => void): void
   /**

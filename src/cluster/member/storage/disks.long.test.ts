@@ -177,6 +177,25 @@ clusterTest(
   },
 )
 
+clusterTest(
+  'a slow checkpoint delays writes, and is not taken for a full disk',
+  { servers: 1, server: { tuning: { ...SMALL.tuning, maxOverlayBytes: 65_536 } } },
+  async (it) => {
+    const server = await it.leader()
+    const { disk } = server.process
+    const { profile } = disk
+    assert.equal(await it.put(server, 'first', 'x'), 'ok')
+    it.onLog(({ event, fields }) => {
+      if (event === 'engine-pressure' && fields?.['under'] === false) disk.profile = profile
+    })
+    disk.profile = { ...profile, syncMinMs: 1_500, syncMaxMs: 1_501 }
+    assert.equal(await it.put(server, 'large', 'z'.repeat(100_000)), 'ok')
+    await it.simulation.sleep(1_100)
+    assert.deepEqual([it.count('engine-pressure', { under: true }), it.count('engine-pressure')], [1, 1])
+    assert.equal(await it.put(server, 'delayed', 'x'), 'ok')
+  },
+)
+
 clusterTest('a stalled disk at the leader: a healthy server takes over and catches up the laggard', {}, async (it) => {
   const leader = await it.leader()
   const [lagging, able] = (await it.followers()) as [SimServer, SimServer]
