@@ -85,6 +85,17 @@ test('the intervals stay within their memory, and a compaction frees it', () => 
   assert.equal(store.deadIntervals.sizeBytes, 0)
 })
 
+test('ranges find the keys that were created among tombstones, also more than the memory can note', () => {
+  for (const count of [10, 200]) {
+    const { store, put, list } = agedStore({ cacheBytes: 8_192 })
+    list()
+    const keys = Array.from({ length: count }, (_, i) => `k${1_000 + ((i * 701) % 2_000)}`)
+    for (const key of keys) put(key, '')
+    assert.ok(store.deadIntervals.sizeBytes <= 2 * 8_192)
+    assert.deepEqual(list(), ['a', ...keys.toSorted(), 'y'])
+  }
+})
+
 function compareWithModel(seed: number): void {
   const draws = drawsOf(seed, 'dead-intervals', 'test')
   let item = 0

@@ -1,6 +1,7 @@
 /**
  * Remembers the key intervals that have only tombstones, so that a range seeks past them instead of reading each until
  * the next compaction. Ranges discover the intervals, a put splits one, and a delete joins its neighbours.
+ * A put only notes its key: the next range or delete makes all splits at once.
  *
  * It is only a cache: responses are the same with and without it, which keeps replicas equal.
  */
@@ -11,10 +12,12 @@ import { isTombstone, storedMain } from './version-encoding.ts'
 
 /** Reading fewer adjacent tombstones costs about as much as a seek. */
 const MIN_KEYS = 4
-/** Also bounds the array that a put may have to shift. */
+/** Also bounds the array that a split may have to shift. */
 const MAX_BYTES = 4 * 1024 * 1024
 /** Estimated memory of an interval, without the bytes of its bounds. */
 const INTERVAL_BYTES = 512
+/** The same for a key that waits for its split. */
+const CREATED_BYTES = 256
 /** A read can use the intervals while it is at most this many deletions behind, as that of a transaction function is. */
 const RECENT_DELETIONS = 512
 
@@ -33,6 +36,9 @@ export class DeadIntervals {
   /** In key order. No two overlap or touch. */
   #intervals: DeadInterval[] = []
   #sizeBytes = 0
+  /** The records of the keys that were created inside each interval, which is unusable until it is split. */
+  readonly #created = new Map<DeadInterval, Uint8Array[]>()
+  #createdBytes = 0
   /** Every deletion after the revision `#deletionsAfter`, oldest first. */
   #deletions: DeletedKey[] = []
   #deletionsAfter: number
@@ -45,26 +51,26 @@ export class DeadIntervals {
   }
 
   get sizeBytes(): number {
-    return this.#sizeBytes
+    return this.#sizeBytes + this.#createdBytes
   }
 
   /** Call it whenever a key that was missing or deleted gets a value. `record` is that of its newest version. */
   onCreated(record: Uint8Array): void {
     const at = this.#indexOf(record)
     if (at === undefined) return
-    const { start, end, revision, keys } = this.#intervals[at] as DeadInterval
-    const sides = [
-      { start, end: record },
-      { start: versionsAfter(record), end },
-    ].filter((side) => compareBytes(side.start, side.end) < 0)
-    this.#replace(
-      at,
-      1,
-      sides.map((side) => ({ start: side.start, end: side.end, revision, keys: keys / sides.length })),
-    )
+    const interval = this.#intervals[at] as DeadInterval
+    const records = this.#created.get(interval)
+    if (records === undefined) this.#created.set(interval, [record])
+    else records.push(record)
+    this.#createdBytes += CREATED_BYTES + record.length
+    if (this.#createdBytes <= this.#maxBytes) return
+    // Their fragments would not fit either.
+    this.#keepOnly((other) => !this.#created.has(other))
+    this.#forgetCreated()
   }
 
   onDeleted(record: Uint8Array, revision: number): void {
+    this.#splitAtCreated()
     if (this.#intervals.length === 0) return this.reset(revision)
     if (this.#deletions.push({ record, revision }) > 2 * RECENT_DELETIONS) {
       const newestDropped = this.#deletions.splice(0, RECENT_DELETIONS).at(-1) as DeletedKey
@@ -78,6 +84,7 @@ export class DeadIntervals {
 
   /** Garbage collection has removed the tombstones before this revision. */
   onCollected(revision: number): void {
+    this.#splitAtCreated()
     this.#keepOnly((interval) => interval.revision >= revision)
   }
 
@@ -85,11 +92,13 @@ export class DeadIntervals {
   reset(revision: number): void {
     this.#intervals.length = 0
     this.#sizeBytes = 0
+    this.#forgetCreated()
     this.#deletions.length = 0
     this.#deletionsAfter = Math.max(this.#deletionsAfter, revision)
   }
 
   find(record: Uint8Array): DeadInterval | undefined {
+    this.#splitAtCreated()
     const at = this.#indexOf(record)
     return at === undefined ? undefined : this.#intervals[at]
   }
@@ -106,6 +115,7 @@ export class DeadIntervals {
 
   /** Merges it with the intervals that it overlaps or touches. `keys` counts only those that none of them has. */
   add(added: DeadInterval): void {
+    this.#splitAtCreated()
     const from = partitionPoint(this.#intervals, ({ end }) => compareBytes(end, added.start) < 0)
     const to = partitionPoint(this.#intervals, ({ start }) => compareBytes(start, added.end) <= 0)
     if (from === to && added.keys < MIN_KEYS) return
@@ -125,6 +135,21 @@ export class DeadIntervals {
       from = versionsAfter(newest)
     }
     cursor.close()
+  }
+
+  #splitAtCreated(): void {
+    if (this.#createdBytes === 0) return
+    for (const [interval, records] of this.#created) {
+      // An earlier split may have evicted it.
+      const at = this.#indexOf(interval.start)
+      if (at !== undefined) this.#replace(at, 1, fragmentsOf(interval, records))
+    }
+    this.#forgetCreated()
+  }
+
+  #forgetCreated(): void {
+    if (this.#createdBytes > 0) this.#created.clear()
+    this.#createdBytes = 0
   }
 
   #indexOf(record: Uint8Array): number | undefined {
@@ -212,6 +237,18 @@ function union(a: DeadInterval, b: DeadInterval): DeadInterval {
     revision: Math.max(a.revision, b.revision),
     keys: a.keys + b.keys,
   }
+}
+
+/** What remains of an interval around these records. */
+function fragmentsOf(
+  { start, end, revision, keys }: DeadInterval,
+  records: readonly Uint8Array[],
+): readonly DeadInterval[] {
+  const sorted = records.toSorted(compareBytes)
+  const starts = [start, ...sorted.map(versionsAfter)]
+  return starts
+    .map((from, i) => ({ start: from, end: sorted[i] ?? end, revision, keys: keys / starts.length }))
+    .filter((fragment) => compareBytes(fragment.start, fragment.end) < 0)
 }
 
 function sizeOf(intervals: readonly Interval[]): number {
