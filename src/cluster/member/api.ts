@@ -370,8 +370,8 @@ const partitionKeyFull = (name: string, sizes: string): Failure =>
   failure('folder-full', `one partition key holds nearly all of the shard ${name}: ${sizes}`)
 
 /**
- * Puts and deletes kept in the history of the object metadata space. With this many tombstones under a prefix, a list
- * page takes about 200 ms.
+ * Puts and deletes kept in the history of the object metadata space, which has the content of deleted small objects. The
+ * first list page after a restart reads every tombstone under its prefix, which takes about 200 ms with this many.
  */
 const MAX_OBJECT_METADATA_CHANGES = 50_000
 /** Only requests in progress read old revisions of object metadata. */

@@ -14,8 +14,8 @@ import { storedKey, storedLayout } from './version-encoding.ts'
 import { liveVersion, versionInterval, visitLive, type VersionSource } from './versions.ts'
 import { isUnbounded } from './watch-group.ts'
 
-/** An index that took fewer records to build is not kept: its range is cheap to scan. */
-const MIN_RECORDS = 32
+/** An index of fewer keys is not kept: its range is cheap to scan, because scans seek past tombstones. */
+const MIN_KEYS = 32
 /** Bounds the indexes of one store: about 100,000 keys of locks. */
 const MAX_BYTES = 16 * 1024 * 1024
 const MAX_INDEXES = 1_024
@@ -73,7 +73,7 @@ export class CreationIndexes {
       if (index.compactedRevision !== compactedRevision) return 'unavailable'
       const state = index.advance(committed, budget)
       // Concurrent requests continue an unfinished build, instead of each starting its own.
-      const isWorthKeeping = state === 'building' || (state !== 'outdated' && index.buildRecords >= MIN_RECORDS)
+      const isWorthKeeping = state === 'building' || (state !== 'outdated' && index.keyCount >= MIN_KEYS)
       if (isWorthKeeping) this.#keep(name, index)
       if (state === 'building') return 'pending'
       return (state === 'ready' ? index.candidates(request, main, budget) : undefined) ?? 'unavailable'
@@ -108,7 +108,6 @@ function isIndexable(request: RangeRequest): boolean {
 
 class RangeIndex {
   readonly compactedRevision: number
-  buildRecords = 0
   sizeBytes = 0
   readonly #source: IndexedSpace
   readonly #start: Uint8Array
@@ -132,8 +131,12 @@ class RangeIndex {
     this.#unread = versionInterval(source.space, key, rangeEnd)
   }
 
+  get keyCount(): number {
+    return this.#entries.size
+  }
+
   isWorthUpdating(revision: number, compactedRevision: number): boolean {
-    const rebuildRecords = this.#unread === undefined ? this.buildRecords + this.#entries.size : Infinity
+    const rebuildRecords = this.#unread === undefined ? 2 * this.#entries.size : Infinity
     const isRecent = revision - this.#revision <= Math.min(MAX_CHANGES, rebuildRecords)
     return isRecent && this.compactedRevision === compactedRevision
   }
@@ -166,13 +169,10 @@ class RangeIndex {
   }
 
   #build(unread: Interval, budget: Budget): void {
-    const leftBefore = budget.left
     const rest = visitLive(this.#source, unread, this.#revision, budget, (stored) => {
       this.#add(stored)
       return true
     })
-    // A write's budget may be infinite, so that it shows no difference.
-    this.buildRecords = Math.max(this.#entries.size, this.buildRecords + (leftBefore - budget.left || 0))
     this.#isTooLarge = this.sizeBytes > MAX_BYTES
     if (this.#isTooLarge) {
       this.#entries.clear()

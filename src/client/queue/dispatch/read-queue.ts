@@ -40,7 +40,7 @@ const BY_CREATION = { sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.crea
  * Reads the keys of about `want` jobs (none if paused), ordered by priority and then by create revision, which is when
  * they became ready.
  *
- * `from` skips smaller ids. Until compaction, a range read has to step over the tombstones of completed jobs, which
+ * `from` skips smaller ids. Until compaction, etcd and servers before 0.10.0 step over the tombstones of completed jobs, which
  * precede the first live one.
  */
 export async function readQueue(

@@ -81,8 +81,8 @@ class TimetableFollower {
   readonly #report: ErrorReporter['report']
   readonly #closing = new AbortController()
   /**
-   * No entry that is left to fire sorts before this key. Undefined if there is none. Reading from here, and not from the
-   * start, steps over no tombstones of earlier ticks.
+   * No entry that is left to fire sorts before this key. Undefined if there is none. Its time is that of the next
+   * read.
    */
   #from: string | undefined = FIRST
   #wake = (): void => undefined

@@ -2,7 +2,7 @@
  * The default compaction policy, used when no retention is configured. Once a space uses half its quota, each step
  * compacts the older half of its history, so a store that was already full at upgrade is cleared too.
  *
- * Tombstones slow range reads until compacted, so a space may also cap its number of old changes.
+ * A space whose history has no use may also cap its number of old changes.
  *
  * The last minute is kept until three quarters of the quota are used, so that interrupted watches and reads can resume.
  * Backups read an immutable snapshot and are unaffected. Pinned history is kept at any size, unless `pinsYield`.
