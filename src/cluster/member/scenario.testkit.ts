@@ -53,6 +53,8 @@ export type ClusterTestOptions = {
   readonly servers?: number
   readonly seed?: number
   readonly server?: Partial<ServerOptions>
+  /** The most simulated time. Default: ten minutes. */
+  readonly limitMs?: number
   /** Expected cluster problems. */
   readonly problems?: RegExp
   /** Names of the invariants expected to be violated. */
@@ -235,7 +237,7 @@ export function clusterTest(
         await check()
         for (const client of clients.values()) client.close()
       },
-      { untilMs: 600_000, maxEvents: 5_000_000 },
+      { untilMs: options.limitMs ?? 600_000, maxEvents: 5_000_000 },
     )
     assert.deepEqual(
       simulation.findings.map(({ violation }) => violation.invariant),

@@ -134,11 +134,19 @@ const KEPT: readonly (readonly [what: string, bound: string])[] = [
     `The last ${count(constant('replication/replica/', 'MAX_SESSIONS'))} of each space`,
   ],
   [
+    'A session’s last 16 responses, of up to 16 KiB each',
+    'Until ten minutes after a compaction, and from 64 sessions on for at most two days',
+  ],
+  ['The index of a queue without keys', 'Until a minute after a compaction'],
+  [
     'When auth tokens were last used',
     `The last ${count(constant('cluster/member/users/', 'MAX_CACHED'))} of each space`,
   ],
   ['An offline client’s last batch number', 'A year after its last write'],
-  ['An available space’s version vector', 'For ever, 16 bytes for each start of a server that writes to it'],
+  [
+    'An available space’s version vector',
+    'For ever, 16 bytes for each start of a server that writes to it: 18 kB a year with three servers and a daily deploy',
+  ],
   ['Event history', `${bytes(constant('cluster/member/history/events-file.ts', 'MAX_BYTES'))} on disk`],
   ['Metrics, downtime and job history', 'Files of a fixed size'],
 ]

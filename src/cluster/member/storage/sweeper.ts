@@ -1,20 +1,30 @@
 /**
  * After a compaction, the leader removes the bookkeeping that belongs to the compacted history: finished queues, and the
- * responses that client sessions cache. It searches a page at a time, and names what it has found in log commands.
+ * responses that client sessions cache. Without compactions it drops those after a day. It searches a page at a time, and names what it has found in log commands.
  */
 import { EMPTY, LEVELS, ok, whenAll, type SpaceId } from '../../../platform/base/index.ts'
 import { FIRST_POLL_MS, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { DROP_RESPONSES } from '../../../protocol/wire/index.ts'
-import { findFinishedQueues, findOldResponses, type Replica } from '../../../replication/replica/index.ts'
+import {
+  countSessions,
+  findFinishedQueues,
+  findOldResponses,
+  type Replica,
+} from '../../../replication/replica/index.ts'
+import type { EngineReader } from '../../../storage/engine/index.ts'
 import type { MemberState } from '../member.ts'
 
 const POLL_MS = 30_000
 const PAGE_PAUSE_MS = 10
+/** Fewer sessions cache at most 16 MiB. That is not worth a timer, whose checkpoints keep an idle group writing. */
+const MIN_SESSIONS = 64
 
 type Sweep = {
   /** Of its task, and of its stored timers. */
   readonly name: string
-  /** The uptime between a compaction and its sweep. */
+  /** The revision up to which a sweep that starts its wait now will remove records, or 0 if none is needed. */
+  readonly revisionOf: (replica: Replica, engine: EngineReader, space: SpaceId) => number
+  /** The uptime between that revision and its sweep. */
   readonly delayMs: number
   readonly find: typeof findFinishedQueues
   readonly kind: 'dropQueue' | 'dropResponses'
@@ -23,6 +33,8 @@ type Sweep = {
 
 const QUEUES: Sweep = {
   name: 'sweep-queues',
+  // Shards have no queues.
+  revisionOf: ({ store, bounds }) => (bounds === undefined ? store.oldVersionsRemovedTo() : 0),
   // A producer that has paused this long checks that its queue is still indexed.
   delayMs: 60_000,
   find: findFinishedQueues,
@@ -32,6 +44,7 @@ const QUEUES: Sweep = {
 
 const RESPONSES: Sweep = {
   name: 'sweep-responses',
+  revisionOf: ({ store }) => store.oldVersionsRemovedTo(),
   // A client may still be retrying a write from just before the compaction.
   delayMs: 600_000,
   find: findOldResponses,
@@ -40,9 +53,17 @@ const RESPONSES: Sweep = {
     sessions.length === 0 ? [] : [DROP_RESPONSES.encode({ beforeRevision, sessions })],
 }
 
+/** On a large disk, a small history may never be compacted. */
+const AGED_RESPONSES: Sweep = {
+  ...RESPONSES,
+  name: 'sweep-aged-responses',
+  revisionOf: ({ store }, engine, space) => (countSessions(engine, space) < MIN_SESSIONS ? 0 : store.revision),
+  delayMs: 86_400_000,
+}
+
 /** Sweeps until the returned function is called. */
 export function startSweeper(member: MemberState, space: SpaceId, replica: Replica): () => void {
-  const tasks = [QUEUES, RESPONSES].map((sweep) => startSweep(member, space, replica, sweep))
+  const tasks = [QUEUES, RESPONSES, AGED_RESPONSES].map((sweep) => startSweep(member, space, replica, sweep))
   return () => tasks.forEach((task) => task.end())
 }
 
@@ -56,20 +77,16 @@ function startSweep(
   let page = { revision: 0, from: EMPTY }
 
   const mayPropose = (): boolean =>
-    // Replicas of a shard remove its split-off keys at their own pace, and could disagree whether a queue has any.
-    (sweep !== QUEUES || replica.bounds === undefined) &&
-    levels.current >= LEVELS.sweeps &&
-    replica.status().role === 'leader' &&
-    replica.refusalOfClients() === undefined
+    levels.current >= LEVELS.sweeps && replica.status().role === 'leader' && replica.refusalOfClients() === undefined
 
   const step = (ended: StepDone): void => {
-    const collected = replica.store.oldVersionsRemovedTo()
-    const timers = collected > 1 && mayPropose() ? replica.uptime.timers(sweep.name) : undefined
-    if (timers === undefined || timers.note('swept') === String(collected)) return ended()
-    // A timer has the name of its revision. Later compactions wait, or frequent ones would postpone the sweep for ever.
-    const timer = timers.keys().find((key) => key !== 'swept') ?? String(collected)
+    const newest = mayPropose() ? sweep.revisionOf(replica, storage.engine, space) : 0
+    const timers = newest > 1 ? replica.uptime.timers(sweep.name) : undefined
+    if (timers === undefined || timers.note('swept') === String(newest)) return ended()
+    // A timer has the name of its revision. Later ones wait, or they would postpone the sweep for ever.
+    const timer = timers.keys().find((key) => key !== 'swept') ?? String(newest)
     if (timers.wait(timer, sweep.delayMs) < sweep.delayMs) return ended()
-    const revision = Math.min(Number(timer), collected)
+    const revision = Math.min(Number(timer), newest)
     const { found, next } = sweep.find(storage.engine, space, revision, page.revision === revision ? page.from : EMPTY)
     const bodies = sweep.bodiesOf(found, revision)
     const onApplied = whenAll(bodies.length, (result) => {

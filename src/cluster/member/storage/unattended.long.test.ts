@@ -1,15 +1,18 @@
 /** What a server does without an operator: it disarms its alarm, warns, spares pinned history, and sweeps. */
 import assert from 'node:assert/strict'
 import { connectClient, type Client } from '../../../client/index.ts'
+import { createServerConnection } from '../../../client/rpc/index.ts'
 import { clusterTest as clientTest, type Scene } from '../../../client/simulated.testkit.ts'
 import { httpGet } from '../../../lab/http-get.ts'
-import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
+import { utf8 } from '../../../platform/base/index.ts'
+import { ALARM_TYPE, PUT_DEFAULTS, PUT_REQUEST } from '../../../protocol/etcd/index.ts'
 import { pinName, pinLeaseId } from '../../../protocol/wire/index.ts'
 import { clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 const VALUE = 'x'.repeat(20_000)
 const QUOTA = { quotaBytes: 1_000_000 }
 const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
 
 const connect = ({ simulation, cluster }: ClusterTest): Client =>
   connectClient(simulation.process('application').world, { endpoints: cluster.endpoints })
@@ -91,6 +94,28 @@ clusterTest('a filling disk compacts neither a small history nor a pinned one', 
   assert.ok((await oldestWith(12_000_000)) > revision)
 })
 
+clusterTest('the small disk of a learner compacts no history until it votes', { servers: 1 }, async (it) => {
+  await it.simulation.sleep(3_000)
+  const client = connect(it)
+  const { member } = await client.memberAdd({ peerUrls: ['http://S2:2379'], isLearner: true })
+  const { disk } = it.cluster.join('S2').process
+  const { revision } = await client.put('record', '')
+  for (let i = 0; i < 12; i++) await client.put('record', new Uint8Array(1_000_000))
+  disk.countStoreAs(() => 12_000_000)
+  const oldestOnFillingDisk = async (): Promise<number> => {
+    // The first round frees the WAL.
+    for (let round = 0; round < 2; round++) {
+      disk.capacityBytes = disk.usedBytes + 3_000_000
+      await it.simulation.sleep(20_000)
+    }
+    return (await client.historyBounds()).oldestRevision
+  }
+  await it.simulation.sleep(10_000)
+  assert.ok((await oldestOnFillingDisk()) <= revision)
+  await client.memberPromote(member?.id ?? 0n)
+  assert.ok((await oldestOnFillingDisk()) > revision)
+})
+
 async function reportedQueues({ simulation, cluster }: Scene): Promise<readonly unknown[]> {
   await simulation.sleep(10_000)
   const { world } = simulation.process('monitoring')
@@ -148,6 +173,46 @@ clientTest('only a queue without keys, settings and history is swept, and it wor
   assert.ok((await reportedQueues(scene)).includes('finished'))
   assert.equal((await finished.take()).value, 'again')
 })
+
+clientTest('a shard indexes no queue, so it needs no sweep', async (scene) => {
+  const [client] = scene.clients
+  await client.spaces.createSharded('users')
+  const { name } = (await client.spaces.list()).find(({ part }) => part !== undefined) ?? assert.fail()
+  const queue = client.space(name).queue('mails')
+  await assert.rejects(queue.push('first'), { code: 'space-kind' })
+  await assert.rejects(queue.take(), { code: 'space-kind' })
+  assert.deepEqual(await reportedQueues(scene), [])
+})
+
+clusterTest(
+  'without a compaction, the responses of many sessions are dropped after a day, and a retry is still recognised',
+  { servers: 1, server: { heartbeatIntervalMs: 5_000, electionTimeoutMs: 50_000 }, limitMs: 26 * HOUR_MS },
+  async (it) => {
+    await it.simulation.sleep(2 * MINUTE_MS)
+    const { world } = it.simulation.process('application')
+    /** Resolves with the error's message, if any. */
+    const takeOver = async (session: number): Promise<string> => {
+      const connection = createServerConnection(world, it.cluster.endpoints[0] ?? '', undefined, 2_000)
+      const metadata = new Map([
+        ['skein-session', `client-${session}`],
+        ['skein-seq', '1'],
+      ])
+      const put = { ...PUT_DEFAULTS, key: utf8('owner'), value: utf8(`owner ${session}`), prevKv: true }
+      const call = { path: '/etcdserverpb.KV/Put', metadata: () => metadata, message: PUT_REQUEST.encode(put) }
+      return new Promise<string>((resolve) => {
+        connection.call({ ...call, deadlineMs: world.clock.monotonicMs() + MINUTE_MS }, ({ status }) =>
+          resolve(status.message),
+        )
+      }).finally(() => connection.close())
+    }
+    for (let session = 0; session < 64; session++) await takeOver(session)
+    await it.simulation.sleep(23 * HOUR_MS)
+    assert.equal(await takeOver(1), '')
+    await it.simulation.sleep(2 * HOUR_MS)
+    assert.match(await takeOver(1), /took effect/)
+    assert.equal(await it.get(await it.leader(), 'owner'), 'owner 63')
+  },
+)
 
 for (const [name, beginsAsOlder] of [
   ['cached responses are erased after their history', false],

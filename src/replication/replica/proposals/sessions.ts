@@ -143,6 +143,11 @@ export function cacheResult(
   if (before === undefined) evictBeyondLimit(reader, writer, space)
 }
 
+export function countSessions(reader: EngineReader, space: SpaceId): number {
+  const stored = reader.get(recordKey(space, 'sessionCount', NOTHING))
+  return stored === undefined ? 0 : Number(readU64(stored, 0))
+}
+
 /** The result of a membership change has the revision 0, which says nothing about its age. */
 function isOldResponse({ body, revision }: SessionResult, beforeRevision: number): boolean {
   const hasData = body === 'apart' || (body !== undefined && body.length > TRIVIAL_BYTES)
