@@ -8,13 +8,27 @@ import type { EngineReader } from '../../storage/engine/index.ts'
 import { recordKindOf, spaceInterval } from '../../storage/mvcc/index.ts'
 import type { SpaceId } from '../../platform/base/index.ts'
 
-/** A `change` is a put or delete that is live or not yet compacted. A `server` is one that was ever a member. */
-export type Owner = 'change' | 'lease' | 'queue' | 'server' | 'space' | 'user' | 'transaction' | 'crdt' | 'index'
+/**
+ * A `change` is a put or delete that is live or not yet compacted. A `server` is one that was ever a member, and an
+ * `incarnation` any run of one that has written to the space.
+ */
+export type Owner =
+  | 'change'
+  | 'lease'
+  | 'queue'
+  | 'server'
+  | 'space'
+  | 'user'
+  | 'transaction'
+  | 'crdt'
+  | 'index'
+  | 'incarnation'
 
 /** `each` is the most records of one owner, and `shared` the number of those that have none. */
 type Declaration =
   | { readonly owner: Owner; readonly each: number; readonly shared: number }
   | { readonly maxBytes: number }
+  | { readonly owner: Owner; readonly bytesEach: number; readonly sharedBytes: number }
 type Table<KindOf extends (key: Uint8Array) => string | undefined> = Readonly<
   Record<Exclude<ReturnType<KindOf>, 'replica' | undefined>, Declaration>
 >
@@ -43,7 +57,8 @@ const STORE: Table<typeof recordKindOf> = {
 const REPLICA: Table<typeof kindOfRecord> = {
   position: SMALL,
   window: ownedBy('server'),
-  // Deduplication needs these after their clients have gone. Larger responses end with the history.
+  // Deduplication needs these after their clients have gone. Larger responses end with the history, or
+  // within two days once there are 64 sessions.
   session: { maxBytes: MAX_SESSIONS * 660 },
   sessionByUse: { maxBytes: MAX_SESSIONS * 80 },
   sessionCount: SMALL,
@@ -80,10 +95,12 @@ const REPLICA: Table<typeof kindOfRecord> = {
   later: NEVER_STORED,
 }
 
+/** It has no safe bound: without an actor's entry, a replica would accept that actor's deleted values again. */
+const VERSION_VECTOR: Declaration = { owner: 'incarnation', bytesEach: 16, sharedBytes: 32 }
+
 const CRDT: Table<typeof crdtKindOf> = {
-  // Each has 16 bytes for every incarnation that has written.
-  vector: ownedBy('space'),
-  floor: ownedBy('space'),
+  vector: VERSION_VECTOR,
+  floor: VERSION_VECTOR,
   cell: ownedBy('crdt'),
   time: SMALL,
   end: ownedBy('crdt'),
@@ -116,8 +133,15 @@ export function undeclaredRecords(
   return Array.from(kinds).flatMap(([kind, { declaration, count, sizeBytes }]) => {
     if ('maxBytes' in declaration)
       return sizeBytes > declaration.maxBytes ? [`${sizeBytes} bytes of the kind ${kind}`] : []
-    const { owner, each, shared } = declaration
+    const { owner } = declaration
     const ownerCount = owners[owner] ?? 0
+    if ('bytesEach' in declaration) {
+      const maxBytes = ownerCount === 0 ? 0 : ownerCount * declaration.bytesEach + declaration.sharedBytes
+      return sizeBytes > maxBytes
+        ? [`${sizeBytes} bytes of the kind ${kind}, for ${ownerCount} of its owner ${owner}`]
+        : []
+    }
+    const { each, shared } = declaration
     return count > ownerCount * each + shared
       ? [`${count} records of the kind ${kind}, for ${ownerCount} of its owner ${owner}`]
       : []

@@ -22,9 +22,10 @@ import { KEPT, LOADS, prepareLoads } from './loads.ts'
 const ROUNDS = 4
 const CYCLES = 5
 const WEEK_MS = 7 * 86_400_000
-const DISK_BYTES = 16 * 2 ** 20
-/** All rounds together write half as much again as the disk holds. */
-const RECORD = new Uint8Array(200_000)
+/** A single server gets the smallest disk that has a reserve. Three would take too long to fill one. */
+const diskBytesOf = ({ cluster }: Stage): number => (cluster.servers.length === 1 ? 64 : 16) * 2 ** 20
+/** A record's share of the disk. All rounds together write half as much again as it holds. */
+const RECORD_FRACTION = 1 / 84
 const UPDATES = 30
 const UPDATE_PAUSE_MS = 300
 /** For each server: a few tombstones are read and not skipped, and a worker may poll once more. */
@@ -89,8 +90,9 @@ async function playRound(run: AgeingRun, round: number): Promise<ReadonlyMap<str
       reads.set(name, Math.min(reads.get(name) ?? Infinity, tally.reads - before))
       tally.cycles++
     }
+  const record = new Uint8Array(Math.floor(diskBytesOf(stage) * RECORD_FRACTION))
   for (let update = 0; update < UPDATES; update++) {
-    await client.space('records').put('record', RECORD)
+    await client.space('records').put('record', record)
     await stage.simulation.sleep(UPDATE_PAUSE_MS)
   }
   // What a backlog at the quota leaves behind. A real one of 2 GiB would take too long.
@@ -112,6 +114,9 @@ function checkReads({ problems, cluster }: Stage, [, early, ...later]: readonly 
 async function checkHistory({ problems, cluster }: Stage, client: Client): Promise<void> {
   for (const { name, process } of cluster.servers)
     if (process.disk.fullAtMs >= 0) problems.push(`ageing-writes: the disk of ${name} has been full`)
+  const [only, ...others] = cluster.servers
+  if (others.length === 0 && only?.process.disk.files().every(({ path }) => !path.endsWith('/reserve')))
+    problems.push(`ageing-writes: ${only.name} has no reserve`)
   if ((await client.space('records').historyBounds()).oldestRevision <= 2)
     problems.push('ageing-history: the large history was never compacted')
   if ((await client.historyBounds()).oldestRevision > 2) problems.push('ageing-history: a small history was compacted')
@@ -134,12 +139,14 @@ async function tearDown(
   const existing = { server: cluster.servers.length, space: cluster.catalogue().length }
   const deleted = spaces.filter(({ number }) => !cluster.catalogue().some((space) => space.number === number))
   const carts = spaces.filter(({ name }) => name === 'carts')
+  // Only those before and after the deploy between the rounds write.
+  const incarnation = 2 * cluster.servers.length
   for (const [name, engine] of engines) {
     const found = [
       // Each round's client has one lease for its computed TTLs.
       ...undeclaredRecords(engine, HOME_SPACE, { ...existing, change: 1, lease: ROUNDS }),
       ...deleted.flatMap(({ number }) => undeclaredRecords(engine, spaceId(number), {})),
-      ...carts.flatMap(({ number }) => undeclaredRecords(engine, spaceId(number), { space: 1, crdt: 1 })),
+      ...carts.flatMap(({ number }) => undeclaredRecords(engine, spaceId(number), { incarnation, crdt: 1 })),
     ]
     problems.push(...found.map((what) => `ageing-records: ${name} has ${what}`))
   }
@@ -156,7 +163,7 @@ async function live(run: AgeingRun): Promise<void> {
   for (const server of cluster.servers) observe(run, server)
   await withClient(async (client) => prepareLoads(client).then(async () => client.spaces.create('records')))
   await deploy(run)
-  for (const { process } of cluster.servers.slice(-1)) process.disk.capacityBytes = DISK_BYTES
+  for (const { process } of cluster.servers.slice(-1)) process.disk.capacityBytes = diskBytesOf(stage)
   const reads: ReadonlyMap<string, number>[] = []
   for (let round = 0; round < ROUNDS; round++) {
     reads.push(await playRound(run, round))
