@@ -102,6 +102,21 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'bulk-put-stays-in-dead-interval',
+    bug: 'ranges skip the keys of a bulk write among tombstones',
+    edits: [
+      {
+        file: 'src/storage/mvcc/dead-intervals.ts',
+        text: '    this.#keepOnly((other) => !this.#created.has(other))\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/dead-intervals.test.ts',
+      name: 'ranges find the keys that were created among tombstones, also more than the memory can note',
+    },
+  },
+  {
     name: 'rollback-stays-in-dead-interval',
     bug: 'ranges skip a key whose deletion was rolled back',
     edits: [
@@ -144,6 +159,51 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/cluster/member/storage/disk-budget.test.ts',
       name: 'the budget of history is unlimited on a disk with room, and smallest on a full one',
+    },
+  },
+  {
+    name: 'learner-compacts-history',
+    bug: 'the small disk of a learner, whose deploy may be undone, costs all replicas their history',
+    edits: [
+      {
+        file: 'src/cluster/member/api.ts',
+        text: 'statusOf(member, served).isLearner ? undefined : compactable',
+        replacement: 'compactable',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'the small disk of a learner compacts no history until it votes',
+    },
+  },
+  {
+    name: 'reclaim-ignores-lagging-server',
+    bug: 'reclaim succeeds although a follower still has the deleted values',
+    edits: [
+      {
+        file: 'src/cli/cluster/reclaim.ts',
+        text: 'replica.removedRevision >= revision',
+        replacement: 'replica.removedRevision >= 0',
+      },
+    ],
+    test: {
+      file: 'test/docs/erasing.long.test.ts',
+      name: 'reclaim fails while a follower has not applied the compaction',
+    },
+  },
+  {
+    name: 'slow-checkpoint-is-full-disk',
+    bug: 'a checkpoint of over a second fails writes with disk-full',
+    edits: [
+      {
+        file: 'src/replication/replica/requests.ts',
+        text: 'const HUNG_CHECKPOINT_MS = 10_000',
+        replacement: 'const HUNG_CHECKPOINT_MS = 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/disks.long.test.ts',
+      name: 'a slow checkpoint delays writes, and is not taken for a full disk',
     },
   },
   {
