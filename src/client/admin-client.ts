@@ -18,11 +18,10 @@ export type AdminClient = CoreCalls & {
 }
 
 export function connectAdminClient(world: World, options: ClientOptions): AdminClient {
-  const { client, environment, time, warnThrottled, lastObserved, availableSpace, shardedSpace, close } = createCore(
-    world,
-    options,
-  )
-  const host = { world: environment, client, time, warnSparingly: warnThrottled, lastObserved }
+  const core = createCore(world, options)
+  const { client, environment, time, warnThrottled, lastObserved, transactions } = core
+  const { availableSpace, shardedSpace, close } = core
+  const host = { world: environment, client, time, warnSparingly: warnThrottled, lastObserved, transactions }
   return {
     ...client,
     queue: (name, codec) => openAdminQueue(host, name, codec),

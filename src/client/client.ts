@@ -20,7 +20,6 @@ import {
   type ClientOptions,
 } from './rpc/index.ts'
 import { checkOptions } from './client-options.ts'
-import { createConflictBackoff } from './conflict-backoff.ts'
 import { createClusterTime, type ClusterTime } from './primitives/cluster-time.ts'
 import { createCoordination, type CoordinationCalls } from './coordination-calls.ts'
 import { createJobWaits } from './queue/dispatch/await-job.ts'
@@ -195,7 +194,7 @@ function createViewContext(
     indexes,
     transactions,
     deferredWrites,
-    pause: createConflictBackoff(world),
+    world,
     warn,
   }
 }

@@ -3,7 +3,6 @@ import { createBarrier, createDoubleBarrier, type Barrier, type DoubleBarrier } 
 import { text, type Warn } from '../platform/base/index.ts'
 import { toBytes, type Bytes } from './bytes.ts'
 import type { Codec } from './codec.ts'
-import { createConflictBackoff } from './conflict-backoff.ts'
 import type { ClusterTime } from './primitives/cluster-time.ts'
 import { createCounter, type Counter } from './primitives/counter.ts'
 import { createNames } from './primitives/name-collisions.ts'
@@ -123,18 +122,14 @@ export function createCoordination(
   clientOf: () => StoreCalls,
   { ttlLeases, warnSparingly, closed, time, ...forQueues }: CoordinationDependencies,
 ): CoordinationCalls {
+  const { transactions } = forQueues
   const keyCleanup = createKeyCleanup(world)
   const leasePool = createLeasePool(world)
   const host = (): CoordinationHost => ({ world, client: clientOf(), keyCleanup, leasePool })
   let queues: Queues | undefined
   let cached: CasUpdater | undefined
   const casUpdater = (): CasUpdater => {
-    cached ??= createCasUpdater({
-      client: clientOf(),
-      ttlLeases,
-      nowMs: () => world.clock.monotonicMs(),
-      pause: createConflictBackoff(world),
-    })
+    cached ??= createCasUpdater({ client: clientOf(), ttlLeases, transactions })
     return cached
   }
   const names = createNames(SECTIONS)
@@ -170,7 +165,8 @@ export function createCoordination(
       ]),
     rateLimiter: (name, given) => {
       const limit = withWindowMs(given, warnSparingly)
-      const created = createRateLimiter({ client: clientOf(), casUpdater: casUpdater(), names, time }, name, limit)
+      const dependencies = { client: clientOf(), casUpdater: casUpdater(), names, time, transactions }
+      const created = createRateLimiter(dependencies, name, limit)
       return rejectWritesIfMalformed([name], created, ['take'])
     },
     queue<T, R>(name: Bytes, codec?: Codec<T>): JobQueue<T, R> {

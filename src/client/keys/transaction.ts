@@ -12,7 +12,7 @@ import { EMPTY, refuse, text } from '../../platform/base/index.ts'
 import type { Compare, PutRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
-import { createConflictBackoff } from '../conflict-backoff.ts'
+import { CONFLICT, retryConflicts } from './conflicts.ts'
 import { Deadline, type DeadlineHost } from './deadline.ts'
 import type { Entry } from './entry.ts'
 import type { WarnOnce } from '../pitfalls.ts'
@@ -256,8 +256,6 @@ function without(excluded: readonly RequestOp[], txn: TxnRequest): TxnRequest {
   return { ...txn, success: txn.success.map(prune), failure: txn.failure.map(prune) }
 }
 
-const MAX_PREPARATIONS = 100
-
 /** Neither branch runs unless the guards hold, so a stale preparation has no effect. */
 async function commitPrepared(
   { call, transactions }: TransactionHost,
@@ -265,34 +263,25 @@ async function commitPrepared(
   whole: TxnRequest,
   given: CallOptions | undefined,
 ): Promise<TxnResponse> {
-  const timing = transactions && {
-    deadline: new Deadline(transactions, given),
-    pause: createConflictBackoff(transactions.world),
-  }
-  let options = given
-  for (let attempt = 1; attempt <= MAX_PREPARATIONS; attempt++) {
-    if (attempt > 1 && timing !== undefined) {
-      await timing.pause(attempt - 1)
-      if (timing.deadline.isNear()) break
-      options = { ...given, ...timing.deadline.limits() }
-    }
-    await prepareAll(steps, options, whole)
+  if (transactions === undefined) refuse('invalid-request', 'only a transaction of the queue’s space can change a job')
+  const deadline = new Deadline(transactions, given)
+  return retryConflicts({ deadline, action: () => 'change a job in the transaction' }, async () => {
+    await prepareAll(steps, deadline.limit(given), whole)
     const request = without(excludedBy(steps), whole)
     const guards = guardsOf(steps)
-    if (guards.length === 0) return call(request, options)
+    if (guards.length === 0) return call(request, deadline.limit(given))
     const otherwise: RequestOp = { type: 'txn', txn: { compare: guards, success: request.failure, failure: [] } }
     // Without conditions only a guard can fail, and repeating them all would halve the room for operations.
     const failure = request.compare.length === 0 ? [] : [otherwise]
     const response = await call(
       { compare: [...request.compare, ...guards], success: request.success, failure },
-      options,
+      deadline.limit(given),
     )
     if (response.succeeded) return response
-    if (failure.length === 0) continue
+    if (failure.length === 0) return CONFLICT
     const guarded = expected(response.responses[0], 'txn').txn
-    if (guarded.succeeded) return { ...response, responses: guarded.responses }
-  }
-  return refuse('contended', 'a job changed during each attempt to commit the transaction')
+    return guarded.succeeded ? { ...response, responses: guarded.responses } : CONFLICT
+  })
 }
 
 /** A job of `default` would be written into this space, where it is lost unless a queue has the same name. */

@@ -2,10 +2,12 @@
  * Batched compare-and-swap for contended keys (counters and rate limits). Updates that arrive during a write are folded
  * into the next one, so hundreds cost a few transactions, and none is lost or applied twice.
  */
-import { latin1, refuse, text } from '../../platform/base/index.ts'
+import { latin1, text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { createBatcher } from '../keys/batcher.ts'
 import { isTxnRejection, keysIfMergeable, merged } from '../keys/coalescing.ts'
+import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
+import { Deadline, type DeadlineHost } from '../keys/deadline.ts'
 import type { Lease } from '../lease-types.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
@@ -45,8 +47,8 @@ type NewValue = {
 
 export interface CasUpdater {
   /**
-   * Updates a key by compare-and-swap. Rejects with `contended` after 64 conflicts, with `outcome-unknown` if the
-   * update may have been applied, or with whatever its `step` function throws.
+   * Updates a key by compare-and-swap. Rejects with `contended` at the client's timeout, with `outcome-unknown` if
+   * the update may have been applied, or with whatever its `step` function throws.
    */
   change<T, Answer>(key: Uint8Array, codec: Codec<T>, change: Change<T, Answer>): Promise<Changed<Answer>>
   /** Invalidates a key's cached value after a write that bypassed this updater. */
@@ -62,7 +64,6 @@ type CachedKey<T> = {
 }
 type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
-const ATTEMPTS = 64
 const MAX_CHANGES = 10_000
 /** The extra operations of batched updates write at most this many keys. The default transaction limit is 128. */
 const MAX_KEYS = 64
@@ -74,9 +75,7 @@ const FRESH_MS = 1_000
 export type CasDependencies = {
   readonly client: StoreCalls
   readonly ttlLeases: TtlLeases
-  readonly nowMs: () => number
-  /** Jittered backoff that grows with `attempt`. */
-  readonly pause: (attempt: number) => Promise<void>
+  readonly transactions: DeadlineHost
 }
 
 export function createCasUpdater(dependencies: CasDependencies): CasUpdater {
@@ -157,29 +156,31 @@ async function changeAll(
   cachedKey: CachedKey<unknown>,
   changes: Changes,
 ): Promise<readonly ChangeOutcome[]> {
-  const { client, nowMs, pause } = dependencies
-  const read = async (): Promise<void> => {
-    cachedKey.known = (await merged(client).read(view.op.get(''))).result
-    cachedKey.readMs = nowMs()
-  }
-  if (cachedKey.known === undefined) await read()
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+  const { client, transactions } = dependencies
+  const deadline = new Deadline(transactions, undefined)
+  const action = (): string => `update ${text(view.when('').exists().compare.key)}`
+  let mayUseCache = true
+  return retryConflicts<readonly ChangeOutcome[]>({ deadline, action }, async () => {
+    const isCached = cachedKey.known !== undefined && mayUseCache
+    if (cachedKey.known === undefined) {
+      cachedKey.known = (await merged(client).read(view.op.get(''))).result
+      cachedKey.readMs = deadline.nowMs()
+    }
     const { value, settings, done, operations } = runSteps(cachedKey.known?.value, changes)
     if (value === undefined) {
-      if (nowMs() - cachedKey.readMs < FRESH_MS) return done
-      await read()
-      continue
+      if (deadline.nowMs() - cachedKey.readMs < FRESH_MS) return done
+      cachedKey.known = undefined
+      return RETRY_NOW
     }
     const results = await write(dependencies, view, cachedKey, { value, settings, operations: operations.flat() })
     if (results !== undefined) return withResults(done, operations, results)
-    // The first conflict may only show that the cache was outdated, and has refreshed it.
-    if (attempt === 1) continue
-    await pause(attempt - 1)
+    mayUseCache = false
+    // This may only show that the cache was outdated, and the transaction has refreshed it.
+    if (isCached) return RETRY_NOW
     // The value from before the backoff would lose against every write during it.
-    await read()
-  }
-  const message = `cannot update ${text(view.when('').exists().compare.key)}: another client changed it during each of ${ATTEMPTS} attempts`
-  return refuse('contended', message)
+    cachedKey.known = undefined
+    return CONFLICT
+  })
 }
 
 /** Applies the updates in order. Returns the value to write (undefined if unchanged) and each update's operations. */
@@ -224,7 +225,7 @@ function withResults(
 
 /** One compare-and-swap. Resolves with the operations' results, or on a conflict with undefined and a fresh cache. */
 async function write(
-  { client, ttlLeases, nowMs }: CasDependencies,
+  { client, ttlLeases, transactions }: CasDependencies,
   view: View<unknown>,
   cachedKey: CachedKey<unknown>,
   { value, settings: { ttlSeconds, isRenewed, onlyIf = [] }, operations }: NewValue,
@@ -252,7 +253,7 @@ async function write(
   const isTimed = ttlSeconds !== undefined && (known === undefined || isRenewed === true)
   const { result, revision } = await (isTimed ? ttlLeases.withLease(ttlSeconds, commit) : commit())
   cachedKey.known = result.succeeded ? { value, modRevision: revision } : result.results[0]
-  cachedKey.readMs = nowMs()
+  cachedKey.readMs = transactions.world.clock.monotonicMs()
   // The transaction failed although the key is still missing, so one of the caller's `onlyIf` compares failed.
   if (!result.succeeded && known === undefined && cachedKey.known === undefined && onlyIf.length > 0)
     throw new Displaced()

@@ -24,14 +24,13 @@ export interface Counter {
   get(options?: CallOptions): Promise<number>
   /**
    * Adds an integer (default 1) and resolves with the new value. Concurrent additions are batched. Rejects with
-   * `contended` after 64 conflicts, and with `outcome-unknown`, without retrying, if it may have been applied.
+   * `contended` if it conflicts until its timeout, and with `outcome-unknown`, without retrying, if it may have been
+   * applied.
    */
   add(by?: number, options?: AddOptions): Promise<number>
   /** Sets the value to `next` if it equals `expected`, and resolves with whether it did. */
   compareAndSet(expected: number, next: number, options?: CallOptions): Promise<boolean>
 }
-
-const ATTEMPTS = 64
 
 /** Stores safe integers as decimal text, so that they are human-readable and editable. */
 const INTEGER_CODEC: Codec<number> = Object.freeze({
@@ -114,7 +113,7 @@ export function createCounter(
         // Do not batch an `add` that has its own timeout or signal: other calls could delay it, or be cancelled with
         // it.
         const more = (count = 0): number => count + by
-        const updated = view.update(name, more, { ...options, attempts: ATTEMPTS, keepTtl: true })
+        const updated = view.update(name, more, { ...options, keepTtl: true })
         const { value = 0 } = await unwrapCollision(updated)
         return value
       }

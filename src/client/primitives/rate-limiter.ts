@@ -5,6 +5,8 @@
 import { refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { Displaced, type CasUpdater, type Change, type Changed } from './cas-updates.ts'
+import { CONFLICT, retryConflicts } from '../keys/conflicts.ts'
+import { Deadline, type DeadlineHost } from '../keys/deadline.ts'
 import { checkOperations, type Operation, type ResultsOf } from '../keys/transaction.ts'
 import type { ClusterTime } from './cluster-time.ts'
 import { primaryKey, deleteUsage, resolveKey, type LimitKey } from './rate-limit-keys.ts'
@@ -48,14 +50,14 @@ export type LimiterDependencies = {
   readonly casUpdater: CasUpdater
   readonly names: Names
   readonly time: ClusterTime
+  readonly transactions: DeadlineHost
 }
 
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
 const MAX_MOVED = 1_000
-const ATTEMPTS = 16
 
 export function createRateLimiter(
-  { client, casUpdater, names, time }: LimiterDependencies,
+  { client, casUpdater, names, time, transactions }: LimiterDependencies,
   name: Bytes,
   rate: RateLimit,
 ): RateLimiter {
@@ -85,6 +87,14 @@ export function createRateLimiter(
     if (moved.size >= MAX_MOVED) moved.clear()
     moved.set(subject, limitKey)
   }
+  /** Another limit may take the key that was found for the subject first. */
+  const countElsewhere = async (subject: string, change: Change<Usage, Allowance>): Promise<Changed<Allowance>> => {
+    const deadline = new Deadline(transactions, undefined)
+    return retryConflicts({ deadline, action: () => `find a key for the rate limit ${label}` }, async () => {
+      await move(subject)
+      return count(subject, change).catch((error: unknown) => (isDisplaced(error) ? CONFLICT : Promise.reject(error)))
+    })
+  }
   const decide = ruleOf({ ...rate, kind })
   const take = async (
     subject: string,
@@ -106,13 +116,11 @@ export function createRateLimiter(
       operations,
       step: (use) => decide(use, time.wallMs(), cost),
     }
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await count(subject, change)
-      } catch (error) {
-        if (!isDisplaced(error) || attempt >= ATTEMPTS) throw error
-        await move(subject)
-      }
+    try {
+      return await count(subject, change)
+    } catch (error) {
+      if (!isDisplaced(error)) throw error
+      return countElsewhere(subject, change)
     }
   }
   return {

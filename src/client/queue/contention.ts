@@ -1,15 +1,8 @@
-/** Lets contended changes of one job or schedule succeed, instead of giving up after a few conflicts. */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+/** Orders one client's changes of a job, a schedule or the settings, so that they do not conflict with each other. */
+import { SkeinError } from '../../platform/base/index.ts'
 import { isTxnRejection } from '../keys/coalescing.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { createScope, type ClientEnvironment } from '../wait-scope.ts'
-
-/** In each round of conflicts one client succeeds, so only a stream of other writes without end reaches this. */
-export const MAX_CONFLICTS = 1_000
-
-export function contended(what: string): SkeinError {
-  return new SkeinError(failure('contended', `${what} changed before each of ${MAX_CONFLICTS} attempts`))
-}
 
 /** Resolves with the result of `write`, or of a later call's that has made it unnecessary. */
 export type LatestWins<T> = (

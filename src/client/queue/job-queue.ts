@@ -158,7 +158,7 @@ function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment 
 }
 
 function knownOf(
-  { world, client, lastObserved, time, closed }: QueueDependencies,
+  { world, client, lastObserved, time, closed, transactions }: QueueDependencies,
   name: Bytes,
   pacer: Pacer,
 ): KnownQueue {
@@ -174,12 +174,12 @@ function knownOf(
   }
   const dispatchers = new Map<string, Dispatcher>()
   const eagerTakes = new EagerTakes(world, dispatchers)
-  const pusher = createPusher(world, client, { records, batching }, lastObserved, eagerTakes)
-  const scheduler = createScheduler({ world, client, time, records, pusher }, closed)
+  const pusher = createPusher(world, client, { records, batching, transactions }, lastObserved, eagerTakes)
+  const scheduler = createScheduler({ world, client, time, records, pusher, transactions }, closed)
   const shared = { records, batching, warnings, pacer, pusher, scheduler, changes: createLatestWins(world) }
   return {
     ...shared,
-    sweeper: new Sweeper({ world, client, records }),
+    sweeper: new Sweeper({ world, client, records, transactions }),
     outcomeListeners: new Set(),
     dispatchers,
     eagerTakes,
@@ -277,7 +277,10 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
 
 /** A queue without the calls that run in the background: workers, claims and `repeat`. */
 export type AdminQueue<T, R = unknown> = Omit<JobQueue<T, R>, 'take' | 'tryTake' | 'work' | 'repeat'>
-type AdminDependencies = Pick<QueueDependencies, 'world' | 'client' | 'time' | 'warnSparingly' | 'lastObserved'>
+type AdminDependencies = Pick<
+  QueueDependencies,
+  'world' | 'client' | 'time' | 'warnSparingly' | 'lastObserved' | 'transactions'
+>
 
 export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: Codec<T>): AdminQueue<T> {
   const parts = { ...given, world: withClusterTime(given) }
@@ -285,6 +288,7 @@ export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: 
     records: recordsOf(parts.client, name),
     batching: unknownBatching(),
     changes: createLatestWins(parts.world),
+    transactions: parts.transactions,
   }
   return adminCalls(
     parts,
@@ -307,9 +311,9 @@ function adminCalls<T, R>(
   known: Pick<KnownQueue, 'records' | 'batching' | 'pusher' | 'changes'>,
   codec: Codec<T>,
 ): AdminQueue<T, R> {
-  const { client, warnSparingly, time } = parts
+  const { client, warnSparingly, time, transactions } = parts
   const { records, pusher } = known
-  const host = { client, records, warnSparingly }
+  const host = { client, records, warnSparingly, transactions }
   const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
   return {
     async push(value: T, given: SinglePushOptions & WithOutcome = {}) {
@@ -339,7 +343,7 @@ function adminCalls<T, R>(
     },
     get: async (id, options) => getJob({ client, records }, codec, id, options),
     list: (options) => listJobs({ client, records }, codec, options) as never,
-    promote: async (id, options) => promoteJob({ client, records, time }, id, options),
+    promote: async (id, options) => promoteJob({ ...host, time }, id, options),
     cancel: async (id, options) => cancelJob(host, id, options),
     purge: async (options) => purgeJobs(host, options),
     groups: async (options) => (await readFlowStatus(client, records, () => time.clusterMs(), options)).groups,

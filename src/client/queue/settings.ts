@@ -13,7 +13,6 @@ import {
   type JobDefaults,
 } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { MAX_CONFLICTS } from './contention.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
@@ -115,6 +114,6 @@ export async function changeSettings(
       }
       return after === JSON.stringify(before) ? undefined : utf8(after)
     },
-    { ...options, attempts: MAX_CONFLICTS },
+    options,
   )
 }

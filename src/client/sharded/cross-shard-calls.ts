@@ -1,50 +1,54 @@
 /** What snapshots, transactions and reads across shards share: calls to one shard, and retries within one deadline. */
-import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ShardStep, StepResponse } from '../../protocol/wire/index.ts'
 import { LOCK_GRACE_MS, SHARD_PATHS, SHARD_STEP, STEP_RESPONSE } from '../../protocol/wire/index.ts'
-import { createConflictBackoff } from '../conflict-backoff.ts'
-import { cancelled, checkTypes, type CallOptions, type Calls } from '../rpc/index.ts'
+import { CONFLICT, contended, retryConflicts } from '../keys/conflicts.ts'
+import { Deadline } from '../keys/deadline.ts'
+import { cancelled, type CallOptions, type Calls } from '../rpc/index.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
 import type { Routing } from './routing.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
 
-export type ShardedCalls = { readonly calls: Calls; readonly map: ShardMap; readonly routing: Routing }
+export type ShardedCalls = {
+  readonly calls: Calls
+  readonly map: ShardMap
+  readonly routing: Routing
+  readonly closed: AbortSignal
+}
 
 /** Returns the caller's options with the time that is left. */
 export type TimeLeft = () => CallOptions
 
-const MAX_BACKOFF_STEPS = 100
 /** A healthy shard may need this long to respond, because it waits for locks. */
 const FAIR_ATTEMPT_MS = 1_000
 /** The errors of an attempt that ran out of time without effect. A write in doubt has `outcome-unknown`. */
 const OUT_OF_TIME: readonly string[] = ['unreachable', 'timed-out']
 
-/** Repeats `attempt` while it resolves with undefined. Each time the backoff grows by `backoffSteps`. */
-export async function retryConflicts<T>(
-  { calls }: ShardedCalls,
-  { what, backoffSteps = 1 }: { readonly what: string; readonly backoffSteps?: number },
+/** Repeats `attempt` while it resolves with undefined. `action` completes "cannot …". */
+export async function retryAcrossShards<T>(
+  { calls, closed }: ShardedCalls,
+  action: string,
   options: CallOptions | undefined,
   attempt: (left: TimeLeft) => Promise<T | undefined>,
 ): Promise<T> {
-  checkTypes(options)
-  const pause = createConflictBackoff(calls.world)
-  const deadlineMs = calls.deadlineOf(options)
-  const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
-  const giveUp = (attempts: number): never =>
-    refuse('contended', `${what} conflicted with other clients in each of ${attempts} attempts`)
-  for (let attempts = 1; ; attempts++) {
-    const isCutShort = attempts > 1 && leftMs() < FAIR_ATTEMPT_MS
+  const { world, signals, deadlineOf } = calls
+  const deadline = new Deadline({ world, signals, deadlineOf, closed }, options)
+  const policy = { deadline, action: () => action }
+  const left: TimeLeft = () => ({ ...options, timeoutMs: Math.max(1, deadline.leftMs()) })
+  let conflicts = 0
+  return retryConflicts<T>(policy, async () => {
+    const isCutShort = conflicts > 0 && deadline.leftMs() < FAIR_ATTEMPT_MS
     try {
-      const result = await attempt(() => ({ ...options, timeoutMs: Math.max(1, leftMs()) }))
+      const result = await attempt(left)
       if (result !== undefined) return result
     } catch (error) {
       // The conflicts have used up the time, so this says nothing about the shard.
-      if (isCutShort && error instanceof SkeinError && OUT_OF_TIME.includes(error.code)) giveUp(attempts - 1)
-      throw error
+      const isOutOfTime = error instanceof SkeinError && OUT_OF_TIME.includes(error.code)
+      throw isCutShort && isOutOfTime ? contended(policy, conflicts) : error
     }
-    await pause(Math.min(attempts * backoffSteps, MAX_BACKOFF_STEPS))
-    if (leftMs() <= 0) giveUp(attempts)
-  }
+    conflicts++
+    return CONFLICT
+  })
 }
 
 /** Resolves with undefined, after correcting the shard map, if the shard does not own the call's keys. */

@@ -9,7 +9,7 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { expected } from '../keys/transaction.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { retryConflicts, unlessMoved, type ShardedCalls } from './cross-shard-calls.ts'
+import { retryAcrossShards, unlessMoved, type ShardedCalls } from './cross-shard-calls.ts'
 
 /** The distinct keys under one partition key. */
 type Partition = readonly [Uint8Array, ...Uint8Array[]]
@@ -23,7 +23,7 @@ export async function readAcrossPartitions(
   const rejection = checkCrossPartitionKeys(keys)
   if (rejection !== undefined) throw new SkeinError(rejection)
   const partitions = partitionsOf(keys)
-  const reads = await retryConflicts(context, { what: 'the read' }, options, async (left) => {
+  const reads = await retryAcrossShards(context, 'read the keys', options, async (left) => {
     const first = await Promise.all(partitions.map(async (partition) => readPartition(context, partition, left())))
     if (first.length <= 1) return first
     const second = await Promise.all(first.map(async (read) => isUnchanged(context, read, left())))

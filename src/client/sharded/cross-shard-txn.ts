@@ -9,7 +9,7 @@ import type { EntryId, ShardStep, StepResponse } from '../../protocol/wire/index
 import { checkCrossPartitionTxn, keysOfTransaction, rejectCrossPartition } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { allSettled } from '../instant.ts'
-import { retryConflicts, sendCleanup, sendLock, sendStep, unlessMoved } from './cross-shard-calls.ts'
+import { retryAcrossShards, sendCleanup, sendLock, sendStep, unlessMoved } from './cross-shard-calls.ts'
 import type { ShardedCalls, TimeLeft } from './cross-shard-calls.ts'
 import { WITHOUT_LEASES } from './routing.ts'
 import type { Shard } from './shard-map.ts'
@@ -31,7 +31,7 @@ export async function commitAcrossPartitions(
   if (rejection !== undefined) throw new SkeinError(rejection)
   const isOnePartition = rejectCrossPartition(keysOfTransaction(request)) === undefined
   if (isOnePartition) return context.routing.keys.txn(request, options)
-  return retryConflicts(context, { what: 'the transaction' }, options, async (left) => attempt(context, request, left))
+  return retryAcrossShards(context, 'commit the transaction', options, async (left) => attempt(context, request, left))
 }
 
 /** Resolves with undefined if the attempt is certain to have no effect, and should be repeated. */

@@ -7,7 +7,6 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { checkTypes, type CallOptions, type Calls, type ClientOptions, type ReadOptions } from '../rpc/index.ts'
 import { codecs } from '../codec.ts'
-import { createConflictBackoff } from '../conflict-backoff.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import type { AwaitedOperations } from '../keys/transact/awaited-operations.ts'
@@ -131,12 +130,11 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const warnOnce = createWarnOnce(calls.world.warn)
   const inSpace = { space: name, warnOnce, directWrites: new DirectWrites(calls.world) }
   const routing = createRouting(calls, map, onCall, inSpace)
-  const context = { calls, map, routing }
   const closing = new AbortController()
+  const context = { calls, map, routing, closed: closing.signal }
   const onClose = new Set([() => closing.abort(), routing.close])
   const dependencies = {
     client: routing.keys,
-    pause: createConflictBackoff(calls.world),
     warn: throttleWarnings(calls.world.warn),
     warnOnce,
     space: name,

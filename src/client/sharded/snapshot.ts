@@ -10,7 +10,7 @@ import { checkTypes, isOtherCluster, otherCluster, type CallOptions } from '../r
 import { scopeOf, type ViewScope } from '../watches/view-scope.ts'
 import type { ViewOptions } from '../watches/view-types.ts'
 import { defined } from '../watches/views.ts'
-import { retryConflicts, type ShardedCalls } from './cross-shard-calls.ts'
+import { retryAcrossShards, type ShardedCalls } from './cross-shard-calls.ts'
 import { createShardedScan, type ScanSource, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
 import { createPins } from './snapshot-pins.ts'
 import { ShardSource, type ShardAtRevision } from './snapshot-revisions.ts'
@@ -76,24 +76,16 @@ export function beginSnapshot<T>(
   }
 }
 
-/** Writers get time to catch up between two holds. */
-const BACKOFF_STEPS = 20
-
 export async function openSnapshot<T>(
   context: ShardedCalls,
   pending: PendingSnapshot<T>,
   options: CallOptions | undefined,
 ): Promise<ShardedSnapshot<T>> {
   try {
-    return await retryConflicts(
-      context,
-      { what: 'the snapshot', backoffSteps: BACKOFF_STEPS },
-      options,
-      async (left) => {
-        const shards = await pending.prepare(left)
-        return shards !== undefined && (await findInstant(shards, left)) ? pending.open() : undefined
-      },
-    )
+    return await retryAcrossShards(context, 'open the snapshot', options, async (left) => {
+      const shards = await pending.prepare(left)
+      return shards !== undefined && (await findInstant(shards, left)) ? pending.open() : undefined
+    })
   } catch (error) {
     await pending.close()
     throw error

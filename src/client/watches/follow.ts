@@ -1,5 +1,6 @@
 /** Keeps a local cache of keys in sync by list-then-watch. Lists again if the watch hits a compaction. */
 import { callback, SkeinError, type Warn } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
@@ -11,8 +12,7 @@ import type { Following, FollowOptions, View, ViewEvent } from './view-types.ts'
 type Update<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }
 
 export type FollowDependencies = {
-  /** Jittered backoff that grows with `attempt`. */
-  readonly pause: (attempt: number) => Promise<void>
+  readonly world: Pick<World, 'clock' | 'random'>
   readonly warn: Warn | undefined
 }
 
@@ -22,12 +22,12 @@ type Source<T> = FollowDependencies & {
   readonly key: Bytes | undefined
 }
 
-/** Passed as the attempt number to the backoff function, so that list-then-watch retries have a constant backoff. */
-const PAUSE = 50
+/** The longest backoff before the keys are listed again. */
+const RELIST_BACKOFF_MS = 200
 const MAX_COPIED_KEYS = 100_000
 
 async function* updatesOf<T>(
-  { view, range, key, pause }: Source<T>,
+  { view, range, key, world }: Source<T>,
   signal: AbortSignal,
 ): AsyncGenerator<Update<T>, void, void> {
   while (!signal.aborted) {
@@ -45,7 +45,8 @@ async function* updatesOf<T>(
       const isGap = error instanceof SkeinError && ['compacted', 'wrong-cluster'].includes(error.code)
       if (!isGap && !isTransient(error)) throw error
     }
-    await pause(PAUSE)
+    const delayMs = RELIST_BACKOFF_MS * world.random.fraction()
+    await new Promise<void>((resolve) => void world.clock.setTimer(delayMs, resolve))
   }
 }
 
@@ -62,20 +63,20 @@ async function readOne<T>(
 export function followKey<T>(
   view: View<T>,
   key: Bytes,
-  { pause, warn }: FollowDependencies,
+  { world, warn }: FollowDependencies,
   options: FollowOptions,
 ): Following<T | undefined> {
-  const source = { view, range: {}, key, pause, warn }
+  const source = { view, range: {}, key, world, warn }
   return follow(source, options, (values) => values.values().next().value)
 }
 
 export function followRange<T>(
   view: View<T>,
   range: ViewRange,
-  { pause, warn }: FollowDependencies,
+  { world, warn }: FollowDependencies,
   options: FollowOptions,
 ): Following<ReadonlyMap<string, T>> {
-  return follow({ view, range, key: undefined, pause, warn }, options, (values) => new Map(values))
+  return follow({ view, range, key: undefined, world, warn }, options, (values) => new Map(values))
 }
 
 function follow<T, State>(

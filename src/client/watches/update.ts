@@ -5,8 +5,8 @@
 import { failure, handleRejection, isAwaitable, latin1, SkeinError } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { checkWriteBack, type Codec } from '../codec.ts'
+import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline } from '../keys/deadline.ts'
-import type { Entry } from '../keys/entry.ts'
 import type { ExpiringPut } from '../keys/expiring-puts.ts'
 import type { PutOptions } from '../keys/operations.ts'
 import { keyStateOf, LockHolder, type KeyState } from '../keys/transact/key-locks.ts'
@@ -18,14 +18,11 @@ import type { WarnOnce } from '../pitfalls.ts'
 import type { ViewScope } from './view-scope.ts'
 import type { UpdateOptions, View } from './view-types.ts'
 
-/** The number of attempts after which `update` rejects with `contended`. */
-const UPDATE_ATTEMPTS = 16
-/** Another client's update must find a gap within so few attempts. */
+/** Another client's update may allow only a few attempts, within which it must find a gap. */
 const COMMITS_PER_REST = 4
 
 type UpdateCall<T> = {
   readonly transactions: TransactHost
-  readonly pause: (attempt: number) => Promise<void>
   readonly warnOnce: WarnOnce
   readonly view: Pick<View<T>, 'get' | 'when' | 'op' | 'txn'>
   readonly scope: ViewScope<T>
@@ -45,7 +42,7 @@ export async function update<T>(call: UpdateCall<T>): Promise<Updated<T>> {
   const locks = new LockHolder(transactions.locks, transactions.world.clock)
   try {
     const acquired = locks.acquire([], new Set([name]))
-    if (acquired === undefined) return await compareAndSwap(call, locks, name, undefined)
+    if (acquired === undefined) return await compareAndSwap(call, deadline, locks, name, undefined)
     const commitsBefore = locks.commitsOf(name)
     const gaveUp = (): SkeinError =>
       locks.commitsOf(name) > commitsBefore
@@ -53,12 +50,7 @@ export async function update<T>(call: UpdateCall<T>): Promise<Updated<T>> {
         : stalled(key)
     await deadline.race(acquired, gaveUp)
     if (deadline.isNear()) throw gaveUp()
-    return await compareAndSwap(
-      { ...call, options: { ...options, ...deadline.limits() } },
-      locks,
-      name,
-      locks.latest(name),
-    )
+    return await compareAndSwap(call, deadline, locks, name, locks.latest(name))
   } finally {
     locks.close()
   }
@@ -66,46 +58,49 @@ export async function update<T>(call: UpdateCall<T>): Promise<Updated<T>> {
 
 async function compareAndSwap<T>(
   call: UpdateCall<T>,
+  deadline: Deadline,
   locks: LockHolder,
   name: string,
   known: KeyState | undefined,
 ): Promise<Updated<T>> {
   const { view, key, options } = call
   const { clock } = call.transactions.world
-  const attempts = options?.attempts ?? UPDATE_ATTEMPTS
-  const stateOf = (entry: Entry<T> | undefined): KeyState => {
-    const whole = call.scope.naming.keyOf(key)
+  const read = async (): Promise<KeyState> => {
+    const entry = await view.get(key, deadline.limit(options))
     const found = entry && { value: entry.bytes, modRevision: entry.modRevision, lease: entry.lease }
-    return keyStateOf(whole, found, entry?.modRevision ?? 0)
+    return keyStateOf(call.scope.naming.keyOf(key), found, entry?.modRevision ?? 0)
   }
+  const maxAttempts = options?.attempts
   // A caller that allows one attempt must not lose it to a stale value.
-  let isAssumed = known !== undefined && attempts > 1
-  let current = known !== undefined && isAssumed ? known : stateOf(await view.get(key, options))
+  const assumed = maxAttempts === undefined || maxAttempts > 1 ? known : undefined
+  /** What the next attempt starts from, instead of a read. */
+  let next = assumed
   /** Only a commit checks an assumed value. Any other outcome needs a read, for which the next update need not wait. */
-  const wasStale = async (): Promise<boolean> => {
-    if (!isAssumed) return false
-    const assumed = current
-    isAssumed = false
+  const wasStale = async (used: KeyState): Promise<boolean> => {
+    if (used !== assumed) return false
     locks.release()
-    current = stateOf(await view.get(key, options))
-    return current.modRevision !== assumed.modRevision
+    next = await read()
+    return next.modRevision !== assumed.modRevision
   }
-  for (let attempt = 1; ; attempt++) {
+  const action = (): string => `update ${quoted(key)}`
+  return retryConflicts<Updated<T>>({ deadline, action, maxAttempts }, async () => {
+    const current = next ?? (await read())
+    next = undefined
     locks.learn(name, current)
     let decision: Decision<T>
     try {
       decision = decide(call, current)
     } catch (error) {
-      if (await wasStale()) continue
+      if (await wasStale(current)) return RETRY_NOW
       throw error
     }
     const { value, put } = decision
-    if (put === undefined && (await wasStale())) continue
+    if (put === undefined && (await wasStale(current))) return RETRY_NOW
     if (put === undefined) return { value, revision: current.modRevision }
     const written = stateAfter(current, put)
     const startMs = clock.monotonicMs()
     const unchanged = view.when(key).modRevision.equals(current.modRevision)
-    const outcome = await view.txn().if(unchanged).do(put).commit(options)
+    const outcome = await view.txn().if(unchanged).do(put).commit(deadline.limit(options))
     if (outcome.succeeded) {
       const { revision } = outcome
       if (current.hasLease && !decidesTtl(options)) call.warnOnce('updateRemovesTtl')
@@ -114,11 +109,10 @@ async function compareAndSwap<T>(
       return { value, revision }
     }
     locks.forget()
-    if (attempt >= attempts) throw contended(key, `another client changed it during each of ${attempts} attempts`)
-    await call.pause(attempt)
-    current = stateOf(await view.get(key, options))
-    isAssumed = false
-  }
+    // The caller has chosen how often to try, so the client's default timeout limits each attempt and not their sum.
+    if (maxAttempts !== undefined && options?.timeoutMs === undefined) deadline.restart()
+    return CONFLICT
+  })
 }
 
 function decide<T>(

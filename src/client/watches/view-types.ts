@@ -30,7 +30,10 @@ export type ViewOptions<T> = {
 /** The options of `update`. */
 export type UpdateOptions = CallOptions &
   Omit<PutOptions, 'previous'> & {
-    /** The number of conflicts after which `update` rejects with `contended`. Default: 16. */
+    /**
+     * The number of conflicts after which `update` rejects with `contended`. The client's default timeout then applies
+     * to each attempt. Default: as many as fit into the timeout.
+     */
     readonly attempts?: number
   }
 
@@ -135,8 +138,8 @@ export interface View<T> extends TransactCalls {
   /** Like `follow`, for a range or the whole view, as a map of values by key. Each map is the state at one revision. */
   followAll(range?: ViewRange, options?: FollowOptions): Following<ReadonlyMap<string, T>>
   /**
-   * Read-modify-write with compare-and-swap. Tries up to `attempts` times (default 16), then rejects with `contended`.
-   * One client's updates of a key take turns, so only other clients use up attempts.
+   * Read-modify-write with compare-and-swap. After a conflict it backs off and tries again, until its timeout or
+   * `attempts` makes it reject with `contended`. One client's updates of a key take turns, and so never conflict.
    *
    * `change` gets undefined for a missing key, and returns undefined to write nothing. Resolves with the resulting
    * value and revision. Rejects with `outcome-unknown` if the write may have been applied.

@@ -22,10 +22,11 @@ import { scopeOf, type ViewScope } from './view-scope.ts'
 import type { View, ViewEvent, ViewWatch } from './view-types.ts'
 import type { Watch, WatchBatch, WatchCalls } from '../types.ts'
 
-export type ViewDependencies = PartitionViewDependencies & {
-  readonly client: KeyCalls & WatchCalls
-  readonly indexes: IndexHost
-}
+export type ViewDependencies = PartitionViewDependencies &
+  FollowDependencies & {
+    readonly client: KeyCalls & WatchCalls
+    readonly indexes: IndexHost
+  }
 
 export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>): View<T> {
   const { client } = dependencies
@@ -59,7 +60,7 @@ export type PartitionView<T> = Pick<
   'get' | 'getMany' | 'put' | 'delete' | 'deleteRange' | 'update' | 'when' | 'op' | 'txn' | 'transact'
 >
 
-type PartitionViewDependencies = FollowDependencies & {
+type PartitionViewDependencies = Pick<FollowDependencies, 'warn'> & {
   readonly client: Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
   readonly warnOnce: WarnOnce
   readonly space: string
@@ -68,7 +69,7 @@ type PartitionViewDependencies = FollowDependencies & {
 }
 
 export function createPartitionView<T>(
-  { client, pause, warn, warnOnce, space, transactions, indexes }: PartitionViewDependencies,
+  { client, warn, warnOnce, space, transactions, indexes }: PartitionViewDependencies,
   of: ViewScope<T>,
 ): PartitionView<T> {
   const plainCodec = checkedCodec('a view', of.codec, warn)
@@ -99,7 +100,7 @@ export function createPartitionView<T>(
       return (await client.deleteRange(deletedInterval(intervalOf, range), options)).deleted
     },
     update: async (key, change, options) =>
-      update({ transactions, pause, warnOnce, view, scope: of, codec, key, change, options }),
+      update({ transactions, warnOnce, view, scope: of, codec, key, change, options }),
     when: (key) => when(plainCodec, keyOf(key), space, warnOnce),
     op,
     txn: () => client.txn(),

@@ -75,7 +75,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   unimplemented: 'The server does not implement this call, or not every server in the cluster supports it yet.',
   cancelled: 'The caller’s AbortSignal cancelled the call before it could take effect.',
   'codec-failed': 'A codec threw while encoding or decoding a value.',
-  contended: 'Every compare-and-swap attempt conflicted with another client’s write.',
+  contended: 'The call conflicted with other clients’ writes until its timeout, or in each of its attempts.',
   'lease-lost': 'The lease behind a lock, election, barrier or job has expired or was revoked.',
   'job-failed': 'The job whose result was awaited has used all its attempts, and is in the dead-letter queue.',
   'no-result': 'The job’s result was not kept or has expired, or the job was cancelled.',

@@ -142,8 +142,8 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
     bug: 'update declines because of a stale value',
     edits: edit(
       'watches/update.ts',
-      'current.modRevision !== assumed.modRevision',
-      'current.modRevision < assumed.modRevision',
+      'next.modRevision !== assumed.modRevision',
+      'next.modRevision < assumed.modRevision',
     ),
     test: inFunctions('an update that writes nothing validates a known value'),
   },

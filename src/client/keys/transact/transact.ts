@@ -17,9 +17,9 @@ import {
   SkeinError,
   text,
 } from '../../../platform/base/index.ts'
-import { createConflictBackoff } from '../../conflict-backoff.ts'
 import type { WarnOnce } from '../../pitfalls.ts'
 import type { CallOptions, Calls } from '../../rpc/index.ts'
+import { CONFLICT, RETRY_NOW, retryConflicts, type Attempted } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
 import { spanOf, WriteSet } from '../footprint.ts'
 import { AwaitedOperations } from './awaited-operations.ts'
@@ -46,8 +46,6 @@ export function transactHostOf(calls: Calls, closed: AbortSignal, context: HostC
 const HOLD_MS = { first: 250, longest: 2_000 } as const
 /** After this many conflicts with other clients, the next function of this client gets the locks. */
 const CONFLICTS_PER_HOLD = 8
-/** Only one function per client contends for a key, so the backoff stays short. */
-const MAX_BACKOFF_STEPS = 5
 const COMMITS_PER_REST = 64
 const OUTAGE_BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
@@ -69,16 +67,25 @@ export async function transact<R>(
   commit?: Commit<R>,
 ): Promise<R> {
   if (typeof body !== 'function') refuse('invalid-request', 'transact takes a function, such as async (tx) => { … }')
-  return new RetryLoop(host, body, new Deadline(host, options), commit).run()
+  const deadline = new Deadline(host, options)
+  const call = new TransactCall(host, body, deadline, commit)
+  try {
+    return await retryConflicts({ deadline, action }, call.runOnce)
+  } finally {
+    call.close()
+  }
 }
 
-class RetryLoop<R> {
+const action = (): string => 'commit the transaction'
+
+class TransactCall<R> {
   readonly #host: TransactHost
   readonly #body: TransactionFunction<R>
   readonly #deadline: Deadline
   readonly #customCommit: Commit<R> | undefined
   readonly #locks: LockHolder
   #holdMs: number = HOLD_MS.first
+  #hint: Hint = NO_HINT
   #conflicts = 0
   #outages = 0
   /** What has last held the call up. */
@@ -92,26 +99,27 @@ class RetryLoop<R> {
     this.#locks = new LockHolder(host.locks, host.world.clock)
   }
 
-  async run(): Promise<R> {
+  readonly runOnce = async (): Promise<Attempted<R>> => {
     const { space, store } = this.#host
-    try {
-      for (let hint = NO_HINT; ;) {
-        this.#checkTime()
-        const run = new Run(space, new ReadSet(store, this.#deadline, hint), this.#locks)
-        // A function may write directly once, as to create a missing key, and succeed in its second run.
-        const direct = this.#obstacle === 'contention' ? new WriteSet() : undefined
-        const verdict = await this.#attempt(run, direct)
-        if (verdict.type === 'returned') return verdict.result
-        if (verdict.type === 'threw') throw verdict.error
-        if (direct !== undefined && verdict.type !== 'outage') refuseOwnConflict(run, direct)
-        this.#obstacle = verdict.type === 'outage' ? verdict.error : 'contention'
-        hint = verdict.type === 'stale' ? verdict.hint : { type: 'prefetch', keys: run.reads.keys }
-        if (verdict.type === 'conflict') await this.#afterConflict()
-        if (verdict.type === 'outage') await this.#afterOutage()
-      }
-    } finally {
-      this.#locks.close()
-    }
+    this.#checkTime()
+    const run = new Run(space, new ReadSet(store, this.#deadline, this.#hint), this.#locks)
+    // A function may write directly once, as to create a missing key, and succeed in its second run.
+    const direct = this.#obstacle === 'contention' ? new WriteSet() : undefined
+    const verdict = await this.#attempt(run, direct)
+    if (verdict.type === 'returned') return verdict.result
+    if (verdict.type === 'threw') throw verdict.error
+    if (direct !== undefined && verdict.type !== 'outage') refuseOwnConflict(run, direct)
+    this.#obstacle = verdict.type === 'outage' ? verdict.error : 'contention'
+    this.#hint = verdict.type === 'stale' ? verdict.hint : { type: 'prefetch', keys: run.reads.keys }
+    if (verdict.type === 'outage') await this.#afterOutage()
+    if (verdict.type !== 'conflict') return RETRY_NOW
+    this.#locks.forget()
+    if (++this.#conflicts % CONFLICTS_PER_HOLD === 0) this.#locks.release()
+    return CONFLICT
+  }
+
+  close(): void {
+    this.#locks.close()
   }
 
   async #attempt(run: Run, direct: WriteSet | undefined): Promise<Verdict<R>> {
@@ -224,12 +232,6 @@ class RetryLoop<R> {
       if (!isReadRetryable(error)) throw error
       return { type: 'outage', error }
     }
-  }
-
-  async #afterConflict(): Promise<void> {
-    this.#locks.forget()
-    if (++this.#conflicts % CONFLICTS_PER_HOLD === 0) this.#locks.release()
-    await this.#wait(createConflictBackoff(this.#host.world)(Math.min(this.#conflicts, MAX_BACKOFF_STEPS)))
   }
 
   async #afterOutage(): Promise<void> {

@@ -1,5 +1,6 @@
 /** Adds a job with keys of its own. */
 import { failure, SkeinError, type Warn } from '../../../platform/base/index.ts'
+import type { DeadlineHost } from '../../keys/deadline.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
@@ -12,6 +13,7 @@ import { metadataOfPush, needsMetadata, type PushOptions, type PushOutcome, type
 
 export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
   readonly client: StoreCalls
+  readonly transactions: DeadlineHost
   readonly records: Records
   readonly batching: Batching
   readonly warnSparingly: Warn

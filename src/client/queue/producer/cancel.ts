@@ -25,7 +25,7 @@ const USE_REPLACE = 'To move or change a job, use op.push(value, { id, replace: 
 
 /** Resolves with false if nothing with this id is waiting or delayed. */
 export async function cancelJob(
-  host: CancelHost,
+  host: CancelHost & Pick<Session, 'transactions'>,
   id: string,
   given?: CallOptions & { readonly active?: boolean },
 ): Promise<boolean> {
@@ -35,18 +35,18 @@ export async function cancelJob(
   if (active === true) return cancelWithDescendants(host, id, options)
   await refuseIfBullmq(records, 'job.remove()', options)
   let owner: ObservedJob | undefined
-  const plan = async (): Promise<Plan<boolean>> => {
+  const plan = async (limits: CallOptions | undefined): Promise<Plan<boolean>> => {
     const segment = locateJob(id)?.segment
     const reads = [
       observe(host, id),
       ...(segment === undefined ? [] : [revisionOf(records.segments, segment)]),
     ] as const
-    const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, options)).results
-    owner = await withOwned(host, job, options)
-    const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
+    const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, limits)).results
+    owner = await withOwned(host, job, limits)
+    const { guards, removal } = cancel(records, await withDueTime(host, owner, limits))
     return { guards, operation: segmentAt === 0 ? removal : either(host, removal, cancelPacked(records, id)) }
   }
-  const outcome = await commitPlanned(client, id, plan, options)
+  const outcome = await commitPlanned(host, id, plan, options)
   if (outcome?.result !== true) return false
   if (owner !== undefined) warnIfStarted(host, 'cancel', owner)
   // The job is cancelled even if this fails, as it does for a role that lacks those keys.

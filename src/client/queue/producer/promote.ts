@@ -12,14 +12,18 @@ import { commitPlanned, planMove, readFirst, type Plan } from './read-first.ts'
 type PromoteHost = Pick<Session, 'client' | 'records' | 'time'>
 
 /** Resolves with false if nothing with this id is delayed. */
-export async function promoteJob(host: PromoteHost, id: string, options?: CallOptions): Promise<boolean> {
-  const plan = async (): Promise<Plan<boolean> | undefined> => {
-    const promotion = await readPromotion(host, id, options)
+export async function promoteJob(
+  host: PromoteHost & Pick<Session, 'transactions'>,
+  id: string,
+  options?: CallOptions,
+): Promise<boolean> {
+  const plan = async (limits: CallOptions | undefined): Promise<Plan<boolean> | undefined> => {
+    const promotion = await readPromotion(host, id, limits)
     return promotion.writes.length === 0
       ? undefined
       : planMove({ type: 'promote', records: host.records, id }, promotion)
   }
-  return (await commitPlanned(host.client, id, plan, options)) !== undefined
+  return (await commitPlanned(host, id, plan, options)) !== undefined
 }
 
 /** `promoteJob` as a transaction operation. */

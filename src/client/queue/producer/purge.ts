@@ -1,5 +1,7 @@
 /** Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has. */
 import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
+import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
+import { Deadline } from '../../keys/deadline.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
@@ -15,7 +17,7 @@ import { purgeDelayed, purgeWaiting } from '../state/unclaimed.ts'
 import { readOwned } from '../steps/cleanup.ts'
 import { warnOfDroppedRun } from '../steps/dropped-runs.ts'
 
-type PurgedQueue = Pick<Session, 'client' | 'records' | 'warnSparingly'>
+type PurgedQueue = Pick<Session, 'client' | 'records' | 'transactions' | 'warnSparingly'>
 type Removal = { readonly id: string; readonly hasRun: boolean; readonly transition: JobTransition }
 
 const PAGE = 64
@@ -73,17 +75,19 @@ async function remove(host: PurgedQueue, removals: readonly Removal[], options: 
   return removed.length
 }
 
-async function purgeSegment({ client, records }: PurgedQueue, name: string, options: CallOptions): Promise<number> {
+async function purgeSegment(host: PurgedQueue, name: string, options: CallOptions): Promise<number> {
+  const { client, records } = host
   const { all, segments } = records
-  for (;;) {
-    const segment = await segments.get(name, options)
+  const deadline = new Deadline(host.transactions, options)
+  return retryConflicts({ deadline, action: () => `purge the queue ${records.name}` }, async () => {
+    const segment = await segments.get(name, deadline.limit(options))
     if (segment === undefined || decodeSegment(segment.bytes) === undefined) return 0
     const { guards, writes } = removeSegment(records, segment)
     const outcome = await client
       .txn()
       .if(...guards)
       .do(all.op.get(CURSOR), ...writes)
-      .commit(options)
-    if (outcome.succeeded) return waitingIn(segment, outcome.results[0]).length
-  }
+      .commit(deadline.limit(options))
+    return outcome.succeeded ? waitingIn(segment, outcome.results[0]).length : CONFLICT
+  })
 }

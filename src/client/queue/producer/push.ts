@@ -61,7 +61,7 @@ const MAX_JOBS_IN_FLIGHT = 10_000
 export function createPusher(
   world: ClientEnvironment,
   client: StoreCalls,
-  { records, batching }: Pick<PushHost, 'records' | 'batching'>,
+  { records, batching, transactions }: Pick<PushHost, 'records' | 'batching' | 'transactions'>,
   observed: () => ObservedRevision,
   eagerTakes?: EagerTakes,
 ): Pusher {
@@ -69,6 +69,7 @@ export function createPusher(
     client,
     records,
     batching,
+    transactions,
     clock: world.clock,
     random: world.random,
     warnSparingly: throttleWarnings(world.warn),

@@ -1,10 +1,11 @@
 /** Changes whose writes depend on a read of the job: as calls, or as operations, for which the commit makes that read. */
 import { EMPTY, equalBytes, refuse } from '../../../platform/base/index.ts'
 import type { RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
+import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
+import { Deadline, type DeadlineHost } from '../../keys/deadline.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
-import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { keyIn, type Records } from '../key-layout.ts'
 import { branch, placeholder, type JobTransition } from '../state/transition.ts'
 
@@ -46,22 +47,22 @@ export function isPushOf({ records, id }: Pick<JobChange, 'records' | 'id'>, req
 }
 
 export async function commitPlanned<R>(
-  client: StoreCalls,
+  { client, transactions }: { readonly client: StoreCalls; readonly transactions: DeadlineHost },
   id: string,
-  plan: () => Promise<Plan<R> | undefined>,
+  plan: (options: CallOptions | undefined) => Promise<Plan<R> | undefined>,
   options: CallOptions | undefined,
 ): Promise<{ readonly result: R; readonly revision: number } | undefined> {
-  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
-    const planned = await plan()
+  const deadline = new Deadline(transactions, options)
+  return retryConflicts({ deadline, action: () => `change the job ${id}` }, async () => {
+    const planned = await plan(deadline.limit(options))
     if (planned === undefined) return undefined
     const outcome = await client
       .txn()
       .if(...planned.guards)
       .do(planned.operation)
-      .commit(options)
-    if (outcome.succeeded) return { result: outcome.results[0], revision: outcome.revision }
-  }
-  throw contended(`the job ${id}`)
+      .commit(deadline.limit(options))
+    return outcome.succeeded ? { result: outcome.results[0], revision: outcome.revision } : CONFLICT
+  })
 }
 
 /** The `siblings` are in the transaction's order, and include the operation itself. */

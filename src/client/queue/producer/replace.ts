@@ -1,11 +1,11 @@
 /** Replaces a waiting or delayed job, or the follow-up of an active one. */
 import { equalBytes, refuse } from '../../../platform/base/index.ts'
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
-import { createConflictBackoff } from '../../conflict-backoff.ts'
+import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
+import { Deadline } from '../../keys/deadline.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { observe, withDueTime } from '../inspection/observe-job.ts'
 import type { Records } from '../key-layout.ts'
 import type { Session } from '../session.ts'
@@ -33,28 +33,26 @@ function additionOf(records: Records, job: NewJob, nowMs: number): Operation<boo
 }
 
 /** Resolves with true if there was no job to replace. */
-export async function replaceJob(host: PushHost, job: NewJob, options: CallOptions): Promise<boolean> {
+export async function replaceJob(host: PushHost, job: NewJob, given: CallOptions): Promise<boolean> {
   const { client, records, clock } = host
-  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
+  const deadline = new Deadline(host.transactions, given)
+  return retryConflicts({ deadline, action: () => `replace the job ${job.id}` }, async () => {
+    const options = deadline.limit(given)
     const first = [additionOf(records, job, clock.wallMs()), observe(host, job.id)] as const
     const [isNew, old] = (await commitUnconditionally(client, first, options)).results
     if (isNew) return true
     const owner = await withOwned(host, old, options)
     const { promotion, ...replacement } = await planReplacement(host, owner, job, clock.wallMs(), options)
-    const { succeeded, revision } = await txnOf(client, replacement).commit(options)
-    if (!succeeded) {
-      await createConflictBackoff(host)(attempt)
-      continue
-    }
+    const { succeeded, revision } = await txnOf(client, replacement).commit(deadline.limit(given))
+    if (!succeeded) return CONFLICT
     warnIfStarted(host, 'replace', old)
     // If this fails, the next take promotes the job.
     if (promotion !== undefined)
       await txnOf(client, promotion(revision))
-        .commit(options)
+        .commit(deadline.limit(given))
         .catch(() => undefined)
     return false
-  }
-  throw contended(`the job ${job.id}`)
+  })
 }
 
 /** `replaceJob` as a transaction operation. A delay counts from the commit. */

@@ -17,8 +17,9 @@ import type { ClientEnvironment } from '../../wait-scope.ts'
 import { encodeWritableName } from '../../well-formed-names.ts'
 import { dueKey, keyIn, type Records } from '../key-layout.ts'
 import type { PushOptions } from '../producer/push-options.ts'
-import { createConflictBackoff } from '../../conflict-backoff.ts'
-import { contended, MAX_CONFLICTS, type LatestWins } from '../contention.ts'
+import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
+import { Deadline, type DeadlineHost } from '../../keys/deadline.ts'
+import type { LatestWins } from '../contention.ts'
 import { explainRejection } from '../producer/addition.ts'
 import type { Pusher } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
@@ -79,6 +80,7 @@ export type ScheduleHost = {
   readonly time: ClusterTime
   readonly records: Records
   readonly pusher: Pusher
+  readonly transactions: DeadlineHost
 }
 
 type Definition = Pick<ScheduleRecord, 'schedule' | 'options' | 'value'>
@@ -182,24 +184,25 @@ async function setSchedule(
   { wanted, tickAfter, trialPush }: PreparedSet,
   options: CallOptions,
 ): Promise<void> {
-  const { world, client, time, records } = host
+  const { client, time, records } = host
+  const deadline = new Deadline(host.transactions, options)
   await time.synced(options)
-  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
-    const entry = await records.schedules.get(name, options)
+  const isWritten = await retryConflicts({ deadline, action: () => `set the schedule ${name}` }, async () => {
+    const entry = await records.schedules.get(name, deadline.limit(options))
     const before = entry && recordIn(records, entry)
     const nextMs = nextTickOf(wanted, tickAfter, before, time.wallMs())
     const record = { ...wanted, nextMs, lastMs: before?.lastMs }
     const isSame = entry !== undefined && equalBytes(entry.bytes, encodeScheduleRecord(record))
-    if (isSame && (await records.timetable.get(dueKey(nextMs, name), options)) !== undefined) return
+    if (isSame && (await records.timetable.get(dueKey(nextMs, name), deadline.limit(options))) !== undefined)
+      return false
     const { succeeded } = await client
       .txn()
       .if(records.schedules.when(name).unchangedSince(entry))
       .do(...writeOperations(records, name, record, before?.nextMs), trialPush)
-      .commit(options)
-    if (succeeded) return indexQueue(host, options)
-    await createConflictBackoff(world)(attempt)
-  }
-  throw contended(`the schedule ${name}`)
+      .commit(deadline.limit(options))
+    return succeeded || CONFLICT
+  })
+  if (isWritten) await indexQueue(host, deadline.limit(options))
 }
 
 /** The schedule is stored even if the servers refuse this, and the queue's first push or worker repeats it. */
@@ -233,22 +236,22 @@ export function noTick(): never {
 }
 
 async function deleteSchedule(
-  { client, records }: ScheduleHost,
+  { client, records, transactions }: ScheduleHost,
   name: string,
   options?: CallOptions,
 ): Promise<boolean> {
   const { schedules, timetable } = records
-  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
-    const entry = await schedules.get(name, options)
+  const deadline = new Deadline(transactions, options)
+  return retryConflicts({ deadline, action: () => `delete the schedule ${name}` }, async () => {
+    const entry = await schedules.get(name, deadline.limit(options))
     if (entry === undefined) return false
     const { succeeded } = await client
       .txn()
       .if(schedules.when(name).unchangedSince(entry))
       .do(schedules.op.delete(name), timetable.op.delete(dueKey(recordIn(records, entry).nextMs, name)))
-      .commit(options)
-    if (succeeded) return true
-  }
-  throw contended(`the schedule ${name}`)
+      .commit(deadline.limit(options))
+    return succeeded || CONFLICT
+  })
 }
 
 /** Throws if the key is an application's own, which must be neither overwritten nor deleted. */

@@ -17,7 +17,7 @@ import { recordsOf } from '../key-layout.ts'
 import { commitPlanned, type Plan } from '../producer/read-first.ts'
 import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
-import { hasCode } from '../session.ts'
+import { hasCode, type Session } from '../session.ts'
 import { leaveBatch } from '../state/claimed.ts'
 import { dropCollectedResults, markCancelled, removeRun } from '../state/runs.ts'
 import { cancelPacked } from '../state/segments.ts'
@@ -27,6 +27,7 @@ import { checkChildAccess, headerIn, ignoreDenial, type RunHost } from './cleanu
 import { childPrefix, runNamedBy, runPrefix, type RunHeader } from './format.ts'
 import { wakeParent } from './wake.ts'
 
+type RemovalHost = RunHost & Pick<Session, 'transactions'>
 type Children = { readonly queue: string; readonly prefix: string }
 type Parent = RunHeader & { readonly run: string; readonly modRevision: number }
 type Relatives = { readonly job: ObservedJob; readonly parent: Omit<Parent, 'modRevision'> | undefined }
@@ -38,7 +39,7 @@ type Removed = { readonly result: Relatives; readonly revision: number }
 const PAGE = 32
 
 /** Resolves with false if no job with this id is waiting, delayed, active or half cancelled. */
-export async function cancelWithDescendants(host: RunHost, id: string, options: CallOptions): Promise<boolean> {
+export async function cancelWithDescendants(host: RemovalHost, id: string, options: CallOptions): Promise<boolean> {
   await refuseIfBullmq(host.records, 'job.remove()', options)
   if (await cancelOrUnpack(host, id, options)) return true
   const removed = await remove(host, id, options)
@@ -58,17 +59,17 @@ export async function cancelWithDescendants(host: RunHost, id: string, options: 
   return true
 }
 
-export async function resumeCancellation(host: RunHost, parent: Parent, options: CallOptions): Promise<void> {
+export async function resumeCancellation(host: RemovalHost, parent: Parent, options: CallOptions): Promise<void> {
   await removeDescendants(host, parent, { options, isResumed: true })
 }
 
 /** Cancels the children of one map, with their descendants. */
-export async function cancelChildrenOf(client: RunHost['client'], children: Children): Promise<void> {
-  await removeChildren(client, children, { options: {}, isResumed: false })
+export async function cancelChildrenOf(host: RemovalHost, children: Children): Promise<void> {
+  await removeChildren(host, children, { options: {}, isResumed: false })
 }
 
 /** If this fails, the parent of a cancelled child finds out at its next poll. */
-export async function wakeParentOf(host: RunHost, { id, about }: ObservedJob): Promise<void> {
+export async function wakeParentOf(host: RemovalHost, { id, about }: ObservedJob): Promise<void> {
   const parent = metadataIn(about)?.parent
   if (parent !== undefined) await wakeParent(host, id, parent).catch(() => undefined)
 }
@@ -88,9 +89,9 @@ async function cancelOrUnpack(host: RunHost, id: string, options: CallOptions): 
   return false
 }
 
-async function remove(host: RunHost, id: string, options: CallOptions): Promise<Removed | undefined> {
+async function remove(host: RemovalHost, id: string, given: CallOptions): Promise<Removed | undefined> {
   const { client, records } = host
-  const plan = async (mayMark: boolean): Promise<Plan<Relatives> | undefined> => {
+  const plan = async (mayMark: boolean, options: CallOptions = {}): Promise<Plan<Relatives> | undefined> => {
     const [job] = (await commitUnconditionally(client, [observe(host, id)], options)).results
     if (job.state.type === 'absent') return undefined
     const run = runNamedBy(job.about?.bytes)
@@ -111,11 +112,11 @@ async function remove(host: RunHost, id: string, options: CallOptions): Promise<
     return { guards: [...guards, records.workflows.when(run).unchangedSince(stored)], operation }
   }
   try {
-    return await commitPlanned(client, id, async () => plan(true), options)
+    return await commitPlanned(host, id, async (limits) => plan(true, limits), given)
   } catch (error) {
     // A full store accepts only deletions.
     if (!hasCode(error, 'quota-exceeded')) throw error
-    return commitPlanned(client, id, async () => plan(false), options)
+    return commitPlanned(host, id, async (limits) => plan(false, limits), given)
   }
 }
 
@@ -141,19 +142,24 @@ async function cancelledRuns({ records }: RunHost, prefix: string, options: Call
   return found
 }
 
-async function removeDescendants({ client, records }: RunHost, parent: Parent, how: Cancelling): Promise<void> {
+async function removeDescendants(host: RemovalHost, parent: Parent, how: Cancelling): Promise<void> {
+  const { client, records } = host
   const { run, childQueues = [], modRevision } = parent
-  for (const queue of childQueues) await removeChildren(client, { queue, prefix: childPrefix(run) }, how)
+  for (const queue of childQueues) await removeChildren(host, { queue, prefix: childPrefix(run) }, how)
   if (parent.isCancelled !== true) return
   // An undo may have brought the run back.
   const guards = [records.workflows.when(run).modRevision.equals(modRevision)]
   await txnOf(client, { guards, writes: removeRun(records, run) }).commit(how.options)
 }
 
-async function removeChildren(client: RunHost['client'], { queue, prefix }: Children, how: Cancelling): Promise<void> {
+async function removeChildren(
+  { client, transactions }: RemovalHost,
+  { queue, prefix }: Children,
+  how: Cancelling,
+): Promise<void> {
   const { options, isResumed } = how
   const records = recordsOf(client, queue)
-  const host = { client, records }
+  const host = { client, records, transactions }
   const parents = isResumed ? (await cancelledRuns(host, '', options)).filter(({ id }) => id.startsWith(prefix)) : []
   const scan = { ...options, prefix, pageSize: PAGE }
   for await (const page of resumingPages(records.about, { ...scan, keysOnly: true }))

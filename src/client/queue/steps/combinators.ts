@@ -159,6 +159,6 @@ export async function cancelLostChildren(
   for (const children of names.flatMap((name) => journal.get(name)?.children ?? [])) {
     // A worker that has lost the job must not act on its decision.
     await journal.awaitStore()
-    await journal.retrying(async () => cancelChildrenOf(attempt.session.client, children))
+    await journal.retrying(async () => cancelChildrenOf(attempt.session, children))
   }
 }

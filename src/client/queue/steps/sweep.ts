@@ -21,7 +21,7 @@ import { resumeCancellation } from './cancel-run.ts'
 import { headerIn, ignoreDenial, planRunRemoval, type RunHost } from './cleanup.ts'
 import type { RunHeader } from './format.ts'
 
-type SweepHost = RunHost & Pick<Session, 'world'>
+type SweepHost = RunHost & Pick<Session, 'world' | 'transactions'>
 type StoredRun = RunHeader & { readonly run: string; readonly modRevision: number }
 type SweptPage = { readonly runs: readonly StoredRun[]; readonly next: string | undefined }
 
@@ -151,7 +151,7 @@ async function withoutJob(
   return suspects
 }
 
-async function removeIfOrphan(host: RunHost, suspect: StoredRun, options: CallOptions): Promise<void> {
+async function removeIfOrphan(host: SweepHost, suspect: StoredRun, options: CallOptions): Promise<void> {
   const { client, records } = host
   const { about, why, workflows } = records
   const { id, run, modRevision } = suspect

@@ -12,6 +12,7 @@ import { wake, type Lingering } from '../state/wake.ts'
 import type { RunMetadata } from './metadata.ts'
 
 type WakeHost = Pick<Session, 'client' | 'records'>
+type CommittingHost = WakeHost & Pick<Session, 'transactions'>
 
 /** A range read visits all siblings, which would make a map quadratic. One of these is nearly always unfinished. */
 const NEIGHBOURS = [-1, 1, 8, 64, 512] as const
@@ -21,15 +22,15 @@ export function wakeOperation(host: WakeHost, id: string): Operation<boolean> {
   return readFirst(change, async (options, siblings) => planMove(change, await readWake(host, id, options), siblings))
 }
 
-export async function wakeJob(host: WakeHost, id: string, lingering?: Lingering): Promise<void> {
+export async function wakeJob(host: CommittingHost, id: string, lingering?: Lingering): Promise<void> {
   const plan = async (): Promise<Plan<boolean>> =>
     planMove({ type: 'wake', records: host.records, id }, await readWake(host, id, undefined, lingering))
-  await commitPlanned(host.client, id, plan, undefined)
+  await commitPlanned(host, id, plan, undefined)
 }
 
 /** Call it after a child of `host`'s queue has ended. Each looks after its own commit, so the last sees no sibling. */
 export async function wakeParent(
-  { client, records }: WakeHost,
+  { client, records, transactions }: CommittingHost,
   childId: string,
   parent: NonNullable<RunMetadata['parent']>,
 ): Promise<void> {
@@ -42,7 +43,7 @@ export async function wakeParent(
     .do(records.about.op.list({ prefix, limit: 1, keysOnly: true }))
   const { result } = await merged(client).read(siblings.nested())
   if (result.succeeded && result.results[0].entries.length === 0)
-    await wakeJob({ client, records: recordsOf(client, parent.queue) }, parent.id)
+    await wakeJob({ client, transactions, records: recordsOf(client, parent.queue) }, parent.id)
 }
 
 async function readWake(
