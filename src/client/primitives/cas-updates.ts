@@ -8,6 +8,7 @@ import { createBatcher } from '../keys/batcher.ts'
 import { isTxnRejection, keysIfMergeable, merged } from '../keys/coalescing.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline, type DeadlineHost } from '../keys/deadline.ts'
+import { breakStreak, extendStreak, newStreak, type Streak } from '../keys/streaks.ts'
 import type { Lease } from '../lease-types.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
@@ -60,10 +61,14 @@ type StoredValue<T> = { readonly value: T; readonly modRevision: number } | unde
 type CachedKey<T> = {
   known: StoredValue<T>
   readMs: number
+  readonly streak: Streak
+  restsUntilMs: number
   readonly change: (change: Change<T, unknown>) => Promise<ChangeOutcome>
 }
 type ChangeOutcome = Changed<unknown> | { readonly error: unknown }
 
+/** Rests then take under 2 % of the time of a client that has the key to itself. */
+const COMMITS_PER_REST = 256
 const MAX_CHANGES = 10_000
 /** The extra operations of batched updates write at most this many keys. The default transaction limit is 128. */
 const MAX_KEYS = 64
@@ -103,6 +108,8 @@ function createCachedKey(dependencies: CasDependencies, view: View<unknown>): Ca
   const cachedKey: CachedKey<unknown> = {
     known: undefined,
     readMs: Number.NEGATIVE_INFINITY,
+    streak: newStreak(),
+    restsUntilMs: Number.NEGATIVE_INFINITY,
     change: createBatcher(async (changes) => applyInOrder(splitIntoTransactions(changes)), MAX_CHANGES),
   }
   const applyInOrder = async (lists: readonly Changes[]): Promise<readonly ChangeOutcome[]> => {
@@ -159,6 +166,8 @@ async function changeAll(
   const { client, transactions } = dependencies
   const deadline = new Deadline(transactions, undefined)
   const action = (): string => `update ${text(view.when('').exists().compare.key)}`
+  const restMs = cachedKey.restsUntilMs - deadline.nowMs()
+  if (restMs > 0) await new Promise<void>((resolve) => void transactions.world.clock.setTimer(restMs, resolve))
   let mayUseCache = true
   return retryConflicts<readonly ChangeOutcome[]>({ deadline, action }, async () => {
     const isCached = cachedKey.known !== undefined && mayUseCache
@@ -172,8 +181,14 @@ async function changeAll(
       cachedKey.known = undefined
       return RETRY_NOW
     }
+    const startMs = deadline.nowMs()
     const results = await write(dependencies, view, cachedKey, { value, settings, operations: operations.flat() })
-    if (results !== undefined) return withResults(done, operations, results)
+    if (results !== undefined) {
+      const endMs = deadline.nowMs()
+      cachedKey.restsUntilMs = endMs + extendStreak(cachedKey.streak, endMs - startMs, COMMITS_PER_REST)
+      return withResults(done, operations, results)
+    }
+    breakStreak(cachedKey.streak)
     mayUseCache = false
     // This may only show that the cache was outdated, and the transaction has refreshed it.
     if (isCached) return RETRY_NOW

@@ -7,6 +7,7 @@
  */
 import type { Clock } from '../../../platform/world/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import { breakStreak, extendStreak, newStreak, type Streak } from '../streaks.ts'
 
 /** A key as it was at `revision`. A missing key has no value, and the mod revision 0. */
 export type KeyState = {
@@ -29,6 +30,7 @@ export function keyStateOf(
 type KeyLock = {
   users: number
   commits: number
+  readonly streak: Streak
   latest: KeyState | undefined
   /** The end of the queue: its last writer, and the readers behind that. Each resolves when it has released the lock. */
   writer: Promise<void> | undefined
@@ -37,9 +39,6 @@ type KeyLock = {
 
 /** By key in Latin-1. A lock exists only while a transaction uses its key. */
 export type KeyLocks = Map<string, KeyLock>
-
-const REST_LATENCIES = 4
-const MAX_REST_MS = 500
 
 /** One transaction's use of the locks. It must be closed. */
 export class LockHolder {
@@ -81,17 +80,18 @@ export class LockHolder {
 
   /** After a conflict, which does not say what is stale. */
   forget(): void {
-    for (const lock of this.#used.values()) lock.latest = undefined
+    for (const lock of this.#used.values()) {
+      lock.latest = undefined
+      breakStreak(lock.streak)
+    }
   }
 
-  /**
-   * Back-to-back commits would starve other clients, which need a gap for a read and a commit. So a busy key regularly
-   * rests for a few commit latencies.
-   */
+  /** A key for which other transactions wait rests after at most `commitsPerRest` commits. */
   onCommitted(name: string, latencyMs: number, commitsPerRest: number): void {
     const lock = this.#lockOf(name)
-    if (++lock.commits % commitsPerRest === 0 && lock.users > 1)
-      this.#restMs = Math.min(MAX_REST_MS, REST_LATENCIES * latencyMs)
+    lock.commits++
+    const restMs = extendStreak(lock.streak, latencyMs, commitsPerRest)
+    if (restMs > 0 && lock.users > 1) this.#restMs = restMs
   }
 
   /** Queues for the locks. Returns undefined if they were free. */
@@ -137,6 +137,7 @@ export class LockHolder {
     const lock = this.#all.get(name) ?? {
       users: 0,
       commits: 0,
+      streak: newStreak(),
       latest: undefined,
       writer: undefined,
       readers: undefined,

@@ -1,0 +1,30 @@
+/**
+ * Keeps one client from starving the others on a hot key. It commits from its cache, back to back, whereas they need a
+ * gap for a read and a commit. So after a streak of commits, it rests the key for a few commit latencies.
+ */
+
+export type Streak = {
+  length: number
+  /** Short after a conflict, which shows that others want the key. It doubles with each streak that they leave alone. */
+  limit: number
+}
+
+const LIMIT_AFTER_CONFLICT = 4
+const REST_LATENCIES = 4
+const MAX_REST_MS = 500
+
+export const newStreak = (): Streak => ({ length: 0, limit: Infinity })
+
+export function breakStreak(streak: Streak): void {
+  streak.length = 0
+  streak.limit = LIMIT_AFTER_CONFLICT
+}
+
+/** Counts a commit, and returns how long the key rests after it: usually 0. */
+export function extendStreak(streak: Streak, latencyMs: number, maxLength: number): number {
+  streak.length++
+  if (streak.length < Math.min(streak.limit, maxLength)) return 0
+  streak.length = 0
+  streak.limit *= 2
+  return Math.min(MAX_REST_MS, REST_LATENCIES * latencyMs)
+}
