@@ -28,6 +28,7 @@ const MAX_BACKOFF_MS = 400
 /** Repeats `attempt` until it has a result or throws. Rejects with `contended` if the time or the attempts run out. */
 export async function retryConflicts<T>(policy: ConflictPolicy, attempt: () => Promise<Attempted<T>>): Promise<T> {
   const { deadline, maxAttempts = Infinity } = policy
+  let fastestMs = Infinity
   for (let conflicts = 0; ;) {
     const startMs = deadline.nowMs()
     const outcome = await attempt()
@@ -36,8 +37,12 @@ export async function retryConflicts<T>(policy: ConflictPolicy, attempt: () => P
 
     conflicts++
     if (conflicts >= maxAttempts) throw contended(policy, conflicts)
-    await deadline.backOff(backoffWindowMs(conflicts, deadline.nowMs() - startMs))
-    if (deadline.isNear()) throw contended(policy, conflicts)
+    const attemptMs = deadline.nowMs() - startMs
+    await deadline.backOff(backoffWindowMs(conflicts, attemptMs))
+    fastestMs = Math.min(fastestMs, attemptMs)
+    // One slow attempt may have waited for a failover, which says nothing about the next.
+    const expectedMs = conflicts > 1 ? fastestMs : 0
+    if (deadline.isNear(expectedMs)) throw contended(policy, conflicts)
   }
 }
 

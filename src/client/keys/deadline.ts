@@ -42,9 +42,12 @@ export class Deadline {
     return limits === undefined ? options : { ...options, ...limits }
   }
 
-  /** Whether a commit would probably be cut short, which turns mere contention into an unknown outcome. */
-  isNear(): boolean {
-    return this.leftMs() <= Math.min(MAX_RESERVE_MS, this.#totalMs * RESERVE_FRACTION)
+  /**
+   * Whether a commit would probably be cut short, which turns mere contention into an unknown outcome. `workMs` is the
+   * expected time until it completes.
+   */
+  isNear(workMs: number = 0): boolean {
+    return this.leftMs() - workMs <= Math.min(MAX_RESERVE_MS, this.#totalMs * RESERVE_FRACTION)
   }
 
   restart(): void {

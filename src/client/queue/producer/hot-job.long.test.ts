@@ -26,5 +26,5 @@ clusterTest('one timeout covers all attempts to change a job', async ({ clients:
     },
   }
   await assert.rejects(ann.txn().do(overtaken).commit({ timeoutMs: 4_000 }), { code: 'contended' })
-  assert.equal(attempts, 3)
+  assert.equal(attempts, 2, 'a third would not have ended in time')
 })
