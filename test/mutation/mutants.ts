@@ -36,6 +36,7 @@ import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
+import { CONFLICT_MUTANTS } from './mutants/conflicts.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
@@ -85,6 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...QUEUE_MUTANTS,
   ...WORKER_MUTANTS,
   ...TRANSACT_MUTANTS,
+  ...CONFLICT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,
   ...TIMELINE_MUTANTS,

@@ -1,0 +1,51 @@
+/** Bugs in how the client retries after a conflict. None loses an update: they stall, starve or flood. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const LOOP = 'src/client/keys/conflicts.ts'
+const UPDATES = 'src/client/primitives/cas-updates.ts'
+const testNamed = (name: string) => ({ file: 'src/client/keys/conflicts.long.test.ts', name })
+
+export const CONFLICT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'conflict-compares-a-stale-revision',
+    bug: 'a counter compares the revision from before its backoff',
+    edits: [
+      {
+        file: UPDATES,
+        text: 'cachedKey.known = undefined\n    return CONFLICT',
+        replacement: 'return CONFLICT',
+      },
+    ],
+    test: testNamed('a counter compares what it has read after its backoff'),
+  },
+  {
+    name: 'conflict-without-backoff',
+    bug: 'the losers of a conflict collide again in every round',
+    edits: [{ file: LOOP, text: 'const MAX_BACKOFF_MS = 400', replacement: 'const MAX_BACKOFF_MS = 0' }],
+    test: testNamed('a burst of clients spreads out, instead of colliding in every round'),
+  },
+  {
+    name: 'conflict-without-deadline',
+    bug: 'a call that keeps losing never ends',
+    edits: [{ file: LOOP, text: 'if (deadline.isNear(', replacement: 'if (conflicts < 0 && deadline.isNear(' }],
+    test: testNamed('explicit attempts outlast the client’s timeout, but not the call’s own'),
+  },
+  {
+    name: 'conflict-retried-without-time',
+    bug: 'the timeout cuts the last commit short, so contention becomes an unknown outcome',
+    edits: [{ file: LOOP, text: 'deadline.isNear(expectedMs)', replacement: 'deadline.isNear()' }],
+    test: testNamed('a timeout that passes among conflicts is no unknown outcome'),
+  },
+  {
+    name: 'conflict-attempts-end-early',
+    bug: 'the client’s timeout overrides an explicit number of attempts',
+    edits: [{ file: 'src/client/watches/update.ts', text: 'deadline.restart()', replacement: 'deadline.leftMs()' }],
+    test: testNamed('explicit attempts outlast the client’s timeout, but not the call’s own'),
+  },
+  {
+    name: 'conflict-counter-never-rests',
+    bug: 'the client that is nearest to the leader keeps a counter for ever',
+    edits: [{ file: UPDATES, text: 'if (restMs > 0)', replacement: 'if (restMs > 1e9)' }],
+    test: testNamed('a busy counter starves no client that is further away'),
+  },
+]
