@@ -115,6 +115,22 @@ test('a timeout that passes among conflicts is no unknown outcome', async () =>
     })
   }))
 
+test('a contended transaction names what it has read', async () =>
+  withCrowd(2, async (crowd) => {
+    const numbers = numbersOf(crowd.clients[0])
+    crowd.delayFirst(FAR_MS)
+    await besideWriter(crowd, callNamed('transact'), WRITER_THINK_MS, async () => {
+      const losing = numbers.transact(async (tx) => {
+        await tx.getMany(numbers, ['n', 'o', 'p', 'q', 'r'])
+        tx.do(numbers.op.put('n', 0))
+      })
+      await assert.rejects(losing, {
+        code: 'contended',
+        message: /read "numbers\/n", "numbers\/o", "numbers\/p" and 2 more/,
+      })
+    })
+  }))
+
 test('a signal ends the backoff at once', async () =>
   withCrowd(2, async (crowd) => {
     const { simulation, clients, requests } = crowd

@@ -47,6 +47,7 @@ const HOLD_MS = { first: 250, longest: 2_000 } as const
 /** After this many conflicts with other clients, the next function of this client gets the locks. */
 const CONFLICTS_PER_HOLD = 8
 const COMMITS_PER_REST = 64
+const MAX_NAMED_KEYS = 3
 const OUTAGE_BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
 type Verdict<R> =
@@ -70,13 +71,11 @@ export async function transact<R>(
   const deadline = new Deadline(host, options)
   const call = new TransactCall(host, body, deadline, commit)
   try {
-    return await retryConflicts({ deadline, action }, call.runOnce)
+    return await retryConflicts({ deadline, action: () => call.action() }, call.runOnce)
   } finally {
     call.close()
   }
 }
-
-const action = (): string => 'commit the transaction'
 
 class TransactCall<R> {
   readonly #host: TransactHost
@@ -86,6 +85,7 @@ class TransactCall<R> {
   readonly #locks: LockHolder
   #holdMs: number = HOLD_MS.first
   #hint: Hint = NO_HINT
+  #lastReads: ReadSet | undefined
   #conflicts = 0
   #outages = 0
   /** What has last held the call up. */
@@ -110,12 +110,23 @@ class TransactCall<R> {
     if (verdict.type === 'threw') throw verdict.error
     if (direct !== undefined && verdict.type !== 'outage') refuseOwnConflict(run, direct)
     this.#obstacle = verdict.type === 'outage' ? verdict.error : 'contention'
+    this.#lastReads = run.reads
     this.#hint = verdict.type === 'stale' ? verdict.hint : { type: 'prefetch', keys: run.reads.keys }
     if (verdict.type === 'outage') await this.#afterOutage()
     if (verdict.type !== 'conflict') return RETRY_NOW
     this.#locks.forget()
     if (++this.#conflicts % CONFLICTS_PER_HOLD === 0) this.#locks.release()
     return CONFLICT
+  }
+
+  /** A conflict does not say which key has changed, but the keys that were read lead to the function. */
+  action(): string {
+    const { keys, ranges = [] } = this.#lastReads ?? {}
+    const read = [...(keys?.values() ?? []), ...ranges.map(({ requested }) => requested)]
+    if (read.length === 0) return 'commit the transaction'
+    const named = read.slice(0, MAX_NAMED_KEYS).map(({ key }) => excerpt(text(key)))
+    const more = read.length > named.length ? ` and ${read.length - named.length} more` : ''
+    return `commit the transaction that read ${named.join(', ')}${more}`
   }
 
   close(): void {
@@ -254,7 +265,7 @@ class TransactCall<R> {
     const obstacle = this.#obstacle
     if (obstacle === 'contention')
       return new SkeinError(
-        failure('contended', 'the transaction conflicted with others until its timeout, and wrote nothing'),
+        failure('contended', `cannot ${this.action()}: it conflicted with others until its timeout, and wrote nothing`),
       )
     if (obstacle?.retryable === true) return obstacle
     const timedOut = failure(
