@@ -11,7 +11,8 @@ const OBJECT_BYTES = 3_000
 const LISTED = 1_000
 const PAGE = 500
 const IN_FLIGHT = 16
-const IDLE_MS = 5_000
+/** An idle member has a major GC about once a minute, which in a shorter round would double the figure or be missed. */
+const IDLE_ROUND_MS = 20_000
 
 /**
  * With etcd before 3.4.31 the apiserver cannot answer consistent lists from its cache. The listed resource has no cache,
@@ -112,17 +113,30 @@ async function measureRows(sides: readonly Side[], effort: Effort): Promise<read
       samples.map((side) => side.map(({ cpuUs }) => cpuUs)),
     )
   }
-  const beforeMs = sides.map(({ cluster }) => cpuMs(cluster))
-  await pause(IDLE_MS * scale)
-  addRow(
-    'CPU ms per idle second',
-    sides.map(({ cluster }, i) => [((cpuMs(cluster) - (beforeMs[i] ?? 0)) * 1_000) / (IDLE_MS * scale)]),
-  )
+  addRow('CPU ms per idle second', await idleCpuMs(sides, ROUNDS[effort], IDLE_ROUND_MS * scale))
   addRow(
     'resident MiB of the largest member',
     sides.map(({ cluster }) => [Math.max(...cluster.pids.map((pid) => memoryMib(pid)))]),
   )
   return rows
+}
+
+/** Each side's CPU time per second in each round. The sides idle at the same time. */
+async function idleCpuMs(
+  sides: readonly Side[],
+  rounds: number,
+  roundMs: number,
+): Promise<readonly (readonly number[])[]> {
+  const series = sides.map(({ cluster }) => ({ cluster, lastMs: cpuMs(cluster), values: [] as number[] }))
+  for (let round = 0; round < rounds; round++) {
+    await pause(roundMs)
+    for (const side of series) {
+      const spentMs = cpuMs(side.cluster)
+      side.values.push(((spentMs - side.lastMs) * 1_000) / roundMs)
+      side.lastMs = spentMs
+    }
+  }
+  return series.map(({ values }) => values)
 }
 
 /** Runs `once` `times` times, `inFlight` at once, and returns the sum of its results. */
