@@ -2,6 +2,7 @@
 import { benchApplications } from './applications/index.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchCapacity } from './capacity/index.ts'
+import { benchCost } from './cost/index.ts'
 import { benchFlow } from './flow.ts'
 import { benchLargeCluster } from './large-cluster/index.ts'
 import { benchOtherBuild, benchPerformance } from './performance/index.ts'
@@ -40,6 +41,9 @@ applications [JOBS [DIRECTORY]]
     Queues, locks, sessions, rate limits and counters, against Redis and BullMQ, optionally with the servers built in DIRECTORY.
 flow
     Queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
+cost [OPERATION...] [DIRECTORY...] [--instances=N] [--count=N] [--detail]
+    JavaScript calls of one awaited get, put, transact, job, job-id, job-group or job-delay, embedded. --detail lists them.
+    With the builds in DIRECTORY, its CPU time as a ratio to the first one's.
 transactions
     Transaction functions on spread keys and on a hot key, against PostgreSQL's SERIALIZABLE.
 indexes [RECORDS]
@@ -91,6 +95,7 @@ else if (what === 'network') await benchNetwork(isSmoke)
 else if (what === 'histogram') benchHistogram()
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'flow') await benchFlow(isSmoke)
+else if (what === 'cost') await benchCost(count === undefined ? [] : [count, ...more], options, isSmoke)
 else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))

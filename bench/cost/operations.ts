@@ -1,0 +1,77 @@
+/** The awaited operations that both meters measure. They use only calls that 0.9.0 has too. */
+import { EventEmitter, once } from 'node:events'
+import type * as Library from '../../src/index.ts'
+
+export const OPERATION_NAMES = ['get', 'put', 'transact', 'job', 'job-id', 'job-group', 'job-delay'] as const
+export type OperationName = (typeof OPERATION_NAMES)[number]
+
+export type Operation = {
+  readonly run: () => Promise<unknown>
+  /** Waits for the work that earlier runs have left behind. */
+  readonly drain: () => Promise<void>
+  readonly stop: () => Promise<void>
+}
+
+const VALUE = 'v'.repeat(256)
+const RETRIES = { attempts: 3, backoffMs: 500 }
+const GROUPS = 10
+/** A stride and a prime, which spread the keys without repeating one. */
+const [KEY_STRIDE, KEY_COUNT] = [618_031, 1_000_003]
+
+const alone = (run: Operation['run']): Operation => ({ run, drain: async () => undefined, stop: async () => undefined })
+
+/** An awaited push, and a worker of the same client that completes the job. */
+function jobs(client: Library.Client, name: string, optionsOf: (number: number) => Library.PushOptions): Operation {
+  const queue = client.queue<{ number: number }>(name)
+  const unfinished = new Set<number>()
+  const events = new EventEmitter()
+  const worker = queue.work(
+    async ({ value }) => {
+      if (!unfinished.delete(value.number)) events.emit('error', new Error(`job ${value.number} ran twice`))
+      if (unfinished.size === 0) events.emit('idle')
+    },
+    { concurrency: 48 },
+  )
+  let number = 0
+  return {
+    async run() {
+      unfinished.add(++number)
+      return queue.push({ number }, { ...RETRIES, ...optionsOf(number) })
+    },
+    async drain() {
+      if (unfinished.size > 0) await once(events, 'idle')
+    },
+    stop: async () => worker.stop(),
+  }
+}
+
+export async function startOperation(
+  { codecs }: typeof Library,
+  client: Library.Client,
+  name: OperationName,
+): Promise<Operation> {
+  const texts = client.with({ codec: codecs.text })
+  const counters = client.with<number>({ prefix: 'counters/' })
+  let count = 0
+  switch (name) {
+    case 'get':
+      await texts.put('key', VALUE)
+      return alone(async () => texts.get('key'))
+    case 'put':
+      return alone(async () => texts.put(`key/${(++count * KEY_STRIDE) % KEY_COUNT}`, VALUE))
+    case 'transact':
+      return alone(async () =>
+        client.transact(async (tx) => tx.do(counters.op.put('a', ((await tx.get(counters, 'a')) ?? 0) + 1))),
+      )
+    case 'job':
+      return jobs(client, name, () => ({}))
+    case 'job-id':
+      return jobs(client, name, (number) => ({ id: `order-${number}` }))
+    case 'job-group':
+      return jobs(client, name, (number) => ({ group: `tenant-${number % GROUPS}` }))
+    case 'job-delay':
+      return jobs(client, name, () => ({ delayMs: 1 }))
+    default:
+      return name satisfies never
+  }
+}
