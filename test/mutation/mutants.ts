@@ -6,6 +6,7 @@ import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
 import { CLIENT_MUTANTS } from './mutants/client.ts'
+import { COST_MUTANTS } from './mutants/cost.ts'
 import { DEPLOY_MUTANTS } from './mutants/deploys.ts'
 import { EMBEDDED_MUTANTS } from './mutants/embedded.ts'
 import { ENGINE_MUTANTS } from './mutants/engine.ts'
@@ -75,6 +76,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CAPACITY_MUTANTS,
   ...WAL_MUTANTS,
   ...ENGINE_MUTANTS,
+  ...COST_MUTANTS,
   ...DEPLOY_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...ASSERTION_MUTANTS,

@@ -1,4 +1,5 @@
 /** A test engine over the memory engine's ordered map, for tests too large for `sorted-engine.ts`. */
+import { directWriter } from '../../src/storage/engine/deferred-writes.ts'
 import { OrderedMap } from '../../src/storage/engine/ordered-map.ts'
 import type { EngineReader, EngineWriter } from '../../src/storage/engine/types.ts'
 
@@ -24,6 +25,6 @@ export function createOrderedEngine(): EngineReader & { readonly writer: EngineW
         },
       }
     },
-    writer: { put, remove, discard: remove, note: put },
+    writer: directWriter(put, remove),
   }
 }

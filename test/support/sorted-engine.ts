@@ -1,5 +1,6 @@
 /** A minimal EngineReader and EngineWriter over a sorted array, for MVCC tests. */
 import { compareBytes } from '../../src/platform/base/index.ts'
+import { directWriter } from '../../src/storage/engine/deferred-writes.ts'
 import type { EngineCursor, EngineReader, EngineWriter } from '../../src/storage/engine/types.ts'
 
 type Pair = { readonly key: Uint8Array; readonly value: Uint8Array }
@@ -90,6 +91,6 @@ export function createSortedEngine(): SortedEngine {
       return holds(at, key) ? (pairs[at] as Pair).value : undefined
     },
     scan: (start, end, options) => scan(start, end, options?.reverse === true),
-    writer: { put, remove, discard: remove, note: put },
+    writer: directWriter(put, remove),
   }
 }

@@ -69,6 +69,7 @@ export function createMetadataJournal(engine: EngineReader, space: SpaceId, firs
       },
       discard: (key) => writer.discard(key),
       note: (key, value) => writer.note(key, value),
+      defer: (key, save) => writer.defer(key, save),
     }),
     commit(index) {
       if (pendingKeys.length === 0) return false

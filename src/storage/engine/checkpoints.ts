@@ -15,6 +15,8 @@ export type CheckpointHooks = {
   /** Mean delay between a write batch and the automatic checkpoint that makes it durable. */
   readonly delayMs: number
   readonly routes: () => Routes
+  /** Called before a memtable is frozen, and may still write to it. */
+  readonly beforeFreeze: () => void
   /** Called after each commit of a checkpoint, with the Raft groups' applied indexes that are now durable. */
   readonly onSegment: (indexes: ReadonlyMap<GroupId, LogIndex>) => void
   /** Called when a checkpoint has made write batches durable. */
@@ -81,6 +83,7 @@ export function createCheckpoints(world: World, store: Store, hooks: CheckpointH
     waiting = []
     frozenFlushes = flushes
     flushes = []
+    hooks.beforeFreeze()
     const overlay = checkpoints.fresh
     checkpoints.frozen = overlay
     checkpoints.fresh = new Overlay()

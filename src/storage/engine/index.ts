@@ -7,9 +7,10 @@
  * leaves a prefix of the batches; (2) `durableIndex` survives any crash; (3) memory is bounded, with backpressure at
  * the limit; (4) a restore replaces its key range atomically; (5) no write or restore blocks the event loop for long;
  * (6) a full disk fails checkpoints and loses nothing; (7) defragmentation is crash-safe and does not block reads.
- * Never: interprets keys, or appends to the WAL.
+ * Never: interprets keys beyond a shared prefix, or appends to the WAL.
  * Source: docs/internals/storage.md.
  */
+export { directWriter } from './deferred-writes.ts'
 export { openMemoryEngine } from './memory.ts'
 export { type EngineKind, openEngine } from './open.ts'
 export { OrderedMap } from './ordered-map.ts'

@@ -7,6 +7,7 @@ import type { Result, Writable } from '../../platform/base/index.ts'
 import { equalBytes, invariant, labChecksEnabled, logIndex, ok } from '../../platform/base/index.ts'
 import type { Store, StoreView, World } from '../../platform/world/index.ts'
 import { createCheckpoints, type Checkpoints } from './checkpoints.ts'
+import { DeferredWrites } from './deferred-writes.ts'
 import { MergedCursor } from './merged-cursor.ts'
 import type { Overlay } from './overlay.ts'
 import { readRecords } from './metadata.ts'
@@ -64,7 +65,7 @@ function liveAccess(
   store: Store,
   checkpoints: Checkpoints,
   restores: Restores,
-): { readonly reader: EngineReader; readonly writer: EngineWriter } {
+): { readonly reader: EngineReader; readonly writer: EngineWriter; readonly deferred: DeferredWrites } {
   const uncached = readerOver(store, {
     layers: () =>
       checkpoints.frozen === undefined ? [checkpoints.fresh.map] : [checkpoints.fresh.map, checkpoints.frozen.map],
@@ -76,6 +77,7 @@ function liveAccess(
   const cache = new ReadCache((key) => uncached.get(key))
   let cachedGeneration = checkpoints.generation
   const get = (key: Uint8Array): Uint8Array | undefined => {
+    deferred.flushKey(key)
     // The store then changes in ways that no memtable hides. Both end with a new generation.
     if (checkpoints.frozen?.hasHiddenWrites === true || restores.isSwappingAny()) return uncached.get(key)
     if (cachedGeneration !== checkpoints.generation) cache.clear()
@@ -84,7 +86,12 @@ function liveAccess(
     if (labChecksEnabled()) invariant(isSameValue(value, uncached.get(key)), 'read-cache-current')
     return value
   }
+  const scan: EngineReader['scan'] = (start, end, scanOptions) => {
+    deferred.flushInterval(start, end)
+    return uncached.scan(start, end, scanOptions)
+  }
   const write = (key: Uint8Array, value: Uint8Array | undefined): void => {
+    deferred.flushKey(key)
     checkpoints.fresh.write(key, value)
     cache.update(key, value)
   }
@@ -94,10 +101,18 @@ function liveAccess(
       write(key, value)
     },
     remove: (key) => write(key, undefined),
-    discard: (key) => checkpoints.fresh.discard(key),
-    note: (key, value) => checkpoints.fresh.commit(key, value),
+    discard(key) {
+      deferred.flushKey(key)
+      checkpoints.fresh.discard(key)
+    },
+    note(key, value) {
+      deferred.flushKey(key)
+      checkpoints.fresh.commit(key, value)
+    },
+    defer: (key, save) => deferred.add(key, save),
   }
-  return { reader: { ...uncached, get }, writer }
+  const deferred = new DeferredWrites(writer)
+  return { reader: { get, scan }, writer, deferred }
 }
 
 /** Opens the engine. `path` names the store in messages. Failures: engine-damaged, data-newer. */
@@ -129,6 +144,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
   const checkpoints = createCheckpoints(world, store, {
     delayMs: options.checkpointDelayMs,
     routes: () => restores.routes,
+    beforeFreeze: () => deferred.flushAll(),
     onSegment(indexes) {
       for (const [group, index] of indexes) {
         const isInRange = index >= (durable.get(group) ?? 0) && index <= (applied.get(group) ?? 0)
@@ -152,7 +168,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
     },
   })
 
-  const { reader, writer } = liveAccess(store, checkpoints, restores)
+  const { reader, writer, deferred } = liveAccess(store, checkpoints, restores)
 
   const engine: Writable<Engine> = {
     maxKeyBytes: store.maxKeyBytes,
@@ -169,7 +185,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       const to = typeof index === 'function' ? index() : index
       invariant(to >= (applied.get(group) ?? 0), 'applied-never-back', () => `group ${group}: ${to}`)
       applied.set(group, to)
-      checkpoints.fresh.endBatch(group, to)
+      checkpoints.fresh.endBatch(group, to, () => deferred.flushAll())
       checkpoints.startLater()
       if (checkpoints.fresh.sizeBytes > options.checkpointBytes) checkpoints.start()
       updatePressure()
@@ -187,6 +203,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       const admitted = snapshots.admit(max)
       if (!admitted.ok) return admitted
       checkBetweenBatches()
+      deferred.flushAll()
       const view = store.pin()
       views.add(view)
       const { fresh, frozen } = checkpoints

@@ -5,6 +5,7 @@
 import type { GroupId, LogIndex, Result } from '../../platform/base/index.ts'
 import { Histogram, invariant, logIndex, ok } from '../../platform/base/index.ts'
 import { MAX_STORE_KEY_BYTES, replaceWithin, type Timer, type World } from '../../platform/world/index.ts'
+import { directWriter } from './deferred-writes.ts'
 import { prepareDirectory } from './directory.ts'
 import { COMMIT_BOUNDS } from './committer.ts'
 import { type Content, parse, serialise } from './memory-file.ts'
@@ -121,7 +122,7 @@ function engineOver(memory: Memory): Engine {
         map.delete(key)
         bytes += key.length
       }
-      write({ put, remove, discard: remove, note: put })
+      write(directWriter(put, remove))
       const to = typeof index === 'function' ? index() : index
       invariant(to >= (applied.get(group) ?? 0), 'applied-never-back', () => `group ${group}: ${to}`)
       applied.set(group, to)

@@ -82,14 +82,17 @@ export class Overlay {
     last.entries++
   }
 
-  endBatch(group: GroupId, index: LogIndex): void {
+  /** `beforeCrashPoint` may add writes to a segment that is about to end. */
+  endBatch(group: GroupId, index: LogIndex, beforeCrashPoint?: () => void): void {
     const { last } = this
     if (!last.indexes.has(group)) {
       last.sizeBytes += ENTRY_BYTES
       this.sizeBytes += ENTRY_BYTES
     }
     last.indexes.set(group, index)
-    if (last.entries >= SEGMENT_ENTRIES || last.sizeBytes >= SEGMENT_BYTES) this.last = this.open()
+    if (last.entries < SEGMENT_ENTRIES && last.sizeBytes < SEGMENT_BYTES) return
+    beforeCrashPoint?.()
+    this.last = this.open()
   }
 
   private grow(bytes: number): void {

@@ -62,7 +62,15 @@ export interface EngineWriter {
    * taken effect.
    */
   note(key: Uint8Array, value: Uint8Array): void
+  /**
+   * Makes the writes of `save` part of this batch, but may run it much later, and once for many batches. It runs before
+   * a crash point, a snapshot, and any read or write of a key with the first four bytes of `key`. It may access only such
+   * keys, and must write its owner's state at the time when it runs.
+   */
+  defer(key: Uint8Array, save: Save): void
 }
+
+export type Save = (writer: EngineWriter) => void
 
 export interface EngineSnapshot {
   readonly reader: EngineReader

@@ -3,7 +3,7 @@
  * compaction may have removed what it reads, it starts again at the newest revision.
  */
 import { err, invariant, ok, type Result } from '../../platform/base/index.ts'
-import type { EngineWriter } from '../engine/index.ts'
+import { directWriter, type EngineWriter } from '../engine/index.ts'
 import { PACKED_ACTION, usesJobPacking, type RequestOp, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { QueueIndex, queueOps } from './queue/index.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
@@ -15,7 +15,7 @@ import type { Work } from './time-slice.ts'
 import { Write } from './write.ts'
 
 const refuse = (): void => invariant(false, 'reads-only', 'a transaction that only reads has written')
-const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: refuse, note: refuse }
+const READ_ONLY_WRITER: EngineWriter = directWriter(refuse, refuse)
 /** A read-only transaction needs no lease lookup: only puts check leases. */
 const NO_LEASES = { has: (): boolean => false } as const
 

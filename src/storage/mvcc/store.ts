@@ -206,13 +206,16 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   // otherwise look uncounted on reopening.
   let savedCount = newest === 1 ? undefined : state.keyCount
   const isWhole = (): boolean => state.running === undefined && state.leftover === undefined
+  const countKey = keyCountKey(space)
+  const writeCount = (writer: EngineWriter): void => {
+    if (savedCount !== undefined) writer.put(countKey, keyCountRecord(space, savedCount).value)
+  }
   const saveCount = (writer: EngineWriter): void => {
     state.indexes.save(writer)
     const { keyCount } = state
     if (keyCount === savedCount || keyCount === undefined) return
-    const { key, value } = keyCountRecord(space, keyCount)
-    writer.put(key, value)
     savedCount = keyCount
+    writer.defer(countKey, writeCount)
   }
 
   return {

@@ -30,13 +30,14 @@ import {
   type AppliedState,
   type LoadedState,
 } from './apply-command.ts'
+import { Bookkeeping } from './bookkeeping.ts'
 import { sliceSteps } from './slice-steps.ts'
 import { createLogCompaction, type LogCompaction } from '../maintenance/log-compaction.ts'
 import { createMembers, type Members } from '../members/members.ts'
 import { createVersionGcScheduler, type VersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
 import { createMetadataJournal, type MetadataJournal } from '../metadata-journal.ts'
 import type { Position } from '../metadata-records.ts'
-import { readPosition, readTime, readU64, recordEnd, recordKey, u64, writePosition } from '../metadata-records.ts'
+import { readPosition, writePosition } from '../metadata-records.ts'
 import { WriteHolds } from '../spaces/write-holds.ts'
 import { createClusterTime, type ClusterTime } from '../cluster-time.ts'
 import type {
@@ -48,7 +49,6 @@ import type {
   StoreView,
   WholeState,
 } from '../types.ts'
-import { createDedupWindows, type DedupWindows } from '../proposals/dedup-window.ts'
 import { openUptimeRecords, type UptimeRecords } from '../maintenance/uptime-records.ts'
 
 /** Time budget for applying entries: half of the maximum turn duration. */
@@ -325,6 +325,7 @@ function loadState(
   const store = openReplicaStore(environment, options, state, restore)
   const splits = loadSplits(engine, options)
   resumeDiscards(splits, store)
+  const bookkeeping = new Bookkeeping(engine, space)
   // A child shard has no record of its bounds until it has applied an entry of its split.
   const initialBounds = options.isChild === true ? options.bounds : undefined
   return {
@@ -337,9 +338,10 @@ function loadState(
     catalogue: openCatalogue(engine, space),
     auth: openAuth(engine, space),
     follow: loadFollow(engine, space),
-    time: createClusterTime(readTime(engine, space), clock.monotonicMs()),
+    time: createClusterTime(bookkeeping.timeMs, clock.monotonicMs()),
     uptime: openUptimeRecords(engine, space, clock),
-    windows: loadWindows(environment, options),
+    bookkeeping,
+    windows: bookkeeping.windows,
   }
 }
 
@@ -367,15 +369,6 @@ function openReplicaStore(
     onIndexWork: () => state().handlers.onIndexWork(),
     hasNarrowUser: (prefix) => state().auth.hasNarrowUser(prefix),
   })
-}
-
-function loadWindows({ engine }: ReplicaEnvironment, { space }: ReplicaOptions): DedupWindows {
-  const windows = createDedupWindows()
-  const prefix = recordKey(space, 'window', new Uint8Array(0))
-  const cursor = engine.scan(prefix, recordEnd(space, 'window'))
-  while (cursor.next()) windows.load(readU64(cursor.key, prefix.length), cursor.value)
-  cursor.close()
-  return windows
 }
 
 function slice(state: ApplierState): void {
@@ -445,9 +438,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
     const writer = state.journal?.observe(engineWriter) ?? engineWriter
     batch = applyBatch(state, entries, { writer, left: sliceSteps(options) }, responses)
     state.store.saveCount(writer)
-    for (const changed of state.windows.takeChanged()) {
-      writer.put(recordKey(options.space, 'window', u64(changed.server)), changed.bytes)
-    }
+    state.bookkeeping.onChanged(writer)
     const last = entries[batch.count - 1]
     if (last === undefined) return
     const { position } = state

@@ -23,8 +23,9 @@ import type { Auth } from '../auth/auth.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
 import { checkMemberEntry } from '../members/member-entries.ts'
 import type { Members } from '../members/members.ts'
+import type { Bookkeeping } from './bookkeeping.ts'
 import { operationOf, termOf, type Operation } from './operations.ts'
-import { earlierResult, fingerprintOf, cacheResult, dropResponses } from '../proposals/sessions.ts'
+import { fingerprintOf, dropResponses } from '../proposals/sessions.ts'
 import { checkWriteInShard, writeBounds } from '../spaces/shard-bounds.ts'
 import { applySplit } from '../spaces/splits.ts'
 import { applyShardStep, checkUnlocked, defersSplitStep } from '../spaces/cross-shard.ts'
@@ -32,7 +33,6 @@ import type { LockTable } from '../spaces/lock-table.ts'
 import { applyFollow, checkWriteWhileFollowing } from '../etcd-mirror.ts'
 import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
 import { checkPlacement } from '../spaces/placement-check.ts'
-import { readTime, writeTime } from '../metadata-records.ts'
 import type { WriteHolds } from '../spaces/write-holds.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
@@ -55,6 +55,7 @@ export type LoadedState = {
   restore: RestoreRecord | undefined
   /** Deduplication state: which proposals of each server have taken effect. */
   windows: DedupWindows
+  bookkeeping: Bookkeeping
   /** The Raft group's key range, if it is a shard. */
   bounds: ShardBounds | undefined
   splits: ShardSplits
@@ -107,7 +108,7 @@ export function applyConfig(
   writer: EngineWriter,
   responses: PendingResponses,
 ): Config {
-  const { members, windows, options, environment } = state
+  const { members, windows } = state
   const decoded = decodeConfigEntry(entry.data)
   invariant(decoded.ok, 'config-entry-decodes', () => undecodableEntryMessage(entry, decoded))
   const { config, context } = decoded.value
@@ -127,7 +128,7 @@ export function applyConfig(
   if (!isFirst) return config
   if (session !== undefined) {
     const attempt = { session, fingerprint: fingerprintOf(state.world, command.value), index: entry.index, applied }
-    cacheResult(environment.engine, writer, options.space, attempt)
+    state.bookkeeping.cacheResult(writer, attempt)
   }
   addResponse(state, command.value, ok(applied), responses)
   return config
@@ -143,10 +144,10 @@ function undecodableEntryMessage({ index }: Entry, decoded: Result<unknown>): st
 }
 
 /** Whether the command, or a retry of it in the same client session, is already applied. */
-export function isKnown({ world, windows, environment, options }: AppliedState, command: Command): boolean {
+export function isKnown({ world, windows, bookkeeping }: AppliedState, command: Command): boolean {
   if (!windows.isOpen(command)) return true
   if (command.session === undefined) return false
-  return earlierResult(environment.engine, options.space, command.session, fingerprintOf(world, command)) !== undefined
+  return bookkeeping.earlierResult(command.session, fingerprintOf(world, command)) !== undefined
 }
 
 /** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
@@ -172,11 +173,11 @@ function addResponse(
 
 /** Executes a command, or returns its cached result if it is a client's retry. Undefined if the time slice ran out. */
 function execute(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
-  const { world, environment, options } = state
+  const { world, bookkeeping } = state
   const { session } = command
   const fingerprint = session === undefined ? 0 : fingerprintOf(world, command)
   if (session !== undefined) {
-    const earlier = earlierResult(environment.engine, options.space, session, fingerprint)
+    const earlier = bookkeeping.earlierResult(session, fingerprint)
     if (earlier !== undefined) {
       world.probe?.('resent-write-recognised')
       return earlier
@@ -188,7 +189,7 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
       : applyRequest(state, command, entry, slice)
   if (result?.ok === true && session !== undefined) {
     const attempt = { session, fingerprint, index: entry.index, applied: result.value }
-    cacheResult(environment.engine, slice.writer, options.space, attempt)
+    bookkeeping.cacheResult(slice.writer, attempt)
   }
   return result
 }
@@ -239,12 +240,12 @@ function applyTimed(
   user: CommandUser | undefined,
   slice: Slice,
 ): Result<Answer> | undefined {
-  const { environment, options, time, world } = state
-  const beforeMs = readTime(environment.engine, options.space)
+  const { bookkeeping, time, world } = state
+  const beforeMs = bookkeeping.timeMs
   const timeMs = Math.max(beforeMs, operation.timeMs)
   const result = applyOperation(state, { ...operation, timeMs }, user, slice)
   if (result === undefined || timeMs === beforeMs) return result
-  writeTime(slice.writer, options.space, timeMs)
+  bookkeeping.setTime(slice.writer, timeMs)
   time.applied(timeMs, world.clock.monotonicMs())
   return result
 }

@@ -69,6 +69,12 @@ export function findResult(record: Uint8Array, sequence: number): SessionResult 
   return isOlder ? resultAt(record, FIRST_OFFSET) : undefined
 }
 
+export function lastSequenceOf(record: Uint8Array): number {
+  let last = FIRST_OFFSET
+  for (let offset = FIRST_OFFSET; offset < record.length; offset = endOf(record, offset)) last = offset
+  return readU53(record, last)
+}
+
 export function allResults(record: Uint8Array): readonly SessionResult[] {
   const results: SessionResult[] = []
   for (let offset = FIRST_OFFSET; offset < record.length; offset = endOf(record, offset))

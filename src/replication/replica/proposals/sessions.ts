@@ -1,6 +1,6 @@
 /**
  * Client sessions for exactly-once writes. A request repeated with the same `skein-session` and `skein-seq` gets the
- * first attempt's result instead of running again. Sessions are replicated state, stored only in the engine.
+ * first attempt's result instead of running again. Sessions are replicated state, behind `session-cache.ts`.
  *
  * A session starts with its first request. Its id may name the log position at which it was opened
  * (`after-POSITION-…`). If such a session is unknown and one last used after that position has been evicted, the
@@ -15,13 +15,13 @@
  * rewrites the session's. Source: Raft dissertation, section 6.3.
  */
 import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
-import { concatBytes, crc32, EMPTY, err, failure, invariant, logIndex, ok, utf8 } from '../../../platform/base/index.ts'
+import { concatBytes, crc32, EMPTY, err, failure, invariant, logIndex, memoizeRecent, ok, utf8 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClientSession, Command, CommandKind, DropResponses } from '../../../protocol/wire/index.ts'
 import { isDoKind, SHARD_STEP, positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 import { numberKey, readU64, recordEnd, recordKey, recordKeySuffix, u64 } from '../metadata-records.ts'
-import { allResults, findResult, lastUseOf, withResult, type SessionResult } from './session-record.ts'
+import { allResults, findResult, lastSequenceOf, lastUseOf, withResult, type SessionResult } from './session-record.ts'
 import type { Answer } from '../types.ts'
 
 export const MAX_SESSIONS = 10_000
@@ -38,6 +38,8 @@ const SESSIONS_PER_PAGE = 100
  */
 const SERVER_AMENDED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member', 'space', 'auth'])
 
+const seedOf = memoizeRecent(100, (name: CommandKind) => crc32(utf8(name)))
+
 /** A request's fingerprint, to detect a different request reusing a session's sequence number. */
 export function fingerprintOf(
   { checksum }: Pick<World, 'checksum'>,
@@ -46,7 +48,7 @@ export function fingerprintOf(
   // The feature level picks between these kinds, and it may rise between a request and its retry.
   const name = isDoKind(kind) ? 'do' : kind
   const sent = kind === 'crossShard' ? stepAsSent(body) : body
-  return checksum(SERVER_AMENDED.has(kind) ? EMPTY : sent, crc32(utf8(name)))
+  return checksum(SERVER_AMENDED.has(kind) ? EMPTY : sent, seedOf(name))
 }
 
 /** The feature level also picks the form in which a `prepare` is logged. */
@@ -116,13 +118,13 @@ export type Attempt = {
   readonly applied: Answer
 }
 
-/** Caches a session's result, evicting the least recently used session beyond `MAX_SESSIONS`. */
+/** Caches a session's result. Beyond `MAX_SESSIONS` it evicts the least recently used session, and returns its id. */
 export function cacheResult(
   reader: EngineReader,
   writer: EngineWriter,
   space: SpaceId,
   { session, fingerprint, index, applied }: Attempt,
-): void {
+): Uint8Array | undefined {
   const key = recordKey(space, 'session', session.id)
   const before = reader.get(key)
   const { sequence } = session
@@ -140,7 +142,13 @@ export function cacheResult(
   // Update the LRU index. A log entry uses one session, so a log index is a unique key.
   if (before !== undefined) writer.remove(numberKey(space, 'sessionByUse', lastUseOf(before)))
   writer.put(numberKey(space, 'sessionByUse', index), session.id)
-  if (before === undefined) evictBeyondLimit(reader, writer, space)
+  return before === undefined ? evictBeyondLimit(reader, writer, space) : undefined
+}
+
+/** The highest sequence number of a session's results, or -1 if it has no record. */
+export function highestSequence(reader: EngineReader, space: SpaceId, id: Uint8Array): number {
+  const record = reader.get(recordKey(space, 'session', id))
+  return record === undefined ? -1 : lastSequenceOf(record)
 }
 
 export function countSessions(reader: EngineReader, space: SpaceId): number {
@@ -202,13 +210,13 @@ function removeBody(writer: EngineWriter, space: SpaceId, id: Uint8Array, { body
   if (body === 'apart') writer.remove(bodyKey(space, id, sequence))
 }
 
-function evictBeyondLimit(reader: EngineReader, writer: EngineWriter, space: SpaceId): void {
+function evictBeyondLimit(reader: EngineReader, writer: EngineWriter, space: SpaceId): Uint8Array | undefined {
   const countKey = recordKey(space, 'sessionCount', new Uint8Array(0))
   const stored = reader.get(countKey)
   const count = (stored === undefined ? 0 : Number(readU64(stored, 0))) + 1
   if (count <= MAX_SESSIONS) {
     writer.put(countKey, u64(BigInt(count)))
-    return
+    return undefined
   }
   const cursor = reader.scan(recordKey(space, 'sessionByUse', new Uint8Array(0)), recordEnd(space, 'sessionByUse'))
   const found = cursor.next()
@@ -224,4 +232,5 @@ function evictBeyondLimit(reader: EngineReader, writer: EngineWriter, space: Spa
   invariant(record !== undefined, 'session-by-use', 'a session is listed that has no record')
   for (const result of allResults(record)) removeBody(writer, space, id, result)
   writer.remove(key)
+  return id
 }

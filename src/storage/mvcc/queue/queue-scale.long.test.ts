@@ -10,7 +10,7 @@ import { rangeRequest, readRange, shown } from '../../../../test/support/mvcc-re
 import { spaceId } from '../../../platform/base/index.ts'
 import { RANGE_RESPONSE } from '../../../protocol/etcd/index.ts'
 import type { QueueLimits } from '../../../protocol/wire/index.ts'
-import { OrderedMap, type EngineReader, type EngineWriter } from '../../engine/index.ts'
+import { directWriter, OrderedMap, type EngineReader, type EngineWriter } from '../../engine/index.ts'
 import { readyKey } from '../key-layout.ts'
 import { completeOps, CONTROL, driverOf, pushOps, settingsOp, type Driver } from './queue-groups.testkit.ts'
 import { openStore } from '../store.ts'
@@ -47,7 +47,7 @@ function openQueue(groups: QueueLimits): CountedQueue {
   }
   const put: EngineWriter['put'] = (key, value) => (operations++, map.set(key, value))
   const remove: EngineWriter['remove'] = (key) => void (operations++, map.delete(key))
-  const writer = { put, remove, discard: remove, note: put }
+  const writer = directWriter(put, remove)
   let store = openStore(reader, SPACE, {})
   const driver = driverOf((operation) => store.applySlice(operation, { writer, left: Infinity }) ?? assert.fail())
   driver.run([CONTROL, settingsOp({ concurrency: 100_000, groups })])
