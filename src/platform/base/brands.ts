@@ -25,12 +25,12 @@ export type MemberId = Brand<bigint, 'MemberId'>
 export type ClusterId = Brand<bigint, 'ClusterId'>
 
 function count(value: number, name: string): number {
-  invariant(Number.isSafeInteger(value) && value >= 0, 'number-in-range', `${name} ${value}`)
+  invariant(Number.isSafeInteger(value) && value >= 0, 'number-in-range', () => `${name} ${value}`)
   return value
 }
 
 function id64(value: bigint, name: string): bigint {
-  invariant(value > 0n && value < 1n << 64n, 'id-in-range', `${name} ${value}`)
+  invariant(value > 0n && value < 1n << 64n, 'id-in-range', () => `${name} ${value}`)
   return value
 }
 

@@ -107,6 +107,18 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
   const views = new Map<StoreView, { readonly pinned: Transaction; readonly of: Databases }>()
   let isCompacting = false
   let closeWanted: (() => void) | undefined
+  /** Without one, the package begins a read transaction in every turn, and ends it with a timer. */
+  let heldRead: { readonly transaction: Transaction } | undefined
+
+  /** Undefined while the file may change. */
+  const newestRead = (): typeof heldRead => {
+    if (commits.inFlight.length > 0 || isCompacting) return undefined
+    return (heldRead ??= { transaction: commits.live.root.useReadTransaction() })
+  }
+  const releaseRead = (): void => {
+    heldRead?.transaction.done()
+    heldRead = undefined
+  }
 
   /** Closes and removes a data file that defragmentation has superseded, unless a snapshot still reads it. */
   const removeIfUnused = (file: Databases, done: () => void): void => {
@@ -129,7 +141,7 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
     get(slot, key, view) {
       const pin = view && views.get(view)
       const { slots, verify } = pin?.of ?? commits.live
-      const read = (slots[slot] as unknown as Untyped).getBinaryFast(key, pin && { transaction: pin.pinned })
+      const read = (slots[slot] as unknown as Untyped).getBinaryFast(key, pin ? { transaction: pin.pinned } : newestRead())
       return read && verify(key, copyStored(read, read.length))
     },
     read(slot, from, options, view) {
@@ -158,7 +170,10 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
       views.set(view, { pinned: commits.live.root.useReadTransaction(), of: commits.live })
       return view
     },
-    commit: (write, done) => commit(commits, write, done),
+    commit(write, done) {
+      releaseRead()
+      commit(commits, write, done)
+    },
     sizeBytes() {
       const { root, sizes } = commits.live
       return (sizes.wholeBytes ??= ((root as unknown as Info).env.info().lastPageNumber + 1) * PAGE_BYTES)
@@ -168,6 +183,7 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
       if (isCompacting || commits.gate !== undefined)
         return world.endOfTurn(() => done(err(failure('too-many-requests', 'the engine is already being compacted'))))
       isCompacting = true
+      releaseRead()
       const original = commits.live
       const end = (result: Result<void>): void => {
         resumeCommits(commits)
@@ -200,6 +216,7 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
     },
     close(done) {
       const end = (): void => {
+        releaseRead()
         for (const view of views.keys()) view.close()
         const { root, path } = commits.live
         // A missing lock file tells the next start that the shutdown was clean.
