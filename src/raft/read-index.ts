@@ -48,6 +48,12 @@ function isConfirmedBy(core: Core, follower: MemberId): boolean {
   return hasCommittedInTerm(core) && hasQuorum(core.log.config, (id) => id === core.id || id === follower)
 }
 
+/** A leader that is a quorum by itself needs no round: its commit index is the read index. */
+export function soleReadIndex(core: Core): LogIndex | undefined {
+  const isSole = core.role === 'leader' && isConfirmedBy(core, core.id)
+  return isSole ? core.commit : undefined
+}
+
 /** Before its first commit in this term, a leader does not know how far its predecessors have committed. */
 function hasCommittedInTerm(core: Core): boolean {
   return core.log.termAt(core.commit) === core.term

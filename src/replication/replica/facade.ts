@@ -75,6 +75,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     whenOldVersionsRemoved: (revision, callback) => applier.oldVersions.whenRemoved(revision, callback),
     propose: (request, done) => propose(replica, request, done),
     linearizable: (deadlineMs, done, trustsClocks) => confirmRead(replica, deadlineMs, done, trustsClocks),
+    isCurrent: () => !replica.isClosed && (replica.raft.soleReadIndex() ?? Infinity) <= applier.appliedIndex,
     queryLease(request, deadlineMs, done) {
       const rejection = checkReadable(replica)
       if (rejection !== undefined) return done(err(rejection))

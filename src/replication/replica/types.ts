@@ -354,6 +354,8 @@ export interface Replica {
    * With `trustsClocks` a leader does a lease read instead, which relies on the members' clocks (`Raft.leaseReadIndex`).
    */
   linearizable(deadlineMs: number, done: (result: Result<void>) => void, trustsClocks?: boolean): void
+  /** Whether a read is linearizable right now, without `linearizable`: this is the sole voter, and has applied its commits. */
+  isCurrent(): boolean
   /**
    * Asks the leader about a lease, and renews it if `renew` is true. The result is undefined if the lease does not
    * exist. Failures: no-leader, timed-out, too-many-requests.

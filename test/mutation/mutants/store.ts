@@ -40,7 +40,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/requests/key-requests.ts',
-        text: 'if (read.serializable) return start',
+        text: 'if (read.serializable || replica.isCurrent()) return start',
         replacement: 'if (read.serializable || deadlineMs > 0) return start',
       },
     ],

@@ -62,6 +62,7 @@ function scene(requestTimeoutMs = 1_000_000): {
     },
     propose: (_request, answer) => answer(err(failure('internal', 'nothing is written here'))),
     linearizable: (_deadlineMs, answer) => answer(ok()),
+    isCurrent: () => false,
     get bounds() {
       return bounds
     },

@@ -21,7 +21,7 @@ export interface KeyRequests {
   close(): void
 }
 
-export type Source = Pick<Replica, 'propose' | 'linearizable' | 'bounds' | 'splits'> & {
+export type Source = Pick<Replica, 'propose' | 'linearizable' | 'isCurrent' | 'bounds' | 'splits'> & {
   readonly store: Pick<Replica['store'], 'read' | 'readSliced'>
   readonly watches: Pick<Replica['watches'], 'open'>
 }
@@ -59,7 +59,7 @@ export function createKeyRequests(
     },
     read(read, done) {
       const deadlineMs = capDeadline(read.deadlineMs)
-      if (read.serializable) return startKeyRead(reads, read, deadlineMs, done)
+      if (read.serializable || replica.isCurrent()) return startKeyRead(reads, read, deadlineMs, done)
       const start = (confirmed: Result<void>): void => {
         if (confirmed.ok) startKeyRead(reads, read, deadlineMs, done)
         else done(confirmed)
