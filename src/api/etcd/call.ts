@@ -1,5 +1,5 @@
 /** Helpers for all etcd handlers: session parsing, response headers and errors. */
-import { err, failure, ok, utf8, type Failure, type Result, type GatedFeature } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, memoizeRecent, ok, utf8, type Failure, type Result, type GatedFeature } from '../../platform/base/index.ts'
 import type { Call } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import type { ClientSession } from '../../protocol/wire/index.ts'
@@ -8,12 +8,15 @@ import { toStatus } from './errors.ts'
 
 const MAX_SESSION_ID_BYTES = 64
 
+/** A session's requests share one array, by which `session-check.ts` recognises the id. */
+const sessionIdBytes = memoizeRecent(1_024, utf8)
+
 /** Parses the metadata `skein-session` (1 to 64 bytes) and `skein-seq` (decimal, below 2^53). */
 export function sessionOf(call: Call): Result<ClientSession | undefined> {
   const id = call.metadata.get('skein-session')
   const sequence = call.metadata.get('skein-seq')
   if (id === undefined && sequence === undefined) return NO_SESSION
-  const bytes = utf8(id ?? '')
+  const bytes = id === undefined || id.length > MAX_SESSION_ID_BYTES ? EMPTY : sessionIdBytes(id)
   const number = Number(sequence)
   if (
     bytes.length === 0 ||

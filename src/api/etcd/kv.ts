@@ -1,5 +1,5 @@
 /** etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact. */
-import type { Result } from '../../platform/base/index.ts'
+import { NEWEST_FEATURE, type GatedFeature, type Result } from '../../platform/base/index.ts'
 import {
   validateCompact,
   validateDeleteRange,
@@ -9,7 +9,7 @@ import {
 } from '../../storage/mvcc/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { Answer, Requests, WriteKind } from '../../cluster/member/index.ts'
-import type { CompactionRequest, RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
+import type { CompactionRequest, MessageCodec, RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
 import {
   COMPACTION_REQUEST,
   DELETE_RANGE_REQUEST,
@@ -61,27 +61,26 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
       /** Optional hook that delays the response to an applied write until the hook calls `answer`. */
       settle?: (request: T, response: () => void) => void,
     ): Use<T> =>
-    (request, bytes, call) => {
+    (request, bytes, call, codec) => {
       const refusal = checkRequestSize(bytes.length, request)
       if (refusal !== undefined) return rejectCall(call, refusal)
-      return write(kind, bytes, call, cost(request, requests), (result) => {
+      const session = sessionOf(call)
+      if (!session.ok) return rejectCall(call, session.error)
+      const write = {
+        kind,
+        caller: call,
+        bytes,
+        decoded: { codec, value: request },
+        session: session.value,
+        costBytes: cost(request, requests),
+        deadlineMs: call.deadlineMs,
+      }
+      return requests.write(write, (result) => {
         const respond = (): void => respondToWrite(call, result)
         if (result.ok && settle !== undefined) settle(request, respond)
         else respond()
       })
     }
-
-  const write = (
-    kind: WriteKind,
-    bytes: Uint8Array,
-    call: Call,
-    costBytes: number,
-    done: (result: Result<Answer>) => void,
-  ): void => {
-    const session = sessionOf(call)
-    if (!session.ok) return rejectCall(call, session.error)
-    requests.write({ kind, caller: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
-  }
 
   /** As in etcd, a physical compaction responds only after this server has removed the old versions. */
   const removed = ({ revision, physical }: CompactionRequest, response: () => void): void => {
@@ -92,10 +91,10 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const range: Use<RangeRequest> = (request, _bytes, call) => serveRange(requests, request, call)
 
   const writeTxn = writing('txn', costOfTxn)
-  const txn: Use<TxnRequest> = (request, bytes, call) => {
+  const txn: Use<TxnRequest> = (request, bytes, call, codec) => {
     if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, isSerializable(request)), (result) => respondWith(requests, call, result))
-    else writeTxn(request, bytes, call)
+    else writeTxn(request, bytes, call, codec)
   }
 
   const writeDo = writing('do', costOfTxn)
@@ -104,7 +103,15 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoOrdered = writing('doOrdered', costOfTxn)
   const writeDoPacked = writing('doPacked', costOfTxn)
   const writeDoCounted = writing('doCounted', costOfTxn)
-  const doAll: Use<TxnRequest> = (request, bytes, call) => {
+  /** A `do` is logged as the newest kind of command that the cluster knows. */
+  const writerOf = (request: TxnRequest): Use<TxnRequest> => {
+    if (requests.hasFeature('jobPacking')) return usesCounts(request) ? writeDoCounted : writeDoPacked
+    if (requests.hasFeature('jobOrder')) return writeDoOrdered
+    if (requests.hasFeature('flowControl')) return writeDoControlled
+    return requests.hasFeature('batches') ? writeDoBatched : writeDo
+  }
+  const missingFeature = (request: TxnRequest): GatedFeature | undefined => {
+    if (requests.hasFeature(NEWEST_FEATURE)) return undefined
     const older = usesBatches(request) ? 'batches' : 'commands'
     const newer = usesFlowControl(request) ? 'flowControl' : older
     const needed = usesParkedClaims(request) ? 'parkedClaims' : newer
@@ -113,43 +120,42 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     const packing = requests.hasFeature('commands') ? 'jobPacking' : 'commands'
     const packed = usesJobPacking(request) ? packing : ordered
     const feature = usesCounts(request) ? 'indexes' : packed
-    if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
-    else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
-    else if (isReadOnlyTxn(request))
+    return requests.hasFeature(feature) ? undefined : feature
+  }
+  const doAll: Use<TxnRequest> = (request, bytes, call, codec) => {
+    const missing = missingFeature(request)
+    if (missing !== undefined) withFeature(requests, missing, call, () => doAll(request, bytes, call, codec))
+    else if (isReadOnlyTxn(request) && requests.hasFeature('batches'))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
-    else if (!requests.hasFeature('flowControl')) writeDoBatched(request, bytes, call)
-    else if (!requests.hasFeature('jobOrder')) writeDoControlled(request, bytes, call)
-    else if (!requests.hasFeature('jobPacking')) writeDoOrdered(request, bytes, call)
-    else if (feature === 'indexes') writeDoCounted(request, bytes, call)
-    else writeDoPacked(request, bytes, call)
+    else writerOf(request)(request, bytes, call, codec)
   }
 
   return new Map<string, UnaryHandler>([
-    [DO_PATH, checked(DO_REQUEST.decode, validateTxn, doAll)],
-    ['/etcdserverpb.KV/Range', checked(RANGE_REQUEST.decode, validateRange, range)],
-    ['/etcdserverpb.KV/Put', checked(PUT_REQUEST.decode, validatePut, writing('put', costOfPut))],
-    ['/etcdserverpb.KV/DeleteRange', checked(DELETE_RANGE_REQUEST.decode, validateDeleteRange, writing('deleteRange'))],
-    ['/etcdserverpb.KV/Txn', checked(TXN_REQUEST.decode, validateTxn, txn)],
+    [DO_PATH, checked(DO_REQUEST, validateTxn, doAll)],
+    ['/etcdserverpb.KV/Range', checked(RANGE_REQUEST, validateRange, range)],
+    ['/etcdserverpb.KV/Put', checked(PUT_REQUEST, validatePut, writing('put', costOfPut))],
+    ['/etcdserverpb.KV/DeleteRange', checked(DELETE_RANGE_REQUEST, validateDeleteRange, writing('deleteRange'))],
+    ['/etcdserverpb.KV/Txn', checked(TXN_REQUEST, validateTxn, txn)],
     [
       '/etcdserverpb.KV/Compact',
-      checked(COMPACTION_REQUEST.decode, validateCompact, writing('compact', costsNothing, removed)),
+      checked(COMPACTION_REQUEST, validateCompact, writing('compact', costsNothing, removed)),
     ],
   ])
 }
 
 /** Handles a validated KV request. `bytes` is the request's protobuf encoding as the client sent it. */
-type Use<T> = (request: T, bytes: Uint8Array, call: Call) => void
+type Use<T> = (request: T, bytes: Uint8Array, call: Call, codec: MessageCodec<T>) => void
 
 function checked<T>(
-  decode: (bytes: Uint8Array) => Result<T>,
+  codec: MessageCodec<T>,
   validate: (request: T) => Result<void>,
   use: Use<T>,
 ): UnaryHandler {
   return (bytes, call) => {
-    const request = decode(bytes)
+    const request = codec.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const valid = validate(request.value)
     if (!valid.ok) return rejectCall(call, valid.error)
-    return use(request.value, bytes, call)
+    return use(request.value, bytes, call, codec)
   }
 }

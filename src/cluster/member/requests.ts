@@ -7,6 +7,7 @@ import type { Failure, GatedFeature } from '../../platform/base/index.ts'
 import type {
   Answer,
   Backup,
+  DecodedBody,
   HashKind,
   KeysHash,
   RangeSlice,
@@ -56,6 +57,7 @@ export type Write = {
   readonly caller: Credentials
   /** The client's validated message, stored unchanged in the Raft log. */
   readonly bytes: Uint8Array
+  readonly decoded?: DecodedBody | undefined
   readonly session: ClientSession | undefined
   /** Estimated bytes that this write adds to the database, for the quota check. Default: 0. */
   readonly costBytes?: number

@@ -59,20 +59,27 @@ export function isWellFormedText(text: string): boolean {
   return !/\p{Surrogate}/u.test(text)
 }
 
+/** Spares names and ids the call of a `TextDecoder`, which costs several times as much. */
+function shortAscii(bytes: Uint8Array): string | undefined {
+  if (!(bytes instanceof Uint8Array) || bytes.length > MAX_INLINE_BYTES) return undefined
+  for (let i = 0; i < bytes.length; i++) if ((bytes[i] as number) > 0x7f) return undefined
+  return latin1(bytes)
+}
+
 /** Decodes UTF-8. Malformed sequences become U+FFFD. */
 export function text(bytes: Uint8Array): string {
-  return decoder.decode(bytes)
+  return shortAscii(bytes) ?? decoder.decode(bytes)
 }
 
 /** Decodes a UTF-8 document such as JSON, stripping a leading byte-order mark. */
 export function documentText(bytes: Uint8Array): string {
-  return documentDecoder.decode(bytes)
+  return shortAscii(bytes) ?? documentDecoder.decode(bytes)
 }
 
 /** Decodes UTF-8, or returns undefined if it is malformed. */
 export function strictText(bytes: Uint8Array): string | undefined {
   try {
-    return strictDecoder.decode(bytes)
+    return shortAscii(bytes) ?? strictDecoder.decode(bytes)
   } catch {
     return undefined
   }

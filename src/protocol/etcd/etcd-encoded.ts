@@ -25,12 +25,14 @@ function writeField(target: Uint8Array, at: number, tag: number, body: Uint8Arra
   return offset + body.length
 }
 
-/** Encodes a ResponseHeader as protobuf field 1, which precedes the body of any response. */
-export function encodeHeaderField(header: ResponseHeader): Uint8Array {
-  const writer = new ProtobufWriter(64)
+function writeHeaderField(writer: ProtobufWriter, header: ResponseHeader): void {
   writer.tag(1, 2)
   RESPONSE_HEADER.write(writer, header)
-  return writer.finish()
+}
+
+/** Encodes a ResponseHeader as protobuf field 1, which precedes the body of any response. */
+export function encodeHeaderField(header: ResponseHeader): Uint8Array {
+  return ProtobufWriter.encode(header, writeHeaderField)
 }
 
 /** Prepends the ResponseHeader to an encoded response body. */

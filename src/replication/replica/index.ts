@@ -69,6 +69,7 @@ export type { Clocks } from './cluster-time.ts'
 export { isClockSet, medianOf, middleClocks } from './cluster-time.ts'
 export type {
   Answer,
+  DecodedBody,
   GroupLevels,
   MetadataUpdate,
   Replica,

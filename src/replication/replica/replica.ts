@@ -188,6 +188,7 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, dependencies
       environment.observer?.applied(index, environment.engine, store)
     },
     onLease: (change) => replica().leases.onLease(change),
+    decodedBody: (sequence) => proposals.decodedBody(sequence),
     onResponse: (sequence, result) => proposals.complete(sequence, result),
     onWritten(changes) {
       const outcomes = replica().role === 'leader' ? jobOutcomesIn(changes) : []

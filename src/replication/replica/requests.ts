@@ -110,7 +110,7 @@ export function propose(replica: ReplicaState, request: ProposalRequest, done: (
     user: request.user,
     body: request.bytes,
   })
-  proposals.add({ sequence, command, deadlineMs: request.deadlineMs, done })
+  proposals.add({ sequence, command, decoded: request.decoded, deadlineMs: request.deadlineMs, done })
   replica.schedule()
 }
 

@@ -202,9 +202,13 @@ export type ReplicaObserver = {
   applied(index: LogIndex, engine: EngineReader, store: MvccStore): void
 }
 
+/** A command's body as the proposing server has decoded it, so that it need not do so again. Nothing may modify `value`. */
+export type DecodedBody = { readonly codec: object; readonly value: unknown }
+
 export type ProposalRequest = {
   readonly kind: CommandKind
   readonly bytes: Uint8Array
+  readonly decoded?: DecodedBody | undefined
   readonly session: ClientSession | undefined
   /**
    * The user who makes the request, in a space with authentication. Left out if this server proposes the command by

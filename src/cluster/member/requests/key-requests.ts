@@ -39,15 +39,15 @@ export function createKeyRequests(
 
   return {
     write(write, done) {
-      const { kind, bytes, session, caller: by } = write
+      const { kind, bytes, decoded, session, caller: by } = write
       traffic.write()
       const deadlineMs = capDeadline(write.deadlineMs)
       const propose = (attemptsLeft: number): void => {
         const caller = users.callerOf(by)
         if (!caller.ok) return done(caller)
         const user = caller.value
-        if (user === undefined) return replica.propose({ kind, bytes, session, deadlineMs }, done)
-        return replica.propose({ kind, bytes, session, user, deadlineMs }, (result) => {
+        if (user === undefined) return replica.propose({ kind, bytes, decoded, session, deadlineMs }, done)
+        return replica.propose({ kind, bytes, decoded, session, user, deadlineMs }, (result) => {
           // Users or roles changed after the proposal, so the write had no effect. Retry with the new auth revision.
           const isAuthOutdated = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'
           if (isAuthOutdated && attemptsLeft > 0 && !hasSameAuthRevision(users.callerOf(by), user))

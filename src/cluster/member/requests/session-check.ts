@@ -3,7 +3,7 @@
  * a log index. With another generation, a deleted space of the same name may already have applied the write. An index
  * that the log never reached means that the space was restored from a backup.
  */
-import { failure, type ClusterId, type Failure } from '../../../platform/base/index.ts'
+import { failure, memoize, type ClusterId, type Failure } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import { generationInSessionId, positionInSessionId, type ClientSession } from '../../../protocol/wire/index.ts'
 
@@ -13,17 +13,22 @@ export type SessionCheck = (
   done: (refusal: Failure | undefined) => void,
 ) => void
 
+const partsOf = memoize((id: Uint8Array) => ({
+  generation: generationInSessionId(id),
+  position: positionInSessionId(id) ?? 0,
+}))
+
 export function createSessionCheck(
   appliedIndex: () => number,
   replica: Pick<Replica, 'linearizable'>,
   generation: ClusterId,
 ): SessionCheck {
   return (session, deadlineMs, done) => {
-    const sessionGeneration = session === undefined ? undefined : generationInSessionId(session.id)
-    if (session === undefined || sessionGeneration === undefined) return done(undefined)
+    if (session === undefined) return done(undefined)
+    const { generation: sessionGeneration, position } = partsOf(session.id)
+    if (sessionGeneration === undefined) return done(undefined)
     if (sessionGeneration !== generation)
       return done(staleSession('it was opened in another space, or in an earlier one of the same name'))
-    const position = positionInSessionId(session.id) ?? 0
     const isReached = (): boolean => position <= appliedIndex()
     if (isReached()) return done(undefined)
     // The session's log index is not applied here yet. It may come from a server that is further ahead, so catch up

@@ -70,6 +70,7 @@ export type ApplierHandlers = {
   /** `store` is for the lab's invariants, which also inspect partly applied writes. */
   readonly onApplied: (index: LogIndex, store: MvccStore) => void
   readonly onLease: (change: LeaseChange) => void
+  readonly decodedBody: AppliedState['decodedBody']
   readonly onResponse: (sequence: number, result: Result<Answer>) => void
   readonly onJob: () => void
   readonly onIndexWork: () => void
@@ -274,6 +275,7 @@ function openState(
     options,
     environment,
     handlers,
+    decodedBody: handlers.decodedBody,
     ...loaded,
     position,
     members,

@@ -35,7 +35,7 @@ import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
 import { checkPlacement } from '../spaces/placement-check.ts'
 import type { WriteHolds } from '../spaces/write-holds.ts'
 import type { ClusterTime } from '../cluster-time.ts'
-import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+import type { Answer, DecodedBody, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
 import type { UptimeRecords } from '../maintenance/uptime-records.ts'
 
@@ -68,6 +68,8 @@ export type AppliedState = LoadedState & {
   readonly options: ReplicaOptions
   readonly environment: ReplicaEnvironment
   readonly reopenStore: () => void
+  /** The body of this server's pending proposal with that sequence number. */
+  readonly decodedBody: (sequence: number) => DecodedBody | undefined
   readonly members: Members
   readonly writeHolds: WriteHolds
   appliedIndex: LogIndex
@@ -160,15 +162,11 @@ export function responseLost(): Result<Answer> {
   )
 }
 
-function addResponse(
-  { options }: AppliedState,
-  command: Command,
-  result: Result<Answer>,
-  responses: PendingResponses,
-): void {
-  if (command.server === options.self && command.incarnation === options.incarnation) {
-    responses.push({ sequence: command.sequence, result })
-  }
+const isOwn = ({ options }: AppliedState, command: Command): boolean =>
+  command.server === options.self && command.incarnation === options.incarnation
+
+function addResponse(state: AppliedState, command: Command, result: Result<Answer>, responses: PendingResponses): void {
+  if (isOwn(state, command)) responses.push({ sequence: command.sequence, result })
 }
 
 /** Executes a command, or returns its cached result if it is a client's retry. Undefined if the time slice ran out. */
@@ -205,7 +203,7 @@ function applyMemberEntry(state: AppliedState, { body }: Command, entry: Entry, 
 }
 
 function applyRequest(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
-  const operation = operationOf(command)
+  const operation = operationOf(command, isOwn(state, command) ? state.decodedBody(command.sequence) : undefined)
   // The request was validated before it was proposed, so a decoding failure is a bug or corruption.
   invariant(operation.ok, 'proposed-request-decodes', () => (operation.ok ? '' : operation.error.message))
   const leaderTerm = termOf(operation.value)
@@ -243,7 +241,7 @@ function applyTimed(
   const { bookkeeping, time, world } = state
   const beforeMs = bookkeeping.timeMs
   const timeMs = Math.max(beforeMs, operation.timeMs)
-  const result = applyOperation(state, { ...operation, timeMs }, user, slice)
+  const result = applyOperation(state, timeMs === operation.timeMs ? operation : { ...operation, timeMs }, user, slice)
   if (result === undefined || timeMs === beforeMs) return result
   bookkeeping.setTime(slice.writer, timeMs)
   time.applied(timeMs, world.clock.monotonicMs())

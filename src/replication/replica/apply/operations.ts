@@ -1,7 +1,7 @@
 /** Decodes a command's body into the operation that the store, or the replica itself, carries out. */
-import { err, failure, ok, type Result, type Term } from '../../../platform/base/index.ts'
+import { equalBytes, err, failure, invariant, labChecksEnabled, ok, type Result, type Term } from '../../../platform/base/index.ts'
 import { unpackingStep, type MvccOperation } from '../../../storage/mvcc/index.ts'
-import type { AlarmRequest } from '../../../protocol/etcd/index.ts'
+import type { AlarmRequest, MessageCodec, TxnRequest } from '../../../protocol/etcd/index.ts'
 import {
   ALARM_TYPE,
   ALARM_REQUEST,
@@ -38,6 +38,7 @@ import {
   UPTIME_COMMAND,
   type UptimeCommand,
 } from '../../../protocol/wire/index.ts'
+import type { DecodedBody } from '../types.ts'
 
 export type Operation =
   | MvccOperation
@@ -52,21 +53,31 @@ export type Operation =
   | { readonly type: 'restore'; readonly request: RestoreEntry }
   | { readonly type: 'follow'; readonly request: FollowEntry; readonly timeMs: number }
 
-export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
+function decode<T>(codec: MessageCodec<T>, body: Uint8Array, known: DecodedBody | undefined): Result<T> {
+  if (known?.codec !== codec) return codec.decode(body)
+  // Lab check: the other replicas decode the body, and would diverge from one that applies anything else.
+  if (labChecksEnabled()) {
+    const fresh = codec.decode(body)
+    invariant(fresh.ok && equalBytes(codec.encode(fresh.value), codec.encode(known.value as T)), 'decoded-body-equal')
+  }
+  return ok(known.value as T)
+}
+
+export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>, known?: DecodedBody): Result<Operation> {
   switch (command.kind) {
     case 'put':
-      return toOperation('put', PUT_REQUEST.decode(command.body))
+      return toOperation('put', decode(PUT_REQUEST, command.body, known))
     case 'deleteRange':
-      return toOperation('deleteRange', DELETE_RANGE_REQUEST.decode(command.body))
+      return toOperation('deleteRange', decode(DELETE_RANGE_REQUEST, command.body, known))
     case 'txn':
-      return toOperation('txn', TXN_REQUEST.decode(command.body))
+      return toOperation('txn', decode(TXN_REQUEST, command.body, known))
     case 'do':
     case 'doBatched':
     case 'doControlled':
     case 'doOrdered':
     case 'doPacked':
     case 'doCounted':
-      return queueTxnOf(command)
+      return queueTxnOf(command, decode(DO_REQUEST, command.body, known))
     case 'doUnpack': {
       const features = { withBatches: true, withFlowControl: true, withJobOrder: true, withPacking: true }
       const request = unpackingStep(command.body)
@@ -123,14 +134,16 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
   }
 }
 
-function queueTxnOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
-  const request = DO_REQUEST.decode(command.body)
+function queueTxnOf(command: Pick<Command, 'kind' | 'timeMs'>, decoded: Result<TxnRequest>): Result<Operation> {
+  if (!decoded.ok) return decoded
+  const { value: request } = decoded
+  const { timeMs = 0 } = command
   const withCounts = command.kind === 'doCounted'
   const withPacking = withCounts || command.kind === 'doPacked'
   const withJobOrder = withPacking || command.kind === 'doOrdered'
   const withFlowControl = withJobOrder || command.kind === 'doControlled'
-  const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking, withCounts }
-  return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
+  const withBatches = command.kind !== 'do'
+  return ok({ type: 'do', request, timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withCounts })
 }
 
 /**

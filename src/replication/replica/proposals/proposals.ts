@@ -9,13 +9,14 @@
  */
 import { err, failure, type Failure, type Result } from '../../../platform/base/index.ts'
 import { WINDOW_SIZE } from './dedup-window.ts'
-import type { Answer } from '../types.ts'
+import type { Answer, DecodedBody } from '../types.ts'
 import type { PendingRequests } from './pending-requests.ts'
 import type { Flight, SendWindow } from './send-window.ts'
 
 export type NewProposal = {
   readonly sequence: number
   readonly command: Uint8Array
+  readonly decoded?: DecodedBody | undefined
   readonly deadlineMs: number
   readonly done: (result: Result<Answer>) => void
 }
@@ -42,6 +43,7 @@ export interface Proposals extends PendingRequests {
   admit(sizeBytes: number): Failure | undefined
   nextSequence(): number
   add(proposal: NewProposal): void
+  decodedBody(sequence: number): DecodedBody | undefined
   /** Takes the unsent proposals that fit the send window, oldest first. Paused ones are left out. */
   waiting(): readonly Pending[]
   /** Whether the send window has room again for proposals that it held back. */
@@ -108,10 +110,12 @@ export function createProposals(
     nextSequence() {
       return next++
     },
-    add({ sequence, command, deadlineMs, done }) {
+    decodedBody: (sequence) => pending.get(sequence)?.decoded,
+    add({ sequence, command, decoded, deadlineMs, done }) {
       const entry: Pending = {
         sequence,
         command,
+        decoded,
         deadlineMs,
         done,
         unresolvedSends: 0,
