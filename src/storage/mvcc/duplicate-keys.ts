@@ -17,10 +17,16 @@ type Changes = { readonly puts: Map<string, Uint8Array>; readonly deletions: Del
 /** Returns an error for the first key that the transaction changes twice, or undefined if there is none. */
 export function checkIntervals(request: TxnRequest): Failure | undefined {
   for (const branch of [request.success, request.failure]) {
+    if (writesAtMostOnce(branch)) continue
     const changes = collect(branch)
     if ('code' in changes) return changes
   }
   return undefined
+}
+
+function writesAtMostOnce(ops: readonly RequestOp[]): boolean {
+  const writes = ops.filter(({ type }) => type === 'put' || type === 'deleteRange' || type === 'txn')
+  return writes.length <= 1 && writes[0]?.type !== 'txn'
 }
 
 function collect(ops: readonly RequestOp[]): Changes | Failure {

@@ -8,6 +8,9 @@ import {
   err,
   excerpt,
   failure,
+  fromLatin1,
+  latin1,
+  memoizeRecent,
   ok,
   utf8,
   type Failure,
@@ -145,7 +148,7 @@ function checkTake({ queue, lease, mark, most, spare, ttl, packs, parked }: Take
       'invalid-request',
       `the mark that identifies a job claim must have 1 to 256 characters and no spaces, not ${excerpt(mark)}`,
     )
-  return checkKeyLength(concatBytes([queue, utf8('/claims/')]))
+  return checkRoom(queue, CLAIMS)
 }
 
 /** Room after a queue's name for the longest key that a packed job can get, which is that of its retry. */
@@ -156,10 +159,20 @@ const MAX_PUSH_TIME_MS = 10 ** 15
 /** Options that give a job a name or a place, or that clients look for under its own key. */
 const KEYED_OPTIONS: readonly string[] = ['priority', 'front', 'group', 'atMs', 'keepResult']
 
-function isPackableRecord(record: Uint8Array): boolean {
-  const fields = record.length <= MAX_JOB_RECORD_BYTES ? jsonObjectIn(record) : undefined
+/** Most pushes to a queue have the same options. */
+const isPackableText = memoizeRecent(100, (record: string) => {
+  const fields = jsonObjectIn(fromLatin1(record))
   return isJobMetadata(fields) && fields['writes'] === 1 && !KEYED_OPTIONS.some((name) => name in fields)
-}
+})
+
+const isPackableRecord = (record: Uint8Array): boolean =>
+  record.length <= MAX_JOB_RECORD_BYTES && isPackableText(latin1(record))
+
+const CLAIMS = utf8('/claims/')
+
+/** Whether a queue's name leaves `room` for the rest of a key. */
+const checkRoom = (queue: Uint8Array, room: Uint8Array): Failure | undefined =>
+  escapedLength(queue) + room.length <= MAX_KEY_BYTES ? undefined : checkKeyLength(concatBytes([queue, room]))
 
 function areValidRecords({ table, numbers }: JobRecords, jobCount: number): boolean {
   const isNumbered = numbers.length === jobCount && numbers.every((number) => number <= table.length)
@@ -183,7 +196,7 @@ function checkEnqueue({ queue, jobs, records, timeMs = 0 }: EnqueueRequest): Fai
       `cannot enqueue ${jobs.length} jobs: a segment has 1 to ${MAX_SEGMENT_JOBS} jobs, of at most ${sizes}`,
     )
   }
-  return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
+  return checkRoom(queue, JOB_KEY_ROOM)
 }
 
 function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failure | undefined {
@@ -201,7 +214,7 @@ function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failu
     return failure('invalid-request', 'an operation on batched jobs has a malformed job id')
   if (query !== undefined && !isValidQuery(query))
     return failure('invalid-request', `a page has at most ${MAX_LISTED} jobs, and starts where another has ended`)
-  return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
+  return checkRoom(queue, JOB_KEY_ROOM)
 }
 
 function isValidQuery({ list, after, limit, revisions, counters = [] }: JobQuery): boolean {

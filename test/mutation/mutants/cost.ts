@@ -65,4 +65,13 @@ export const COST_MUTANTS: readonly Mutant[] = [
     edits: [{ file: SESSION_CACHE, text: 'length > RESULTS_PER_SESSION)', replacement: 'length >= RESULTS_PER_SESSION)' }],
     test: BOOKKEEPING,
   },
+  {
+    name: 'short-list-misses-a-key',
+    bug: 'a list that outgrows its cache is scanned from its newest key, and skips the earlier jobs',
+    edits: [{ file: 'src/storage/mvcc/queue/index-lists.ts', text: 'short[0] ?? key', replacement: 'key' }],
+    test: {
+      file: 'src/storage/mvcc/queue/index-lists.test.ts',
+      name: 'a cached list visits the keys that the engine has, also while a visit changes it',
+    },
+  },
 ]

@@ -169,9 +169,10 @@ export class GroupIndex {
     this.#lists.visit(this.#key(queue, 'runnable'), (key) => visit(sliceBytes(key, READY_BYTES + TURN_BYTES), 0))
     const full = this.#key(queue, 'full')
     const stillFull = concurrency === undefined ? listEnd(full) : concatBytes([full, u32(concurrency + 1)])
-    this.#scan(full, stillFull, (key) => visit(sliceBytes(key, READY_BYTES + COUNT_BYTES), 1))
+    if (this.#lists.first(full) !== undefined) this.#scan(full, stillFull, (key) => visit(sliceBytes(key, READY_BYTES + COUNT_BYTES), 1))
 
     const throttled = this.#key(queue, 'throttled')
+    if (this.#lists.first(throttled) === undefined) return Infinity
     const nameAt = READY_BYTES + RATE_BYTES + TIME_BYTES
     const current = rate === undefined ? throttled : concatBytes([throttled, rateBytes(rate)])
     // Groups that were throttled under another rate must be judged again.
@@ -330,8 +331,8 @@ export class GroupIndex {
     const filed = this.#placeOf(queue, name, counts, key)
     if (!equalBytes(before?.filed ?? EMPTY, filed)) {
       if (before !== undefined && before.filed.length > 0) writer.remove(before.filed)
-      const listBytes = READY_BYTES + (filed[READY_BYTES - 1] === LIST.throttled ? RATE_BYTES : 0)
-      if (filed.length > 0) this.#lists.put(writer, filed, listBytes)
+      if (filed.length > 0) this.#lists.put(writer, filed, READY_BYTES)
+      if (filed[READY_BYTES - 1] === LIST.throttled) this.#lists.onPut(filed, READY_BYTES + RATE_BYTES)
     }
     if (filed.length > 0) this.#onJob?.()
     const exists = counts.ready + counts.claimed + counts.delayed > 0 || key?.record !== undefined

@@ -1,5 +1,5 @@
 /** Reads and rewrites a job's metadata, `about/ID`. Clients write it, so it is untrusted. */
-import { latin1, utf8 } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, memoizeRecent, utf8 } from '../../../platform/base/index.ts'
 import type { JobDefaults } from '../../../protocol/wire/index.ts'
 import { DEFAULT_NAMES, escapeGroup, isGroupName, isJobMetadata, jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { storedLayout, storedValue } from '../version-encoding.ts'
@@ -17,6 +17,10 @@ function isWithinDepth(value: unknown, depth: number): boolean {
   if (typeof value !== 'object' || value === null) return true
   return depth > 0 && Object.values(value).every((inner) => isWithinDepth(inner, depth - 1))
 }
+
+/** Most jobs of a queue have the same options. */
+const MAX_CACHED_RECORDS = 100
+const MAX_CACHED_RECORD_BYTES = 512
 
 /** The record of a plain job at its first attempt. */
 export const firstRecord = (defaults: JobDefaults | undefined): Uint8Array =>
@@ -80,6 +84,21 @@ export function startedRecord(
   record: Uint8Array,
   flow: { readonly defaults: JobDefaults | undefined } | undefined,
 ): StartedRecord {
+  if (flow !== undefined || record.length > MAX_CACHED_RECORD_BYTES) return start(record, flow)
+  const cached = startWithoutFlow(latin1(record))
+  if (cached === undefined) return { record, hasRetries: false }
+  // A batch's table has one entry for each distinct array, so sharing this one would change the stored bytes.
+  return { record: cached.record.slice(), hasRetries: cached.hasRetries }
+}
+
+/** Undefined for a record that stays as it is. */
+const startWithoutFlow = memoizeRecent(MAX_CACHED_RECORDS, (text: string) => {
+  const record = fromLatin1(text)
+  const started = start(record, undefined)
+  return started.record === record ? undefined : started
+})
+
+function start(record: Uint8Array, flow: { readonly defaults: JobDefaults | undefined } | undefined): StartedRecord {
   const fields = jsonObjectIn(record)
   if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return { record, hasRetries: false }
   const bound = flow === undefined ? fields : withDefaults(fields, flow.defaults)
