@@ -44,7 +44,7 @@ export function createNameCheck(warn: Warn): CheckNames {
       const method = (target as Readonly<Record<string, Function>>)[name] as Function
       const check = (...given: readonly unknown[]): unknown => {
         const problem =
-          given[at] === undefined
+          given[at] === undefined || hasOnlyPlainNames(given[at], names)
             ? undefined
             : unknownOption(`${owner}.${name}`, given[at], knownNames(given[at], names))
         if (problem !== undefined && refusal !== undefined) {
@@ -60,6 +60,12 @@ export function createNameCheck(warn: Warn): CheckNames {
     }
     return { ...target, ...checked }
   }
+}
+
+/** The usual case, which needs no message and no look at the values. */
+function hasOnlyPlainNames(options: unknown, names: readonly string[]): boolean {
+  if (typeof options !== 'object' || options === null) return false
+  return Object.keys(options).every((name) => names.includes(name) && !takesTime(name))
 }
 
 /** Warns about the unknown options in `given`. */

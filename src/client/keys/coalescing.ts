@@ -19,8 +19,8 @@ export type Merged = {
 
 type MergedCall = {
   readonly operation: Operation<unknown>
-  readonly sizeBytes: number
-  readonly footprint: Footprint
+  /** Computed once the call is compared with another. */
+  footprint: Footprint | undefined
   readonly resolve: (done: { readonly result: unknown; readonly revision: number }) => void
   readonly reject: (error: unknown) => void
 }
@@ -104,9 +104,7 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn'], directWrites?
   return async (given) =>
     new Promise((resolve, reject) => {
       const operation = directWrites?.observing(given) ?? given
-      const footprint = footprintOf([operation.request])
-      const sizeBytes = footprint.sizeBytes + OPERATION_BYTES * footprint.operations
-      waiting.push({ operation, sizeBytes, footprint, resolve: resolve as MergedCall['resolve'], reject })
+      waiting.push({ operation, footprint: undefined, resolve: resolve as MergedCall['resolve'], reject })
       if (isFlushScheduled) return
       isFlushScheduled = true
       // Flush in a microtask, so that calls from the same tick are coalesced.
@@ -122,19 +120,21 @@ function selectBatch(waiting: readonly MergedCall[]): {
   readonly chosen: readonly MergedCall[]
   readonly left: MergedCall[]
 } {
+  if (waiting.length === 1) return { chosen: waiting, left: [] }
   const chosen: MergedCall[] = []
   const deferred: MergedCall[] = []
   const changed = new WriteSet()
   let sizeBytes = 0
   for (const call of waiting) {
-    const isFull =
-      chosen.length === MAX_CALLS_PER_TXN || (chosen.length > 0 && sizeBytes + call.sizeBytes > MAX_TXN_BYTES)
-    if (isFull || changed.conflictsWith(call.footprint)) deferred.push(call)
+    const footprint = (call.footprint ??= footprintOf([call.operation.request]))
+    const callBytes = footprint.sizeBytes + OPERATION_BYTES * footprint.operations
+    const isFull = chosen.length === MAX_CALLS_PER_TXN || (chosen.length > 0 && sizeBytes + callBytes > MAX_TXN_BYTES)
+    if (isFull || changed.conflictsWith(footprint)) deferred.push(call)
     else {
       chosen.push(call)
-      sizeBytes += call.sizeBytes
+      sizeBytes += callBytes
     }
-    changed.add(call.footprint)
+    changed.add(footprint)
   }
   return { chosen, left: deferred }
 }
@@ -149,7 +149,7 @@ export function keysIfMergeable(requests: readonly RequestOp[]): readonly string
   return footprintOf(requests).writes.map(({ key }) => key)
 }
 
-function onlyWrites(request: RequestOp): boolean {
+export function onlyWrites(request: RequestOp): boolean {
   if (request.type === 'put') return !request.put.prevKv
   if (request.type === 'deleteRange') return !request.deleteRange.prevKv && request.deleteRange.rangeEnd.length === 0
   return request.type === 'txn' && request.txn.compare.length === 0 && request.txn.success.every(onlyWrites)

@@ -90,8 +90,8 @@ export function createKeyCalls(
       return { oldestRevision, oldestMs, newestRevision }
     },
     async put(key, value, options) {
-      const { ttlSeconds, ...others } = options ?? {}
-      if (ttlSeconds !== undefined) {
+      if (options?.ttlSeconds !== undefined) {
+        const { ttlSeconds, ...others } = options
         if (leaseId(others.lease ?? undefined) !== 0n) context.warnOnce('putIgnoresLease')
         return leases.ttlLeases.withLease(ttlSeconds, async (lease) => clientOf().put(key, value, { ...others, lease }))
       }

@@ -105,6 +105,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
   }
 
   const pick = (avoid: ReadonlySet<number>): number | undefined => {
+    if (count === 1 && at(0).ejectedUntilMs === undefined) return avoid.has(0) ? undefined : 0
     const nowMs = world.clock.monotonicMs()
     probeEjected(nowMs)
     const free = servers.map((_, serverIndex) => serverIndex).filter((serverIndex) => !avoid.has(serverIndex))

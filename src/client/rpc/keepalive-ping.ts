@@ -59,6 +59,7 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   let hasSpoken = true
   let isStopped = false
   let timer: Timer | undefined
+  let timerDueMs = 0
 
   const dueMs = (): number => {
     if (requestedMs !== undefined) return requestedMs + (unary > 0 && !isSuspect ? SUSPECT_AFTER_MS : PING_TIMEOUT_MS)
@@ -72,7 +73,8 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
    */
   const schedule = (): void => {
     if (timer !== undefined || isStopped || (open === 0 && !isOwed)) return
-    timer = clock.setTimer(Math.max(1, dueMs() - clock.monotonicMs()), () => {
+    timerDueMs = dueMs()
+    timer = clock.setTimer(Math.max(1, timerDueMs - clock.monotonicMs()), () => {
       timer = undefined
       if (open === 0 && !isOwed) return
       const nowMs = clock.monotonicMs()
@@ -116,8 +118,8 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
       }
       isOwed = true
       open++
-      if (isUnary && unary++ === 0) {
-        // Reset the PING timer for the first unary call: it may be set to the longer delay for streams.
+      if (isUnary && unary++ === 0 && timerDueMs > dueMs()) {
+        // The timer is set to the longer delay for streams.
         timer?.cancel()
         timer = undefined
       }

@@ -29,7 +29,8 @@ export const isClockSet = (clockMs: number): boolean => clockMs >= MIN_VALID_TIM
 
 /** The lower and the upper median of the voters' clocks, or neither if fewer than a majority are known. */
 export function middleClocks({ voters, known }: Clocks): readonly number[] {
-  const clocks = known.filter(isClockSet).toSorted((a, b) => a - b)
+  const clocks = known.filter(isClockSet)
+  if (clocks.length > 1) clocks.sort((a, b) => a - b)
   if (clocks.length * 2 <= voters) return []
   const upper = clocks[Math.floor(clocks.length / 2)]
   const lower = clocks[Math.floor((clocks.length - 1) / 2)]

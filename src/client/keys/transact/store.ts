@@ -2,7 +2,7 @@
 import { RANGE_DEFAULTS, type KeyValue, type RangeResponse } from '../../../protocol/etcd/index.ts'
 import type { Interval } from '../../bytes.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { keysIfMergeable, merged } from '../coalescing.ts'
+import { merged, onlyWrites } from '../coalescing.ts'
 import type { KeyCalls } from '../key-types.ts'
 import type { RangeCall } from '../scan.ts'
 import { expected, type Comparison, type Operation, type Transaction } from '../transaction.ts'
@@ -78,9 +78,15 @@ export function storeOf(clientOf: () => Pick<KeyCalls, 'range' | 'txn'>, space: 
     },
     async read(keys, at, limits) {
       const client = clientOf()
-      const reads = client.txn().do(...keys.map((key) => get(key, at)))
+      const gets = keys.map((key) => get(key, at))
       // An earlier revision may be compacted, which would fail the other calls too.
-      if (limits === undefined && at === 0 && keys.length <= MAX_COALESCED_ITEMS) {
+      const mayShare = limits === undefined && at === 0 && keys.length <= MAX_COALESCED_ITEMS
+      if (mayShare && gets.length === 1 && gets[0] !== undefined) {
+        const { result, revision } = await merged(client).read(gets[0])
+        return { found: [result], revision }
+      }
+      const reads = client.txn().do(...gets)
+      if (mayShare) {
         const { result, revision } = await merged(client).read(reads.nested())
         return { found: result.results, revision }
       }
@@ -100,5 +106,4 @@ export function storeOf(clientOf: () => Pick<KeyCalls, 'range' | 'txn'>, space: 
 export const mayCoalesce = ({ compares, operations, limits }: Proposal<unknown>): boolean =>
   limits === undefined &&
   compares.length + operations.length <= MAX_COALESCED_ITEMS &&
-  operations.every(({ prepare }) => prepare === undefined) &&
-  keysIfMergeable(operations.map(({ request }) => request)) !== undefined
+  operations.every(({ prepare, request }) => prepare === undefined && onlyWrites(request))

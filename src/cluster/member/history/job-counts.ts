@@ -46,7 +46,10 @@ export interface JobCounts {
 
 type Kind = Exclude<keyof JobOutcomes, 'queue'>
 type Series<K extends Kind> = Pick<CountedJobs, 'space' | 'queue' | 'from'> & Readonly<Record<K, JobSeries['done']>>
-type Counts<S> = Pick<JobCounts, 'add' | 'keepOnly' | 'close'> & { series(): readonly S[] }
+type Counts<S> = Pick<JobCounts, 'keepOnly' | 'close'> & {
+  add(space: GroupId, outcomes: readonly JobOutcomes[], wallMs: number): void
+  series(): readonly S[]
+}
 
 type JobsContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
@@ -60,8 +63,11 @@ type JobsContext = {
 
 export function createJobCounts(context: JobsContext): JobCounts {
   const [hours, minutes] = [openResolution(context, HOURLY), openResolution(context, MINUTELY)]
+  const counts = both(hours, minutes)
   return {
-    ...both(hours, minutes),
+    ...counts,
+    // The median of the voters' clocks is computed once for all four files.
+    add: (space, outcomes) => counts.add(space, outcomes, context.wallMs()),
     hours: () => hours.series(),
     minutes: () => minutes.series(),
     unknown() {
@@ -74,9 +80,9 @@ export function createJobCounts(context: JobsContext): JobCounts {
 
 function both(first: Counts<unknown>, second: Counts<unknown>): Omit<Counts<unknown>, 'series'> {
   return {
-    add(space, outcomes) {
-      first.add(space, outcomes)
-      second.add(space, outcomes)
+    add(space, outcomes, wallMs) {
+      first.add(space, outcomes, wallMs)
+      second.add(space, outcomes, wallMs)
     },
     keepOnly(spaces) {
       first.keepOnly(spaces)
@@ -143,8 +149,7 @@ function openCounts<K extends Kind>(
     cells.subarray(row * rowCells + COUNTS, (row + 1) * rowCells).reduce((sum, count) => sum + count, 0)
 
   /** Returns a free row of the file, evicting a queue with fewer than `count` jobs if necessary. */
-  const rowFor = (count: number): number | undefined => {
-    const step = stepNow()
+  const rowFor = (count: number, step: number): number | undefined => {
     // Skip the search for a queue to evict if it already failed this step: job totals only grow within a step.
     if (lastSearch.step === step && count <= lastSearch.least) return undefined
     const keysByRow = new Map(Array.from(rowOf, ([key, row]) => [row, key]))
@@ -163,14 +168,14 @@ function openCounts<K extends Kind>(
     return leastBusy.row
   }
 
-  const startTracking = (space: number, queue: string, count: number): number | undefined => {
+  const startTracking = (space: number, queue: string, count: number, step: number): number | undefined => {
     const name = utf8(queue)
-    const row = name.length > NAME_BYTES ? undefined : rowFor(count)
+    const row = name.length > NAME_BYTES ? undefined : rowFor(count, step)
     if (row === undefined) return undefined
     const offset = row * rowCells
     cells.fill(0, offset, offset + rowCells)
     cells[offset + SPACE] = space
-    cells[offset + SINCE] = stepNow()
+    cells[offset + SINCE] = step
     cells[offset + LENGTH] = name.length
     file.bytes.set(name, (offset + NAME) * CELL_BYTES)
     rowOf.set(keyOf(space, queue), row)
@@ -178,20 +183,20 @@ function openCounts<K extends Kind>(
   }
 
   return {
-    add(space, outcomes) {
+    add(space, outcomes, nowMs) {
       if (!isLoaded) return
+      const step = Math.floor(nowMs / stepMs)
       for (const outcome of outcomes) {
         const { queue } = outcome
         const key = keyOf(space, queue)
         const count = kinds.reduce((sum, kind) => sum + outcome[kind], untracked.get(key) ?? 0)
-        const row = rowOf.get(key) ?? startTracking(space, queue, count)
+        const row = rowOf.get(key) ?? startTracking(space, queue, count, step)
         if (row === undefined) {
           if (untracked.size >= MAX_CANDIDATES) untracked.clear()
           untracked.set(key, count)
           continue
         }
         untracked.delete(key)
-        const step = stepNow()
         advanceTo(row, step)
         const offset = row * rowCells + (step % steps)
         for (const { kind, first } of columns) cells[offset + first] = (cells[offset + first] as number) + outcome[kind]

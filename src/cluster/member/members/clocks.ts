@@ -119,11 +119,12 @@ export function createMemberClocks({
   const readClocks = (): Clocks => {
     const nowMs = clock.monotonicMs()
     const ids = voters()
-    const known = ids.flatMap((id) => {
+    const known: number[] = []
+    for (const id of ids) {
       const offsetMs = offsets.get(id)
-      if (id === self) return [clock.wallMs()]
-      return offsetMs === undefined ? [] : [nowMs + offsetMs]
-    })
+      if (id === self) known.push(clock.wallMs())
+      else if (offsetMs !== undefined) known.push(nowMs + offsetMs)
+    }
     return { voters: ids.length, known }
   }
 

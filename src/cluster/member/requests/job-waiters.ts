@@ -162,7 +162,7 @@ function findReadyJobs(
     if (nextInMs > 0) return false
     return items.push(latin1(item)) < limit
   })
-  const planInMs = (plan?.nextMs ?? Infinity) - timeMs()
+  const planInMs = plan === undefined ? Infinity : plan.nextMs - timeMs()
   return { items, packed, nextInMs: Math.min(nextInMs, planInMs) }
 }
 
