@@ -22,6 +22,7 @@ function open(firstIndex: number) {
     remove: (key) => void values.delete(latin1(key)),
     discard() {},
     note() {},
+    defer() {},
   }
   return { journal, writer: journal.observe(plain) }
 }

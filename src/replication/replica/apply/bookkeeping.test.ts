@@ -63,7 +63,7 @@ test('deferred session results and time leave the records and answers of immedia
     for (const step of [...drawn, { type: 'checkpoint' } as const]) {
       if (step.type === 'requests') {
         const first = Math.max(0, (highest.get(step.client) ?? -1) + step.offset)
-        for (let sequence = first; sequence < first + step.count; sequence++) {
+        for (let sequence: number = first; sequence < first + step.count; sequence++) {
           const session = { id: utf8(`client-${step.client}`), sequence }
           const earlier = earlierResult(eager, SPACE, session, sequence)
           assert.deepEqual(bookkeeping.earlierResult(session, sequence), earlier)

@@ -15,7 +15,7 @@ const step = fc.record({
   remove: few,
   most: fc.constantFrom(1, 2, Infinity),
   /** Put while the first key is visited. */
-  putInVisit: fc.oneof(fc.constant([]), few, items),
+  putInVisit: fc.oneof(fc.constant<number[]>([]), few, items),
 })
 
 test('a cached list visits the keys that the engine has, also while a visit changes it', () => {
@@ -32,7 +32,7 @@ test('a cached list visits the keys that the engine has, also while a visit chan
       const next = (): number | undefined => stored().find((item) => item > (visited.at(-1) ?? -1))
       lists.visit(LIST, ([, item = -1]) => {
         assert.equal(item, next())
-        if (visited.push(item) === 1) changes.putInVisit.forEach(put)
+        if (visited.push(item) === 1) for (const added of changes.putInVisit) put(added)
         return visited.length < most
       })
       if (visited.length < most) assert.equal(next(), undefined)
