@@ -56,7 +56,8 @@ async function printTimes(
 export async function benchCost(words: readonly string[], options: readonly string[], isSmoke: boolean): Promise<void> {
   const numberOf = (name: string, usual: number): number => {
     const given = options.find((option) => option.startsWith(`--${name}=`))?.split('=')[1]
-    if (given !== undefined && !/^[1-9]\d*$/.test(given)) throw new Error(`--${name} takes a positive integer, not ${given}`)
+    if (given !== undefined && !/^[1-9]\d*$/.test(given))
+      throw new Error(`--${name} takes a positive integer, not ${given}`)
     return Number(given ?? usual)
   }
   const chosen = words.filter(isOperation)

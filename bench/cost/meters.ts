@@ -20,7 +20,11 @@ const OPERATIONS_PER_TURN = 25
 
 export type Application = { ask(request: Request): Promise<Reading>; stop(): Promise<void> }
 
-export async function startApplication(meter: Setup['meter'], checkout: string, instances: number): Promise<Application> {
+export async function startApplication(
+  meter: Setup['meter'],
+  checkout: string,
+  instances: number,
+): Promise<Application> {
   const dataDirectory = makeDirectory('skein-cost-')
   const setup: Setup = { meter, checkout, dataDirectory, ports: await freePorts(instances) }
   const child = adopt(fork(APPLICATION, [JSON.stringify(setup)], { execArgv: [] }))

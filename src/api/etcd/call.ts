@@ -1,5 +1,15 @@
 /** Helpers for all etcd handlers: session parsing, response headers and errors. */
-import { EMPTY, err, failure, memoizeRecent, ok, utf8, type Failure, type Result, type GatedFeature } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  err,
+  failure,
+  memoizeRecent,
+  ok,
+  utf8,
+  type Failure,
+  type Result,
+  type GatedFeature,
+} from '../../platform/base/index.ts'
 import type { Call } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import type { ClientSession } from '../../protocol/wire/index.ts'

@@ -146,11 +146,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
 /** Handles a validated KV request. `bytes` is the request's protobuf encoding as the client sent it. */
 type Use<T> = (request: T, bytes: Uint8Array, call: Call, codec: MessageCodec<T>) => void
 
-function checked<T>(
-  codec: MessageCodec<T>,
-  validate: (request: T) => Result<void>,
-  use: Use<T>,
-): UnaryHandler {
+function checked<T>(codec: MessageCodec<T>, validate: (request: T) => Result<void>, use: Use<T>): UnaryHandler {
   return (bytes, call) => {
     const request = codec.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)

@@ -141,7 +141,10 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
     get(slot, key, view) {
       const pin = view && views.get(view)
       const { slots, verify } = pin?.of ?? commits.live
-      const read = (slots[slot] as unknown as Untyped).getBinaryFast(key, pin ? { transaction: pin.pinned } : newestRead())
+      const read = (slots[slot] as unknown as Untyped).getBinaryFast(
+        key,
+        pin ? { transaction: pin.pinned } : newestRead(),
+      )
       return read && verify(key, copyStored(read, read.length))
     },
     read(slot, from, options, view) {

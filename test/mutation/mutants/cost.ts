@@ -20,7 +20,9 @@ export const COST_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-lacks-deferred-records',
     bug: 'only the last commit of a checkpoint has the deferred records, although a crash may follow any',
-    edits: [{ file: LAYERED, text: 'endBatch(group, to, () => deferred.flushAll())', replacement: 'endBatch(group, to)' }],
+    edits: [
+      { file: LAYERED, text: 'endBatch(group, to, () => deferred.flushAll())', replacement: 'endBatch(group, to)' },
+    ],
     test: deferredWrites('a batch that ends a commit of the next checkpoint has its deferred record in that commit'),
   },
   {
@@ -50,7 +52,13 @@ export const COST_MUTANTS: readonly Mutant[] = [
   {
     name: 'retry-of-newest-request-runs-again',
     bug: 'the session cache takes a retry of the newest request for a new one',
-    edits: [{ file: SESSION_CACHE, text: 'session.sequence > cached.highest', replacement: 'session.sequence >= cached.highest' }],
+    edits: [
+      {
+        file: SESSION_CACHE,
+        text: 'session.sequence > cached.highest',
+        replacement: 'session.sequence >= cached.highest',
+      },
+    ],
     test: BOOKKEEPING,
   },
   {
@@ -62,7 +70,9 @@ export const COST_MUTANTS: readonly Mutant[] = [
   {
     name: 'unsaved-result-dropped-early',
     bug: 'the session cache keeps one result too few',
-    edits: [{ file: SESSION_CACHE, text: 'length > RESULTS_PER_SESSION)', replacement: 'length >= RESULTS_PER_SESSION)' }],
+    edits: [
+      { file: SESSION_CACHE, text: 'length > RESULTS_PER_SESSION)', replacement: 'length >= RESULTS_PER_SESSION)' },
+    ],
     test: BOOKKEEPING,
   },
   {

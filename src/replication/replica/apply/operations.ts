@@ -1,5 +1,14 @@
 /** Decodes a command's body into the operation that the store, or the replica itself, carries out. */
-import { equalBytes, err, failure, invariant, labChecksEnabled, ok, type Result, type Term } from '../../../platform/base/index.ts'
+import {
+  equalBytes,
+  err,
+  failure,
+  invariant,
+  labChecksEnabled,
+  ok,
+  type Result,
+  type Term,
+} from '../../../platform/base/index.ts'
 import { unpackingStep, type MvccOperation } from '../../../storage/mvcc/index.ts'
 import type { AlarmRequest, MessageCodec, TxnRequest } from '../../../protocol/etcd/index.ts'
 import {
@@ -63,7 +72,10 @@ function decode<T>(codec: MessageCodec<T>, body: Uint8Array, known: DecodedBody 
   return ok(known.value as T)
 }
 
-export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>, known?: DecodedBody): Result<Operation> {
+export function operationOf(
+  command: Pick<Command, 'kind' | 'body' | 'timeMs'>,
+  known?: DecodedBody,
+): Result<Operation> {
   switch (command.kind) {
     case 'put':
       return toOperation('put', decode(PUT_REQUEST, command.body, known))

@@ -15,7 +15,18 @@
  * rewrites the session's. Source: Raft dissertation, section 6.3.
  */
 import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
-import { concatBytes, crc32, EMPTY, err, failure, invariant, logIndex, memoizeRecent, ok, utf8 } from '../../../platform/base/index.ts'
+import {
+  concatBytes,
+  crc32,
+  EMPTY,
+  err,
+  failure,
+  invariant,
+  logIndex,
+  memoizeRecent,
+  ok,
+  utf8,
+} from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClientSession, Command, CommandKind, DropResponses } from '../../../protocol/wire/index.ts'

@@ -169,7 +169,8 @@ export class GroupIndex {
     this.#lists.visit(this.#key(queue, 'runnable'), (key) => visit(sliceBytes(key, READY_BYTES + TURN_BYTES), 0))
     const full = this.#key(queue, 'full')
     const stillFull = concurrency === undefined ? listEnd(full) : concatBytes([full, u32(concurrency + 1)])
-    if (this.#lists.first(full) !== undefined) this.#scan(full, stillFull, (key) => visit(sliceBytes(key, READY_BYTES + COUNT_BYTES), 1))
+    if (this.#lists.first(full) !== undefined)
+      this.#scan(full, stillFull, (key) => visit(sliceBytes(key, READY_BYTES + COUNT_BYTES), 1))
 
     const throttled = this.#key(queue, 'throttled')
     if (this.#lists.first(throttled) === undefined) return Infinity

@@ -3,7 +3,15 @@
  * leave mostly at the front, and the engine still holds them briefly, so each list's scan start is cached. The lists of a
  * queue without a backlog stay short, and their keys are cached too, which spares each job several cursors.
  */
-import { compareBytes, concatBytes, EMPTY, equalBytes, invariant, labChecksEnabled, latin1 } from '../../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  equalBytes,
+  invariant,
+  labChecksEnabled,
+  latin1,
+} from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 
 /** A miss only slows the next scan of that list. */
