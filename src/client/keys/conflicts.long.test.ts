@@ -47,17 +47,23 @@ test('a busy counter starves no client that is further away', async (t) =>
     assert.ok(tookMs < 4_000, `${tookMs} ms`)
   }))
 
-test('a counter compares what it has read after its backoff', async () =>
-  withCrowd(2, async ({ clients, simulation, delayFirst, requests }) => {
-    const [far, near] = [clients[0].counter('n'), clients[1].counter('n')]
-    await Promise.all([far.get(), near.get()])
+test('a rate limit compares what it has read after its backoff', async () =>
+  withCrowd(2, async ({ clients: [far, near], simulation, delayFirst }) => {
+    const limiterOf = (client: Client) => client.rateLimiter('r', { limit: 10, windowMs: 3_600_000 })
+    for (const client of [far, near]) await limiterOf(client).take('another user')
     delayFirst(FAR_MS)
-    const before = requests()
-    const adding = far.add()
-    // The first lands between the read and the commit. The second lands after the commit has failed, before a retry.
-    for (const delayMs of [2 * FAR_MS, 1.7 * FAR_MS]) await simulation.sleep(delayMs).then(async () => near.add())
-    assert.equal(await adding, 3)
-    assert.equal(requests() - before, 3 + 4, 'a read and two commits, and two reads and two commits')
+    let commits = 0
+    const overtake = async (): Promise<void> => {
+      await limiterOf(near).take('user')
+      // After the commit has failed at the server, and before any retry arrives.
+      void simulation.sleep(1.7 * FAR_MS).then(async () => limiterOf(near).take('user'))
+    }
+    const counted = {
+      ...numbersOf(far).op.put('n', 1),
+      prepare: async () => (++commits === 1 ? overtake() : undefined),
+    }
+    const { remaining } = await limiterOf(far).takeWith('user', [counted])
+    assert.deepEqual({ remaining, commits }, { remaining: 7, commits: 2 })
   }))
 
 test('a burst of clients spreads out, instead of colliding in every round', async (t) =>

@@ -8,7 +8,7 @@ const testNamed = (name: string) => ({ file: 'src/client/keys/conflicts.long.tes
 export const CONFLICT_MUTANTS: readonly Mutant[] = [
   {
     name: 'conflict-compares-a-stale-revision',
-    bug: 'a counter compares the revision from before its backoff',
+    bug: 'a counter or a rate limit compares the revision from before its backoff',
     edits: [
       {
         file: UPDATES,
@@ -16,7 +16,7 @@ export const CONFLICT_MUTANTS: readonly Mutant[] = [
         replacement: 'return CONFLICT',
       },
     ],
-    test: testNamed('a counter compares what it has read after its backoff'),
+    test: testNamed('a rate limit compares what it has read after its backoff'),
   },
   {
     name: 'conflict-without-backoff',

@@ -56,7 +56,9 @@ for (const [title, resendWrites] of [
     eve.close()
   })
 
-const update = async (client: Client): Promise<unknown> => client.with<number>({}).update('n', (n = 0) => n + 1)
+/** Without a limit, luck alone would let it through before its timeout. */
+const update = async (client: Client): Promise<unknown> =>
+  client.with<number>({}).update('n', (n = 0) => n + 1, { attempts: 16 })
 
 for (const [title, write] of [
   ['a client’s functions starve no other client', increment],
