@@ -33,7 +33,7 @@ for (const name of ['counter.add', 'transact'])
       const latencies = await latenciesOf(crowd, callNamed(name), { durationMs: 1_000, lanes: 3, thinkMs: 0 })
       const slowestMs = Math.max(...latencies.flat())
       t.diagnostic(`${Math.round(slowestMs)} ms, ${latencies.map(({ length }) => length).join()}`)
-      assert.ok(slowestMs < 500, `${slowestMs} ms`)
+      assert.ok(slowestMs < 750, `${slowestMs} ms`)
     }))
 
 test('a busy counter starves no client that is further away', async (t) =>

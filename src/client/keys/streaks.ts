@@ -9,7 +9,8 @@ export type Streak = {
   limit: number
 }
 
-const LIMIT_AFTER_CONFLICT = 4
+/** With fewer, rests would delay the calls on a key that is shared, but not saturated. */
+const LIMIT_AFTER_CONFLICT = 16
 const REST_LATENCIES = 4
 const MAX_REST_MS = 500
 
