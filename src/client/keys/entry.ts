@@ -38,47 +38,57 @@ function displayFields(entry: Entry<unknown>, valueOf: (entry: Entry<unknown>) =
   return { key, ...(version > 0 && { value: valueOf(entry) }), createRevision, modRevision, version, lease }
 }
 
+const INSPECT = Symbol.for('nodejs.util.inspect.custom')
+const DECODE: unique symbol = Symbol('decode')
+
 /**
  * An entry's hooks for `JSON.stringify`, which would throw on the bigint lease id, and `console.log`, which would print
  * `value` as a getter. Non-enumerable, so that spreading and deep equality ignore them.
  */
-const DISPLAY_METHODS: PropertyDescriptorMap = {
-  toJSON: {
-    value(this: Entry<unknown>) {
-      const inJson = ({ value }: Entry<unknown>): unknown => (value instanceof Uint8Array ? btoa(latin1(value)) : value)
-      return { ...displayFields(this, inJson), lease: String(this.lease) }
-    },
+const AS_JSON: PropertyDescriptor = {
+  value(this: Entry<unknown>) {
+    const inJson = ({ value }: Entry<unknown>): unknown => (value instanceof Uint8Array ? btoa(latin1(value)) : value)
+    return { ...displayFields(this, inJson), lease: String(this.lease) }
   },
-  [Symbol.for('nodejs.util.inspect.custom')]: {
-    value(this: Entry<unknown>) {
-      return displayFields(this, (entry) => {
-        try {
-          return entry.value
-        } catch (error) {
-          // Print a decoding error instead of throwing it: the entry may be logged to debug that very error.
-          return error
-        }
-      })
-    },
+}
+const AS_LOGGED: PropertyDescriptor = {
+  value(this: Entry<unknown>) {
+    return displayFields(this, (entry) => {
+      try {
+        return entry.value
+      } catch (error) {
+        // Print a decoding error instead of throwing it: the entry may be logged to debug that very error.
+        return error
+      }
+    })
+  },
+}
+
+/** All entries share this getter. With one of its own, V8 would make each entry a hash table. */
+const LAZY_VALUE: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: { readonly [DECODE]: () => unknown }) {
+    return this[DECODE]()
   },
 }
 
 export function entryOf<T>(codec: Codec<T>, prefixBytes: number, kv: KeyValue): Entry<T> {
   let decoded: { readonly value: T } | undefined
-  const { createRevision, modRevision, version, lease } = kv
-  const entry: Entry<T> = {
+  const decode = (): T => (decoded ??= { value: decodeValue(codec, kv.key, kv.modRevision, kv.value) }).value
+  const entry: { -readonly [Field in keyof Entry<T>]?: Entry<T>[Field] } = {
     key: text(kv.key.subarray(prefixBytes)),
     keyBytes: kv.key,
-    get value() {
-      decoded ??= { value: decodeValue(codec, kv.key, modRevision, kv.value) }
-      return decoded.value
-    },
-    bytes: kv.value,
-    createRevision,
-    modRevision,
-    version,
-    lease,
   }
-  if (kv.valueSizeBytes !== undefined) Object.assign(entry, { valueSizeBytes: kv.valueSizeBytes })
-  return Object.defineProperties(entry, DISPLAY_METHODS)
+  Object.defineProperty(entry, 'value', LAZY_VALUE)
+  entry.bytes = kv.value
+  entry.createRevision = kv.createRevision
+  entry.modRevision = kv.modRevision
+  entry.version = kv.version
+  entry.lease = kv.lease
+  Object.defineProperty(entry, DECODE, { value: decode })
+  Object.defineProperty(entry, 'toJSON', AS_JSON)
+  Object.defineProperty(entry, INSPECT, AS_LOGGED)
+  if (kv.valueSizeBytes !== undefined) entry.valueSizeBytes = kv.valueSizeBytes
+  return entry as Entry<T>
 }
