@@ -1,11 +1,15 @@
-/** Clients of releases without indexes write under one. They run in the simulator, to skip the wait for an expiry. */
+/** Releases without indexes: their clients write under one, in the simulator, and their store sets the cost of a write. */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
-import { describe } from 'node:test'
+import { describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { connectClient } from '../../../src/client/index.ts'
 import { deskOf, fill, keysOf, type Ticket } from '../../../src/client/keys/indexes/tickets.testkit.ts'
 import { clusterTest } from '../../../src/client/simulated.testkit.ts'
+import { spaceId } from '../../../src/platform/base/index.ts'
+import { openStore } from '../../../src/storage/mvcc/index.ts'
+import { deleteOp, putOp, txnRequest } from '../../support/mvcc-requests.ts'
+import { createOrderedEngine } from '../../support/ordered-engine.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
 
 for (const { version, commit } of RELEASES.filter((release) => ['0.8.0', '0.9.0'].includes(release.version)))
@@ -44,3 +48,36 @@ for (const { version, commit } of RELEASES.filter((release) => ['0.8.0', '0.9.0'
       older.close()
     })
   })
+
+/** The calls of the engine that an insert, a change and a deletion of 100 records make. */
+function engineCallsOf(open: typeof openStore): readonly number[] {
+  let calls = 0
+  const counting = <T extends object>(target: T): T =>
+    new Proxy(target, {
+      get(...access) {
+        calls++
+        return Reflect.get(...access) as unknown
+      },
+    })
+  const engine = createOrderedEngine()
+  const store = open(counting(engine), spaceId(1))
+  const put = (key: string) => putOp(key, '{"status":"open"}')
+  return [put, put, (key: string) => deleteOp(key)].map((operationOf) => {
+    calls = 0
+    for (let n = 0; n < 100; n++) {
+      const request = txnRequest([], [operationOf(`t/${n}`)])
+      assert.ok(store.applySlice({ type: 'txn', request }, { writer: counting(engine.writer), left: Infinity })?.ok)
+    }
+    return calls
+  })
+}
+
+const LAST = (RELEASES.find(({ version }) => version === '0.9.0') ?? assert.fail()).commit
+
+test('a space without indexes calls the engine no more often than in 0.9.0', { skip: missing(LAST) }, async (t) => {
+  const url = pathToFileURL(join(dirname(buildOlder(LAST)), '..', 'storage', 'mvcc', 'index.js')).href
+  const older = (await import(url)) as { readonly openStore: typeof openStore }
+  const [now, before] = [engineCallsOf(openStore), engineCallsOf(older.openStore)]
+  t.diagnostic(`${now.join()} calls, and ${before.join()} in 0.9.0`)
+  assert.ok(now.every((calls, i) => calls <= (before[i] ?? 0)))
+})
