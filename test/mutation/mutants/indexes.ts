@@ -204,7 +204,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replacement: 'definition.fields.length',
       },
     ],
-    test: { file: HASHES, name: 'a wrong definition raises CORRUPT, and builds and drops do not' },
+    test: { file: HASHES, name: 'a wrong definition raises CORRUPT for its replica' },
   },
   {
     name: 'index-hash-compares-changes',
@@ -216,6 +216,6 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replacement: 'true',
       },
     ],
-    test: { file: HASHES, name: 'a wrong definition raises CORRUPT, and builds and drops do not' },
+    test: { file: HASHES, name: 'an index that is built during a hash check raises no alarm' },
   },
 ]

@@ -115,11 +115,10 @@ clusterTest('a wrong index entry raises CORRUPT for its replica', COMPARED, asyn
   client.close()
 })
 
-clusterTest('a wrong definition raises CORRUPT, and builds and drops do not', COMPARED, async (it) => {
+clusterTest('a wrong definition raises CORRUPT for its replica', COMPARED, async (it) => {
   const client = connectClient(it.simulation.process('operator').world, { endpoints: [(await it.leader()).address] })
   // Without records, no entry can give it away.
-  const index = client.with({ prefix: 't/' }).index(['priority'])
-  for (let i = 0; i < 60; i++) await index.drop().then(async () => index.build())
+  await client.with({ prefix: 't/' }).index(['priority']).build()
   await it.fill(await it.leader(), 100)
   await it.simulation.sleep(2_000)
   assert.deepEqual(await client.maintenance.alarms(), [])
@@ -130,5 +129,17 @@ clusterTest('a wrong definition raises CORRUPT, and builds and drops do not', CO
   await it.until('the definition is found', () => it.count('index-definitions-differ') > 0, 90_000)
   await it.simulation.sleep(1_000)
   assert.deepEqual(await client.maintenance.alarms(), [{ memberId, alarm: ALARM_TYPE.corrupt }])
+  client.close()
+})
+
+clusterTest('an index that is built during a hash check raises no alarm', COMPARED, async (it) => {
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [(await it.leader()).address] })
+  // The round waits for this replica, long after the other has sent its hash.
+  const [absent = assert.fail()] = await it.followers()
+  absent.crash()
+  await it.simulation.sleep(2_000)
+  await client.with({ prefix: 't/' }).index(['priority']).build()
+  await it.until('the round ends', () => it.count('replicas-compared', { compared: 2 }) > 0, 90_000)
+  assert.equal(it.count('index-definitions-differ'), 0)
   client.close()
 })
