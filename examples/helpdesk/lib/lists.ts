@@ -17,6 +17,6 @@ export function listsFor(shown: string, after: string): { name: string; query: Q
   return LISTS.map(([name, query]) => ({
     name,
     query,
-    options: name === shown ? { limit: 50, reverse: true, after, count: true } : { limit: 0, count: true },
+    options: { limit: name === shown ? 50 : 0, reverse: true, after, count: true },
   }))
 }
