@@ -141,7 +141,7 @@ function assertSame(actual: Uint8Array, expected: Uint8Array): void {
   assert.equal(compareBytes(actual, expected), 0, 'bytes differ')
 }
 
-function streams(name: string, makeRig: MakeRig): void {
+export function streamContract(name: string, makeRig: MakeRig): void {
   const on = (title: string, body: (rig: Rig) => Promise<void>): void => {
     test(`${name}: streams: ${title}`, async () => {
       const rig = await makeRig()
@@ -577,7 +577,7 @@ function clocks(name: string, makeRig: MakeRig): void {
 
 /** Registers the contract tests for the `World` that `makeRig` creates. */
 export function worldContract(name: string, makeRig: MakeRig): void {
-  streams(name, makeRig)
+  streamContract(name, makeRig)
   disks(name, makeRig)
   clocks(name, makeRig)
 }

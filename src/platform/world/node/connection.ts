@@ -19,7 +19,7 @@ export const WRITE_LIMIT_BYTES: number = 256 * 1024
 /** How long a closed connection waits for the peer's FIN. */
 const LINGER_MS = 2000
 /** Idle and total timeouts for flushing a closed connection. An object download may stall for as long. */
-const UNREAD_MS = 60_000
+export const UNREAD_MS = 60_000
 const MAX_FLUSH_MS = 600_000
 
 /** Splits Node.js's text `DNS:a, IP Address:b`, in which unusual names are written as JSON strings. */

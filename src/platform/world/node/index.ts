@@ -10,6 +10,7 @@
  */
 import { randomFillSync } from 'node:crypto'
 import timers from 'node:timers'
+import type { MessagePort } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import type { InvariantViolation } from '../../base/index.ts'
 import type { Diagnostics, Tracing, World } from '../index.ts'
@@ -21,6 +22,7 @@ import { createDisk } from './disk.ts'
 import { memoryLimitBytes } from './memory-limit.ts'
 import { createDiskSpace } from './disk-space.ts'
 import { startFileThread } from './file-thread.ts'
+import { acceptFromHost } from './thread-listeners.ts'
 import { createAuthenticator } from './hmac.ts'
 import { createNetwork } from './network.ts'
 import { createPasswordHashes } from './passwords.ts'
@@ -66,6 +68,8 @@ export type NodeWorldOptions = {
   readonly tracing?: Tracing | undefined
   /** Writes the WAL on a thread of its own, for a server that shares libuv's pool with an application. */
   readonly walThread?: boolean
+  /** From `insideThread`. The host's dials then reach this World's listeners without a socket. */
+  readonly hostPort?: MessagePort
   /** Called after each turn, to observe what it has changed. */
   readonly onTurnEnd?: () => void
   /** Reports that the server fail-stopped. Called at most once; no other callback runs after it. */
@@ -83,7 +87,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
   const { vitals, loopDelay, onTimer } = createVitals(turns, diagnostics, options.directory ?? '.')
   return {
     clock: createClock(turns, onTimer),
-    network: createNetwork(turns, diagnostics),
+    network: createNetwork(turns, diagnostics, options.hostPort && acceptFromHost(options.hostPort, turns)),
     disk: createDisk(turns, options.directory ?? '.', options.walThread === true ? startFileThread() : undefined),
     random: {
       fraction: () => Math.random(),

@@ -11,6 +11,7 @@ import { formatAddress, parseAddress, socketPathOf } from '../index.ts'
 import { adoptSocket } from './connection.ts'
 import type { Credentials, Loaded } from './tls-credentials.ts'
 import { listenFailure, tlsProblem } from './failures.ts'
+import type { OfferListener } from './thread-listeners.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
@@ -77,6 +78,7 @@ export function createListen(
   turns: Turns,
   diagnostics: Diagnostics,
   credentialsOf: (options: TlsOptions) => Credentials,
+  offer: OfferListener | undefined,
 ): Network['listen'] {
   return (address, { tls: tlsOptions }, accept, done) => {
     if (turns.stopped) return
@@ -88,7 +90,9 @@ export function createListen(
     }
 
     const open = (server: net.Server, current: (() => Loaded) | undefined, end: () => void): void => {
+      let withdraw: (() => void) | undefined
       const forget = turns.onStop(() => {
+        withdraw?.()
         end()
         server.close()
       })
@@ -109,6 +113,7 @@ export function createListen(
           address: 'path' in where ? address : formatAddress(where.host, bound?.port ?? where.port),
           close(closed) {
             forget()
+            withdraw?.()
             end()
             // The callback of `server.close` would wait until all connections have ended, but closing a listener keeps
             // them open.
@@ -116,6 +121,7 @@ export function createListen(
             turns.later(closed, undefined)
           },
         }
+        if (tlsOptions === undefined && !turns.stopped) withdraw = offer?.(listener.address, accept)
         turns.enter(done, ok(listener))
       })
     }

@@ -19,6 +19,8 @@ import { dialFailure } from './failures.ts'
 import { createListen } from './listener.ts'
 import { certificateProblem } from './peer-certificate.ts'
 import { NO_REVOCATIONS, type Revocations } from './crl.ts'
+import { adoptEnd } from './thread-connection.ts'
+import { dialThread, type OfferListener } from './thread-listeners.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
@@ -26,7 +28,7 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 type Destination = { readonly host: string; readonly port: number }
 
-export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
+export function createNetwork(turns: Turns, diagnostics: Diagnostics, offer?: OfferListener): Network {
   /**
    * TLS credentials, cached by their options. A server's listener and its peer connections share them, so that each
    * problem with the files is logged once.
@@ -41,10 +43,12 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
   }
 
   return {
-    listen: createListen(turns, diagnostics, credentialsOf),
+    listen: createListen(turns, diagnostics, credentialsOf, offer),
 
     dial(address, options, opened) {
       if (turns.stopped) return
+      const end = options.tls === undefined ? dialThread(options.via ?? address) : undefined
+      if (end !== undefined) return adoptEnd(end, turns, (connection) => opened(ok(connection)))
       const destination = parseAddress(address)
       if (destination === undefined) {
         const why = failure('unreachable', `cannot connect to "${address}": it is not host:port`, { address })

@@ -22,11 +22,11 @@ export function certificateProblem(
   rules: CertificateRules,
   revocations: Revocations,
 ): string | undefined {
-  const { requestClientCert, allowedCommonNames, allowedHostNames, serverHost } = rules
+  const { allowedCommonNames, allowedHostNames, serverHost } = rules
   const hasNames = allowedCommonNames !== undefined || allowedHostNames !== undefined
-  const isRequired = requestClientCert === true || hasNames || serverHost !== undefined
+  const isRequired = requiresCertificate(rules)
   if (!isRequired && revocations.serials.size === 0) return undefined
-  if (!('getPeerX509Certificate' in socket)) return 'does not speak TLS'
+  if (!('getPeerX509Certificate' in socket)) return WITHOUT_TLS
   const { authorized, authorizationError } = socket as TLSSocket
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
   if (certificate === undefined) return isRequired ? 'shows no certificate' : undefined
@@ -69,4 +69,11 @@ function isFor(certificate: X509Certificate, name: string): boolean {
       ? certificate.checkHost(name, { subject: 'never', partialWildcards: false })
       : certificate.checkIP(name)
   return found !== undefined
+}
+
+export const WITHOUT_TLS = 'does not speak TLS'
+
+export function requiresCertificate(rules: CertificateRules): boolean {
+  const { requestClientCert, allowedCommonNames, allowedHostNames, serverHost } = rules
+  return requestClientCert === true || (allowedCommonNames ?? allowedHostNames ?? serverHost) !== undefined
 }

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isMainThread, MessageChannel, type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads'
 import { isError } from '../../base/index.ts'
+import { routeToThread } from './thread-listeners.ts'
 
 export type ThreadHandlers = {
   readonly onMessage: (message: unknown) => void
@@ -41,22 +42,29 @@ export type ThreadOptions = {
 const EXIT_TIMEOUT_MS = 5_000
 
 /** The `exited` flag is in shared memory, because an exiting process receives no more messages from its threads. */
-type WorkerData = { readonly data: unknown; readonly exitPort: MessagePort; readonly exited: Int32Array }
+type WorkerData = {
+  readonly data: unknown
+  readonly exitPort: MessagePort
+  readonly exited: Int32Array
+  readonly hostPort: MessagePort
+}
 
 /** Starts a thread. `module` is the URL of a compiled module, which gets `data` from `insideThread`. */
 export function startThread(module: URL, data: unknown, handlers: ThreadHandlers, options: ThreadOptions = {}): Thread {
   const { youngGenerationBytes, oldGenerationBytes } = options
   const { port1: exitRequests, port2: exitPort } = new MessageChannel()
+  const { port1: dials, port2: hostPort } = new MessageChannel()
   const exited = new Int32Array(new SharedArrayBuffer(4))
   // A test environment such as jsdom replaces the class URL by its own, which Node.js does not accept.
   const worker = new Worker(fileURLToPath(module.href), {
-    workerData: { data, exitPort, exited } satisfies WorkerData,
-    transferList: [exitPort],
+    workerData: { data, exitPort, exited, hostPort } satisfies WorkerData,
+    transferList: [exitPort, hostPort],
     resourceLimits: {
       ...(youngGenerationBytes !== undefined && { maxYoungGenerationSizeMb: youngGenerationBytes / 2 ** 20 }),
       ...(oldGenerationBytes !== undefined && { maxOldGenerationSizeMb: oldGenerationBytes / 2 ** 20 }),
     },
   })
+  worker.once('exit', routeToThread(dials))
   const requestExit = (): void => exitRequests.postMessage(undefined, [])
   const whenExited = new Promise((resolve) => worker.once('exit', resolve))
   if (options.usesAddon === true) {
@@ -114,6 +122,8 @@ function onProcessExit(listener: () => void): () => void {
 export function insideThread():
   | {
       readonly data: unknown
+      /** For the option of `openNodeWorld`. */
+      readonly hostPort: MessagePort
       send(message: unknown): void
       onMessage(listener: (message: unknown) => void): void
       /** Stops listening for messages. The thread then ends if nothing else keeps it running. */
@@ -122,7 +132,7 @@ export function insideThread():
   | undefined {
   const port = parentPort
   if (isMainThread || port === null) return undefined
-  const { data, exitPort, exited } = workerData as WorkerData
+  const { data, exitPort, exited, hostPort } = workerData as WorkerData
   process.on('exit', () => {
     Atomics.store(exited, 0, 1)
     Atomics.notify(exited, 0)
@@ -132,6 +142,7 @@ export function insideThread():
   port.postMessage(STARTED)
   return {
     data,
+    hostPort,
     send: (message) => port.postMessage(message),
     onMessage: (listener) => void port.on('message', listener),
     close: () => port.close(),

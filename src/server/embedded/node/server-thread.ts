@@ -14,6 +14,7 @@ function run(port: NonNullable<typeof host>): void {
   const world = openNodeWorld({
     tracing: loadTracing(),
     walThread: true,
+    hostPort: port.hostPort,
     onTurnEnd: () => reporter?.onTurnEnd(),
     onFail(violation) {
       send({ type: 'failed', invariant: violation.invariant, message: violation.message })
