@@ -1,5 +1,5 @@
 /** gRPC's client side over one HTTP/2 connection. The contract is in grpc-types.ts. */
-import { concatBytes } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, memoizeRecent } from '../../platform/base/index.ts'
 import { http2LimitsOf, reassemblyBudgetOf } from './grpc-limits.ts'
 import { prefixedStart, formatTimeout, MessageReader, PREFIX_BYTES } from './grpc-message.ts'
 import { isGrpc } from './grpc-request.ts'
@@ -28,6 +28,7 @@ class ClientCall {
 
 /** Maximum number of cached header blocks, one per path. */
 const MAX_CACHED_HEADS = 64
+const MAX_CACHED_TIMEOUTS = 16
 
 export function createGrpcClient(
   limits: GrpcLimits,
@@ -61,11 +62,8 @@ export function createGrpcClient(
     takeOutput: () => connection.takeOutput(),
     open(path, metadata, timeoutMs) {
       const head = headOf(path, metadata)
-      const stream = connection.open(
-        timeoutMs === undefined
-          ? head
-          : concatBytes([head, encodeHeaders([['grpc-timeout', formatTimeout(timeoutMs)]])]),
-      )
+      const timeout = timeoutMs === undefined ? EMPTY : timeoutHeader(formatTimeout(timeoutMs))
+      const stream = connection.open(concatBytes([...head, timeout]))
       if (stream === undefined) return undefined
       stream.state = new ClientCall(stream.id, new MessageReader(limits.maxMessageBytes, partial))
       return stream.id
@@ -174,27 +172,32 @@ function createHttp2Handlers(
   }
 }
 
-/** Returns a caching encoder of request headers. It omits `grpc-timeout`, so calls to one path encode identically. */
-function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => Uint8Array {
-  const heads = new Map<string, { readonly metadata: Metadata; readonly block: Uint8Array }>()
-  return (path, metadata) => {
-    const known = heads.get(path)
-    if (known !== undefined && known.metadata === metadata) return known.block
-    const headers: Header[] = [
+/** Returns an encoder of request headers. Those of a path are encoded once, and its metadata until that changes. */
+function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => readonly Uint8Array[] {
+  const headOf = memoizeRecent(MAX_CACHED_HEADS, (path: string) => ({
+    fixed: encodeHeaders([
       [':method', 'POST'],
       [':scheme', scheme],
       [':path', path],
       [':authority', authority],
       ['te', 'trailers'],
       ['content-type', 'application/grpc'],
-    ]
-    for (const [name, value] of metadata) headers.push([name, value])
-    const block = encodeHeaders(headers)
-    if (heads.size >= MAX_CACHED_HEADS) heads.clear()
-    heads.set(path, { metadata, block })
-    return block
+    ]),
+    metadata: undefined as Metadata | undefined,
+    encodedMetadata: EMPTY,
+  }))
+  return (path, metadata) => {
+    const head = headOf(path)
+    if (head.metadata !== metadata) head.encodedMetadata = encodeHeaders([...metadata])
+    head.metadata = metadata
+    return [head.fixed, head.encodedMetadata]
   }
 }
+
+/** Most calls have the client's default timeout. */
+const timeoutHeader = memoizeRecent(MAX_CACHED_TIMEOUTS, (timeout: string) =>
+  encodeHeaders([['grpc-timeout', timeout]]),
+)
 
 function fieldOf(headers: readonly Header[], wanted: string): string | undefined {
   for (const [name, value] of headers) if (name === wanted) return value

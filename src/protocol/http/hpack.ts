@@ -3,7 +3,7 @@
  * decoded and dropped, to keep the table in sync with the peer. Repeated blocks are served from a cache while the table
  * is unchanged.
  */
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, latin1 } from '../../platform/base/index.ts'
 import { decodeHuffman } from './hpack-huffman.ts'
 import { STATIC_TABLE } from './hpack-tables.ts'
 
@@ -43,12 +43,6 @@ type Cached = { readonly bytes: Uint8Array; readonly tableVersion: number; reado
 
 function sizeOf(header: Header): number {
   return header[0].length + header[1].length + ENTRY_OVERHEAD_BYTES
-}
-
-function latin1(bytes: Uint8Array, start: number, end: number): string {
-  let text = ''
-  for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i] as number)
-  return text
 }
 
 function hashOf(bytes: Uint8Array, start: number, end: number): number {
@@ -209,7 +203,7 @@ export class HpackDecoder {
     const start = this.position
     this.position += length
     if (this.position > this.end) throw new CompressionError('a string is cut off')
-    if (!isHuffman) return latin1(this.input, start, this.position)
+    if (!isHuffman) return latin1(this.input, this.position, start)
     const text = decodeHuffman(this.input, start, this.position)
     if (text === undefined) throw new CompressionError('a string has EOS or wrong padding in its Huffman code')
     return text
