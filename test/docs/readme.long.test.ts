@@ -20,7 +20,7 @@ const COMPILER = ['--strict', '--ignoreConfig', '--module', 'nodenext', '--targe
 const EMBEDDED = '127.0.0.1:7711'
 
 const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp, language?: 'js'])[] = [
-  ['README.md', 1, /^20\n$/, 'js'],
+  ['README.md', 1, /^\[ '7' \]\n$/, 'js'],
   ['docs/getting-started.md', 1, /^runs: 1\n$/],
   [
     'docs/guides/key-value.md',
