@@ -1,13 +1,13 @@
 /**
  * Runs each client recipe of docs/guides/frameworks.md as an application of its own. It must count visits in the cluster,
- * refuse a caller that asks too often, and end by itself when it is told to.
+ * and exit on SIGTERM. The Express recipe must also limit each caller.
  */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, before, test, type TestContext } from 'node:test'
 import { build } from 'esbuild'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
@@ -20,11 +20,7 @@ const NEXT = `
 import { createServer } from 'node:http'
 import { client } from './lib/skein'
 import { GET } from './app/visits/route'
-import { allows } from './lib/limit'
-const server = createServer(async ({ headers }, response) => {
-  if (!(await allows(new Request('http://localhost/', { headers })))) return response.writeHead(429).end()
-  response.end(await (await GET()).text())
-})
+const server = createServer(async (_request, response) => response.end(await (await GET()).text()))
 server.listen(Number(process.env.PORT), process.env.HOST)
 process.once('SIGTERM', () => server.close(() => client.close()))
 `
@@ -59,7 +55,7 @@ before(async () => {
     platform: 'node',
     target: 'es2022',
     logLevel: 'error',
-    tsconfigRaw: { compilerOptions: { experimentalDecorators: true } },
+    tsconfigRaw: {},
   })
 })
 after(() => rmSync(directory, { recursive: true, force: true }))
@@ -68,74 +64,55 @@ test('the recipes are correct for the type checker', async () => {
   await assertTypes(files.filter((name) => name !== 'next.ts').map((name) => join(directory, name)))
 })
 
-for (const name of ['express', 'fastify', 'hono', 'nest', 'next'])
-  test(`${name}: counts visits, refuses who asks too often, and ends in order`, async () => {
-    const cluster = await startCluster(1)
-    const [port] = await freePorts(1)
-    const environment = {
-      ...process.env,
-      HOST: '127.0.0.1',
-      PORT: String(port),
-      SKEIN_ENDPOINTS: cluster.endpoints.join(),
-    }
-    const child = spawn(process.execPath, [join(directory, `${name}.js`)], {
-      env: environment,
-      stdio: ['ignore', 'inherit', 'inherit'],
-    })
-    try {
-      const ask = async (): Promise<Response> => fetch(`http://127.0.0.1:${port}/visits`)
-      const first = await answered(ask, () => child.exitCode !== null)
-      assert.deepEqual(await first.json(), { visits: 1 })
-      assert.deepEqual(await (await ask()).json(), { visits: 2 })
-      const answers = await Promise.all(Array.from({ length: LIMIT + 10 }, ask))
-      const refused = answers.filter(({ status }) => status === 429).length
-      // At a window boundary the rate limiter estimates, and admits a few more.
-      assert.ok(refused > 0 && refused <= 12, `${refused} refused`)
-      const ended = once(child, 'exit')
-      child.kill('SIGTERM')
-      const [code, signal] = await ended
-      // NestJS lets the signal end the process, after its hooks.
-      assert.ok(code === 0 || signal === 'SIGTERM', `${code} ${signal}`)
-    } finally {
-      child.kill('SIGKILL')
-      await cluster.close()
-    }
+type Started = { readonly child: ChildProcess; readonly visit: (headers?: Record<string, string>) => Promise<Response> }
+
+/** Starts a recipe with a cluster of its own, and makes the first visit. */
+async function start(t: TestContext, name: string, variables: Record<string, string> = {}): Promise<Started> {
+  const cluster = await startCluster(1)
+  const [port] = await freePorts(1)
+  const addresses = { HOST: '127.0.0.1', PORT: String(port), SKEIN_ENDPOINTS: cluster.endpoints.join() }
+  const child = spawn(process.execPath, [join(directory, `${name}.js`)], {
+    env: { ...process.env, ...addresses, ...variables },
+    stdio: ['ignore', 'inherit', 'inherit'],
+  })
+  t.after(async () => {
+    child.kill('SIGKILL')
+    await cluster.close()
+  })
+  const visit: Started['visit'] = async (headers = {}) => fetch(`http://127.0.0.1:${port}/visits`, { headers })
+  const first = await answered(visit, () => child.exitCode !== null)
+  assert.deepEqual(await first.json(), { visits: 1 })
+  return { child, visit }
+}
+
+for (const name of ['express', 'next'])
+  test(`${name}: counts visits, and exits on SIGTERM`, async (t) => {
+    const { child, visit } = await start(t, name)
+    assert.deepEqual(await (await visit()).json(), { visits: 2 })
+    const exited = once(child, 'exit')
+    child.kill('SIGTERM')
+    assert.deepEqual(await exited, [0, null])
   })
 
-for (const name of ['express', 'fastify', 'hono', 'nest', 'next'])
-  test(`${name}: behind a proxy each visitor is a caller, whatever he writes into the header himself`, async () => {
-    const cluster = await startCluster(1)
-    const [port] = await freePorts(1)
-    const environment = {
-      ...process.env,
-      HOST: '127.0.0.1',
-      PORT: String(port),
-      SKEIN_ENDPOINTS: cluster.endpoints.join(),
-    }
-    const child = spawn(process.execPath, [join(directory, `${name}.js`)], {
-      env: { ...environment, PROXIES: 'loopback' },
-      stdio: ['ignore', 'inherit', 'inherit'],
-    })
-    try {
-      let forged = 0
-      const ask = async (visitor: string): Promise<Response> =>
-        fetch(`http://127.0.0.1:${port}/visits`, {
-          headers: { 'x-forwarded-for': `198.51.100.${forged++ % 250}, ${visitor}` },
-        })
-      await answered(
-        async () => ask('2001:db8:1:1::1'),
-        () => child.exitCode !== null,
-      )
-      const answers = await Promise.all(Array.from({ length: LIMIT + 10 }, async () => ask('2001:db8:1:1::2')))
-      assert.ok(answers.some(({ status }) => status === 429))
-      assert.equal((await ask('2001:db8:1:1::3')).status, 429, 'an IPv6 network is one caller')
-      assert.equal((await ask('2001:db8:1:2::1')).status, 200)
-      assert.equal((await ask('192.0.2.1')).status, 200)
-    } finally {
-      child.kill('SIGKILL')
-      await cluster.close()
-    }
-  })
+test('express: refuses a caller that exceeds the limit', async (t) => {
+  const { visit } = await start(t, 'express')
+  const responses = await Promise.all(Array.from({ length: LIMIT + 10 }, async () => visit()))
+  const refused = responses.filter(({ status }) => status === 429).length
+  // At a window boundary the rate limiter estimates, and admits a few more.
+  assert.ok(refused > 0 && refused <= 11, `${refused} refused`)
+})
+
+test('express: behind a proxy each visitor is a caller, whatever it writes into the header', async (t) => {
+  const { visit } = await start(t, 'express', { PROXIES: 'loopback' })
+  let forged = 0
+  const visitAs = async (visitor: string): Promise<Response> =>
+    visit({ 'x-forwarded-for': `198.51.100.${forged++ % 250}, ${visitor}` })
+  const responses = await Promise.all(Array.from({ length: LIMIT + 10 }, async () => visitAs('2001:db8:1:1::2')))
+  assert.ok(responses.some(({ status }) => status === 429))
+  assert.equal((await visitAs('2001:db8:1:1::3')).status, 429, 'an IPv6 network is one caller')
+  assert.equal((await visitAs('2001:db8:1:2::1')).status, 200)
+  assert.equal((await visitAs('192.0.2.1')).status, 200)
+})
 
 /** Returns the first answer of a server that is starting. */
 async function answered(ask: () => Promise<Response>, hasEnded: () => boolean): Promise<Response> {
