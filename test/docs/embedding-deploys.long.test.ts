@@ -8,7 +8,7 @@ import { compileFunction } from 'node:vm'
 import { freePortRange, runHere, temporaryDirectory, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { Skein, type Client, type EmbeddedServer, type OpenedSkein, type OpenOptions } from '../../src/index.ts'
 import { repository } from '../architecture/sources.ts'
-import { commandsOf } from './runbooks.testkit.ts'
+import { commandsOf, type Words } from './runbooks.testkit.ts'
 
 const GUIDE = readFileSync(join(repository(), 'docs/guides/embedding.md'), 'utf8')
 const INVOICE = new Uint8Array(randomBytes(100_000))
@@ -93,18 +93,19 @@ test('a staging copy has production’s data, and disturbs neither production no
     await Promise.all([production.stop(), staging.stop()])
     await directory.remove()
   })
-  const runFirstOf = async (heading: string, { address }: EmbeddedServer): Promise<void> => {
-    const [words = []] = commandsOf('../guides/embedding', heading)
+  const [backUp = []] = commandsOf('../guides/embedding', 'Backup and restore')
+  const [, restore = []] = commandsOf('backup-and-restore', 'Restore a cluster')
+  const run = async (words: Words, { address }: EmbeddedServer): Promise<void> => {
     const args = words.map((word) => (word === '/mnt/backup' ? join(directory.path, 'backup') : word))
     const { code, stdout, stderr } = await runHere([...args, '--endpoints', address])
     assert.equal(code, 0, stdout + stderr)
   }
   await fill(production)
-  await runFirstOf('Backup and restore', production)
-  await runFirstOf('A staging copy', staging)
+  await run(backUp, production)
+  await run(restore, staging)
   await staging.ready()
   await assertFilled(staging.client)
   await staging.client.space('orders').delete('7')
   await assertFilled(production.client)
-  await runFirstOf('Backup and restore', production)
+  await run(backUp, production)
 })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { codecs, SkeinError, type Client } from '../../src/index.ts'
 import { pinLeaseId, pinName } from '../../src/protocol/wire/index.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
-import { commandsOf, enableUsers, securedClusters, type SecuredCluster } from './runbooks.testkit.ts'
+import { assertShown, commandsOf, enableUsers, securedClusters, type SecuredCluster } from './runbooks.testkit.ts'
 
 const needs = { skip: missing('openssl') }
 const QUOTA_BYTES = 4_000_000
@@ -99,7 +99,9 @@ test('a cluster is restored from its backup, which then accepts the new cluster'
   await fill(old)
   await old.run(BACKUP)
   const fresh = await start(1, { clusterToken: 'restored' })
-  for (const step of RESTORE.slice(0, -1)) await fresh.run(step)
+  let printed = ''
+  for (const step of RESTORE.slice(0, -1)) printed += await fresh.run(step)
+  assertShown('backup-and-restore', 'Restore a cluster', printed)
   await assertFilled(fresh, 'saved')
   await fresh.run(BACKUP)
 })
@@ -118,13 +120,17 @@ test('after default has lost its quorum, the survivor and the last backup restor
   for (const space of ['default', 'orders']) await old.run(['get', 'version', '--space', space], 0, survivor)
   await Promise.all(['S1', 'S2', 'S3'].filter((name) => name !== kept).map(old.stop))
 
-  const [save, restoreSaved, restoreRest, ...others] = commandsOf('troubleshooting', 'Recover `default`')
+  const [save, ...others] = commandsOf('troubleshooting', 'Recover `default`')
   assert.deepEqual(others, [])
   assert.match(await old.run(save, 8, survivor), /the space single is not saved/)
   await old.stop(kept)
   const fresh = await start(3, { clusterToken: 'restored' })
-  assert.match(await fresh.run(restoreSaved, 1), /missing:\n {2}the space single\nRestore/)
-  await fresh.run(restoreRest)
+  const [, restore = []] = RESTORE
+  const restoreRescue = restore.map((word) => (word === '/mnt/backup' ? 'rescue' : word))
+  const printed = await fresh.run([...restoreRescue, '--bump-revision', '1000000000'], 1)
+  assert.match(printed, /missing:\n {2}the space single\nRestore/)
+  assertShown('backup-and-restore', 'Missing parts', printed)
+  await fresh.run(commandsOf('backup-and-restore', 'Missing parts')[0])
   await assertFilled(fresh, 'later')
   assert.equal(await versionOf(fresh.client.space('single')), 'saved')
   await fresh.run(RESTORE.find(([, verb]) => verb === 'adopt'))

@@ -12,11 +12,22 @@ import { allListed, startCluster, type TestCluster } from '../support/cluster.te
 
 export type Words = readonly string[]
 
+function sectionOf(page: string, heading: string): string {
+  const text = readFileSync(join(repository(), `docs/operations/${page}.md`), 'utf8')
+  return text.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? assert.fail(heading)
+}
+
 /** The arguments of each `skein` command in the shell blocks of a section of a page under `docs/operations`. */
 export function commandsOf(page: string, heading: string): readonly Words[] {
-  const text = readFileSync(join(repository(), `docs/operations/${page}.md`), 'utf8')
-  const section = text.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? assert.fail(heading)
-  return [...section.matchAll(/^ *skein ([^#\n]+)/gm)].map(([, line = '']) => line.trim().split(/ +/))
+  return [...sectionOf(page, heading).matchAll(/^ *skein ([^#\n]+)/gm)].map(([, line = '']) => line.trim().split(/ +/))
+}
+
+/** Checks that a `SecuredCluster`'s commands have printed the output that a section shows. An ellipsis is any text. */
+export function assertShown(page: string, heading: string, printed: string): void {
+  const blocks = [...sectionOf(page, heading).matchAll(/```text\n([^]*?)```/g)].map(([, block = '']) => block)
+  assert.ok(blocks.length > 0, `${heading} shows no output`)
+  for (const fragment of blocks.join('').replaceAll('/mnt/backup', 'backup').split(/[\n…]/))
+    assert.ok(printed.includes(fragment.trim()), `${JSON.stringify(fragment)} is not in\n${printed}`)
 }
 
 export type SecuredCluster = TestCluster & {
