@@ -30,7 +30,7 @@ export const withHeartbeatClock = <T extends object>(source: T, clock: Clock): T
 
 /**
  * Returns a response for a browser's `EventSource`, with each value as one message in JSON. It reads only as fast as the
- * browser does, ends with its source, and closes the source when the request ends.
+ * browser does, ends with its source, and closes the source when the request ends. It also takes an object of live queries.
  *
  * ```ts
  * const response = eventStream(users.index(['name']).where().follow({ limit: 50 }))

@@ -11,16 +11,16 @@ type Props = { searchParams: Promise<{ list?: string; after?: string }> }
 export default async function Tickets({ searchParams }: Props): Promise<ReactNode> {
   const { list = 'all', after = '' } = await searchParams
   const pages = await Promise.all(
-    listsFor(list, after).map(async ({ name, query, options }) => ({ name, ...(await query.page(options)) })),
+    listsFor(list, after).map(async ({ name, query, options }) => ({ name, page: await query.page(options) })),
   )
-  const { entries, next } = pages.find(({ name }) => name === list) ?? notFound()
+  const { entries, next } = pages.find(({ name }) => name === list)?.page ?? notFound()
   const credits = (await account.get('credits'))?.value ?? FREE_CREDITS
   return (
     <>
       <nav>
-        {pages.map(({ name, count }) => (
+        {pages.map(({ name, page }) => (
           <Link key={name} href={{ query: { list: name } }} aria-current={name === list}>
-            {name} <span>{count}</span>
+            {name} <span>{page.count}</span>
           </Link>
         ))}
       </nav>
