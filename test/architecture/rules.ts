@@ -329,11 +329,13 @@ export const RULES: readonly Rule[] = [
     fix: 'hold it in what createX() returns; a constant says so: `as const`, readonly T[], ReadonlyMap, ReadonlySet',
     // Signals reach the whole process, so the files to remove on one are listed once for it. The switch for lab checks
     // is reset before each simulated turn returns, so it carries nothing from one process or run to another. Neither
-    // does the scratch buffer of `ProtobufWriter`, a static field, which is overwritten before it is read.
+    // does the scratch buffer of `ProtobufWriter`, a static field, which is overwritten before it is read. The listeners
+    // of a process's threads are shared as its ports are, and no simulation has threads.
     check: (sources) =>
       sources
         .filter(({ path }) => isSource(path) && path !== 'src/ops/node/temporary.ts')
         .filter(({ path }) => path !== 'src/platform/base/lab-checks.ts')
+        .filter(({ path }) => path !== 'src/platform/world/node/thread-listeners.ts')
         .flatMap(mutableModuleState),
   },
   {

@@ -10,6 +10,7 @@ test('large concurrent transaction responses are sent at the client’s pace', (
   const body = new Uint8Array(1_000_000)
   const requests = {
     term: () => 1,
+    sizeOfEntries: () => 0,
     clusterId: 1n,
     memberId: 1n,
     write: (_write: unknown, done: Parameters<Requests['write']>[1]) => done(ok({ body, revision: 2 })),

@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { EMPTY, logIndex, spaceId, utf8, withLabChecks } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
+import type { ClientSession } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import { recordKey, u64, writeTime } from '../metadata-records.ts'
 import { cacheResult, dropResponses, earlierResult, MAX_SESSIONS } from '../proposals/sessions.ts'
@@ -63,8 +64,8 @@ test('deferred session results and time leave the records and answers of immedia
     for (const step of [...drawn, { type: 'checkpoint' } as const]) {
       if (step.type === 'requests') {
         const first = Math.max(0, (highest.get(step.client) ?? -1) + step.offset)
-        for (let sequence: number = first; sequence < first + step.count; sequence++) {
-          const session = { id: utf8(`client-${step.client}`), sequence }
+        for (let sequence = first; sequence < first + step.count; sequence++) {
+          const session: ClientSession = { id: utf8(`client-${step.client}`), sequence }
           const earlier = earlierResult(eager, SPACE, session, sequence)
           assert.deepEqual(bookkeeping.earlierResult(session, sequence), earlier)
           if (earlier !== undefined) continue

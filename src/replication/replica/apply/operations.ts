@@ -72,10 +72,9 @@ function decode<T>(codec: MessageCodec<T>, body: Uint8Array, known: DecodedBody 
   return ok(known.value as T)
 }
 
-export function operationOf(
-  command: Pick<Command, 'kind' | 'body' | 'timeMs'>,
-  known?: DecodedBody,
-): Result<Operation> {
+type Logged = Pick<Command, 'kind' | 'body' | 'timeMs'>
+
+export function operationOf(command: Logged, known?: DecodedBody): Result<Operation> {
   switch (command.kind) {
     case 'put':
       return toOperation('put', decode(PUT_REQUEST, command.body, known))
@@ -146,7 +145,7 @@ export function operationOf(
   }
 }
 
-function queueTxnOf(command: Pick<Command, 'kind' | 'timeMs'>, decoded: Result<TxnRequest>): Result<Operation> {
+function queueTxnOf(command: Logged, decoded: Result<TxnRequest>): Result<Operation> {
   if (!decoded.ok) return decoded
   const { value: request } = decoded
   const { timeMs = 0 } = command

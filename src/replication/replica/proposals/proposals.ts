@@ -61,6 +61,10 @@ export interface Proposals extends PendingRequests {
   sequences(): readonly number[]
 }
 
+function unsentEntry({ sequence, command, decoded, deadlineMs, done }: NewProposal): Pending {
+  return { sequence, command, decoded, deadlineMs, done, unresolvedSends: 0, flight: undefined, rejection: undefined }
+}
+
 export function createProposals(
   limits: { readonly maxPending: number; readonly maxBytes: number },
   window: SendWindow,
@@ -111,20 +115,11 @@ export function createProposals(
       return next++
     },
     decodedBody: (sequence) => pending.get(sequence)?.decoded,
-    add({ sequence, command, decoded, deadlineMs, done }) {
-      const entry: Pending = {
-        sequence,
-        command,
-        decoded,
-        deadlineMs,
-        done,
-        unresolvedSends: 0,
-        flight: undefined,
-        rejection: undefined,
-      }
-      pending.set(sequence, entry)
-      sizeBytes += command.length
-      if (deadlineMs < nextDeadline) nextDeadline = deadlineMs
+    add(proposal) {
+      const entry = unsentEntry(proposal)
+      pending.set(entry.sequence, entry)
+      sizeBytes += entry.command.length
+      if (entry.deadlineMs < nextDeadline) nextDeadline = entry.deadlineMs
       unsent.push(entry)
     },
     waiting() {

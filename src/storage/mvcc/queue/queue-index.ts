@@ -139,17 +139,14 @@ export class QueueIndex {
   }
 
   find(name: Uint8Array): IndexedQueue | undefined {
-    const last = this.#last
-    if (last?.prefix.length === name.length + 1 && startsWith(last.prefix, name)) return last
+    if (this.#last?.prefix.length === name.length + 1 && startsWith(this.#last.prefix, name)) return this.#last
     return this.#findPrefix(concatBytes([name, Uint8Array.of(SLASH)]))
   }
 
   settings({ prefix }: Pick<IndexedQueue, 'prefix'>): QueueSettings {
     const stored = this.#live(concatBytes([prefix, SETTINGS]))
-    if (stored === undefined) return NO_SETTINGS
-    const { valueFrom, valueEnd } = storedLayout(stored)
-    if (valueEnd - valueFrom > MAX_SETTINGS_BYTES) return NO_SETTINGS
-    return this.#parseSettings(latin1(stored, valueEnd, valueFrom))
+    const value = stored && storedValue(stored)
+    return value === undefined || value.length > MAX_SETTINGS_BYTES ? NO_SETTINGS : this.#parseSettings(latin1(value))
   }
 
   /** The default options that apply to a queue's jobs. */
