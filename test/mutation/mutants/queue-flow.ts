@@ -98,4 +98,16 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     ],
     test: TURNS,
   },
+  {
+    name: 'small-job-passes-deferred-one',
+    bug: 'a small job starts before an earlier one of its group that did not fit into the response',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/take-turns.ts',
+        text: '    unread.set(group, [])\n',
+        replacement: '    unread.set(group, ids)\n',
+      },
+    ],
+    test: { file: 'src/storage/mvcc/queue/queue-groups.test.ts', name: 'groups and limits behave like a list of jobs' },
+  },
 ]

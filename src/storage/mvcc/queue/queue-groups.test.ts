@@ -7,10 +7,20 @@ import type { Result } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import type { FlowSettings } from '../../../protocol/wire/index.ts'
 import type { ApplyResponse } from '../apply.ts'
+import { MAX_TAKEN_BYTES } from '../limits.ts'
 import { completeOps, CONTROL, driverOf, pushOps, settingsOp } from './queue-groups.testkit.ts'
 import { Replica } from './queue-replica.testkit.ts'
 
-type Job = { readonly id: string; readonly group: string | undefined; state: 'ready' | 'claimed'; hasSlot: boolean }
+type Job = {
+  readonly id: string
+  readonly group: string | undefined
+  readonly isLarge: boolean
+  state: 'ready' | 'claimed'
+  hasSlot: boolean
+}
+
+/** Two such jobs do not fit into one response. */
+const LARGE_BYTES = MAX_TAKEN_BYTES / 2 + 1
 
 const limit = fc.option(fc.integer({ min: 1, max: 3 }), { nil: undefined })
 const rate = fc.option(fc.record({ limit: fc.integer({ min: 1, max: 3 }), windowMs: fc.constant(64) }), {
@@ -21,6 +31,11 @@ const STEP = fc.oneof(
     weight: 4,
     arbitrary: fc.record({ type: fc.constant('push'), group: fc.constantFrom('a', 'a', 'b', 'c', undefined) }),
   },
+  fc.record({
+    type: fc.constant('burst'),
+    group: fc.constantFrom('a', 'b'),
+    areLarge: fc.constantFrom([false, false], [true, true, false]),
+  }),
   {
     weight: 4,
     arbitrary: fc.record({
@@ -55,12 +70,17 @@ class Model {
     })
   }
 
+  hasSmallJobBehind(head: Job): boolean {
+    return this.jobs.find((job) => job !== head && job.group === head.group && job.state === 'ready')?.isLarge === false
+  }
+
   recentStarts(group: string | undefined, timeMs: number): number {
     return group === undefined ? 0 : this.starts.filter((one) => one.group === group && one.atMs + 64 > timeMs).length
   }
 }
 
 test('groups and limits behave like a list of jobs', () => {
+  let heldBack = 0
   const check = (steps: readonly (typeof STEP extends fc.Arbitrary<infer Step> ? Step : never)[]): void => {
     // The second replica crashes and replays, and both need several takes for a backfill.
     const replicas = [new Replica(Number.POSITIVE_INFINITY, 2), new Replica(3, 2)]
@@ -78,8 +98,11 @@ test('groups and limits behave like a list of jobs', () => {
         response = take(most)
       )
         assert.ok(i++ < 200, 'the worker spins')
+      let hasLarge = false
       for (const id of response.ids) {
         const job = model.heads().find((one) => one.id === id) ?? assert.fail(`${id} may not start`)
+        assert.ok(!(hasLarge && job.isLarge), `${id} does not fit into the response`)
+        hasLarge ||= job.isLarge
         Object.assign(job, { state: 'claimed', hasSlot: true })
         const { rate: own } = model.flow.groups ?? {}
         assert.ok(model.recentStarts(job.group, clock.timeMs) < (own?.limit ?? Infinity), `${id} exceeds its rate`)
@@ -87,12 +110,24 @@ test('groups and limits behave like a list of jobs', () => {
       }
       const isFree = ({ group }: Job): boolean =>
         model.recentStarts(group, clock.timeMs) < (model.flow.groups?.rate?.limit ?? Infinity)
-      if (response.ids.length < most) assert.deepEqual(model.heads().filter(isFree), [])
+      if (response.ids.length === most) return
+      const left = model.heads().filter(isFree)
+      const deferred = left.filter(({ isLarge }) => hasLarge && isLarge)
+      if (deferred.length === 0) return assert.deepEqual(left, [])
+      assert.ok(response.waiting > 0, 'the worker is not told of the deferred job')
+      const hasSpareTurn = most - response.ids.length > 1 && model.flow.groups === undefined
+      if (hasSpareTurn && deferred.some((job) => model.hasSmallJobBehind(job))) heldBack++
+    }
+    const push = (id: string, group: string | undefined, isLarge: boolean): void => {
+      assert.ok(run([...pushOps(id, group, isLarge ? LARGE_BYTES : 0), ...(group === undefined ? [] : [CONTROL])]).ok)
+      model.jobs.push({ id, group, isLarge, state: 'ready', hasSlot: false })
     }
     for (const [i, step] of steps.entries()) {
-      if (step.type === 'push') {
-        assert.ok(run([...pushOps(`j${i}`, step.group), ...(step.group === undefined ? [] : [CONTROL])]).ok)
-        model.jobs.push({ id: `j${i}`, group: step.group, state: 'ready', hasSlot: false })
+      if (step.type === 'push') push(`j${i}`, step.group, false)
+      else if (step.type === 'burst') {
+        for (const [at, isLarge] of step.areLarge.entries()) push(`j${i}-${at}`, step.group, isLarge)
+        // Enough turns to reach the jobs behind one that does not fit.
+        claim(12)
       } else if (step.type === 'configure') {
         model.flow = { concurrency: step.concurrency, groups: step.groups }
         assert.ok(run([settingsOp(model.flow)]).ok)
@@ -113,8 +148,9 @@ test('groups and limits behave like a list of jobs', () => {
     }
     assert.deepEqual(replicas[0]?.hash(), replicas[1]?.hash())
   }
-  const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 50)
+  const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 30)
   fc.assert(fc.property(fc.array(STEP, { minLength: 20, maxLength: 60 }), check), { seed: SEED, numRuns })
+  assert.ok(heldBack > 0, 'no small job waited behind one that did not fit')
 })
 
 test('older commands replay without flow control, but cannot bypass it once it is on', () => {

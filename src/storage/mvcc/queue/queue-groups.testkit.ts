@@ -17,9 +17,10 @@ export const settingsOp = (flow: FlowSettings): RequestOp => putOp('q/settings',
 export const completeOps = (id: string): RequestOp[] =>
   ['jobs', 'claims', 'about'].map((one) => deleteOp(`q/${one}/${id}`))
 
-export function pushOps(id: string, group: string | undefined): RequestOp[] {
+/** The job's value is its id, padded to `sizeBytes`. */
+export function pushOps(id: string, group: string | undefined, sizeBytes = 0): RequestOp[] {
   const about = { attempts: 9, backoffMs: 0, backoffFactor: 1, writes: 1, group }
-  return [putOp(`q/jobs/${id}`, id), putOp(`q/about/${id}`, JSON.stringify(about))]
+  return [putOp(`q/jobs/${id}`, id.padEnd(sizeBytes)), putOp(`q/about/${id}`, JSON.stringify(about))]
 }
 
 export type Driver = {
@@ -43,7 +44,7 @@ export function driverOf(apply: Apply): Driver {
     const response = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
     const [op] = response.ok ? response.value.responses : []
     assert.ok(op?.type === 'take')
-    return { ...op.take, ids: op.take.jobs.map(({ job }) => text(job?.value ?? assert.fail())) }
+    return { ...op.take, ids: op.take.jobs.map(({ job }) => text(job?.value ?? assert.fail()).trimEnd()) }
   }
   return { clock, run, takeOp, take }
 }
