@@ -283,4 +283,19 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     ],
     test: { ...BATCHED, name: 'a released batch returns all its jobs to their place, and costs no attempt' },
   },
+  {
+    name: 'job-lookup-stops-early',
+    bug: 'a lookup reads only the first few batches, so an active job is missing and can be pushed twice',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/held-batches.ts',
+        text: "'', Infinity).flatMap",
+        replacement: "'', BATCHES_PER_STEP).flatMap",
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/queue/held-batches.test.ts',
+      name: 'a job is found until it completes, however many takes are in progress',
+    },
+  },
 ]

@@ -1,12 +1,30 @@
 /** Claimed packed jobs: which keys each action on a batch changes, and what compares on its jobs see. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import fc from 'fast-check'
 import { deleteOp, putOp, readRange, txnRequest } from '../../../../test/support/mvcc-requests.ts'
-import { EMPTY, utf8 } from '../../../platform/base/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, TXN_RESPONSE } from '../../../protocol/etcd/index.ts'
+import { EMPTY, text, utf8 } from '../../../platform/base/index.ts'
+import { SEED } from '../../../platform/base/property-seed.testkit.ts'
+import {
+  COMPARE_RESULT,
+  COMPARE_TARGET,
+  JOB_LIST,
+  KEY_VALUE,
+  PACKED_ACTION,
+  TXN_RESPONSE,
+} from '../../../protocol/etcd/index.ts'
 import type { Compare, RequestOp, TakeRequest } from '../../../protocol/etcd/index.ts'
 import { batchName, leaseName, siblingId } from '../../../protocol/wire/index.ts'
-import { BATCHED, enqueueOp, OPTIONS, packedOp, takeOp, TestQueue, type Level } from './queue-commands.testkit.ts'
+import {
+  BATCHED,
+  enqueueOp,
+  numbered,
+  OPTIONS,
+  packedOp,
+  takeOp,
+  TestQueue,
+  type Level,
+} from './queue-commands.testkit.ts'
 
 const BATCH = batchName(1n, 'm')
 const HELD = `q/held/${BATCH}`
@@ -225,4 +243,53 @@ test('a compare on a claim sees the token of its batch, if the job is in that ba
   ]
   assert.equal(queue.run([], holding).succeeded, true)
   assert.equal(queue.run([], [claim('a', secondToken)]).succeeded, false)
+})
+
+/** The names of the batches in which the servers find a job, as they do for a client's `get`. */
+function batchesOf(queue: TestQueue, job: string): readonly string[] {
+  const query = { list: JOB_LIST.held, after: EMPTY, limit: 1, revisions: [] }
+  const packed = { queue: utf8('q'), action: PACKED_ACTION.list, batch: '', ids: [queue.id(job)], query }
+  const [response] = queue.run([{ type: 'packed', packed }]).responses
+  const page = (response?.type === 'packed' && response.packed.page) || assert.fail()
+  return page.kvs.map((bytes) => {
+    const pair = KEY_VALUE.decode(bytes)
+    return pair.ok ? text(pair.value.key).slice('q/held/'.length) : assert.fail()
+  })
+}
+
+test('a job is found until it completes, however many takes are in progress', () => {
+  const jobs = numbered(24)
+  const step = fc.record({
+    type: fc.constantFrom('take', 'take', 'take', 'take', 'complete', 'unpack', 'release'),
+    lease: fc.constantFrom(1n, 2n),
+    draw: fc.nat(99),
+  })
+  let mostBatches = 0
+  const property = fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
+    const queue = new TestQueue('packing', BATCHED)
+    queue.run([enqueueOp(jobs)])
+    const batchOf = new Map<string, string>()
+    const completed = new Set<string>()
+    for (const [at, { type, lease, draw }] of steps.entries()) {
+      if (type === 'take') {
+        for (const { job, isPacked } of queue.take(1 + (draw % 2), { lease, mark: `m${at}` }).jobs)
+          if (isPacked === true) batchOf.set(text(job?.value ?? EMPTY), batchName(lease, `m${at}`))
+        continue
+      }
+      const chosen = [...batchOf][draw % batchOf.size]
+      if (chosen === undefined) continue
+      const [job, batch] = chosen
+      queue.run([packedOp(type, [queue.id(job)], batch)])
+      if (type === 'complete') completed.add(job)
+      for (const [other, own] of batchOf) if (type === 'release' ? own === batch : other === job) batchOf.delete(other)
+    }
+    mostBatches = Math.max(mostBatches, new Set(batchOf.values()).size)
+    for (const job of jobs) {
+      const isMissing = queue.run([], [equals(queue.key('jobs', job), 'version', 0)]).succeeded
+      assert.equal(isMissing, completed.has(job), job)
+      assert.deepEqual(batchesOf(queue, job), batchOf.has(job) ? [batchOf.get(job)] : [], job)
+    }
+  })
+  fc.assert(property, { seed: SEED, numRuns: 30 })
+  assert.ok(mostBatches > 6, `only ${mostBatches} batches at once, which a bounded step would almost cover`)
 })
