@@ -215,4 +215,13 @@ export const PACK_MUTANTS: readonly Mutant[] = [
       name: 'an older backup command gets content in place of pointers, and learns of a lost pack',
     },
   },
+  {
+    name: 'packs-sealed-by-last-of-page',
+    bug: 'a sweep leaves open packs unsealed if the last pack of their page is sealed',
+    edits: [{ file: SWEEP, text: 'result.page.some(isOpen)', replacement: 'result.page.slice(-1).some(isOpen)' }],
+    test: {
+      file: 'src/objects/s3/packs/sweep.test.ts',
+      name: 'a sweep seals the open packs wherever they sort, and frees exactly those without pointers',
+    },
+  },
 ]

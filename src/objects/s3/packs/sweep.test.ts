@@ -1,10 +1,12 @@
 /** Tests the sweep's state machine on a map of keys: what it seals, frees and rewrites, and in which order. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import fc from 'fast-check'
 import { EMPTY, fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import type { KeyValue, RangeRequest, RequestOp } from '../../../protocol/etcd/index.ts'
 import { deleteOp, encodePointer, exists, ifOp, isFirstVersion, lostKey, putOp } from '../../metadata/index.ts'
-import { PACK_RECORD, packKey, type StoredBlob } from '../../metadata/index.ts'
+import { PACK_RECORD, packKey, PACKS, type StoredBlob } from '../../metadata/index.ts'
 import { freeBlobsOps } from '../write-unversioned.ts'
 import { createSweep, type SweepAction, type SweepOptions, type SweepResult, type SweepCheckpoint } from './sweep.ts'
 
@@ -25,6 +27,7 @@ type Pack = {
 const blobAt = (at: number): StoredBlob => ({ group: 0, id: String(at).padStart(32, '0'), sizeBytes: 8 * OBJECT_BYTES })
 const recordOf = (at: number, ageMs = 0): Uint8Array =>
   PACK_RECORD.encode({ blobs: [blobAt(at)], createdMs: NOW_MS - ageMs })
+const sealOf = ({ key, value }: KeyValue): RequestOp => ifOp(isFirstVersion(key), [putOp(key, value)])
 const keysOf = (count: number, prefix = 'd/'): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`)
 
 function storedKeys(packs: readonly Pack[]): readonly KeyValue[] {
@@ -55,6 +58,7 @@ function sweepOf(packs: readonly Pack[], options: Partial<SweepOptions> = {}, ab
     const [from, to] = [latin1(key), latin1(rangeEnd)]
     return stored.flatMap(({ name, pair }) => (name >= from && name < to ? [pair] : [])).slice(0, limit)
   }
+  const seals = stored.flatMap(({ name, pair }) => (name.startsWith(PACKS) && pair.version === 1 ? [sealOf(pair)] : []))
   const sweep = createSweep({ ...OPTIONS, ...options })
   const steps: string[] = []
   const commits: (readonly RequestOp[])[] = []
@@ -63,6 +67,9 @@ function sweepOf(packs: readonly Pack[], options: Partial<SweepOptions> = {}, ab
   const perform = (action: Exclude<SweepAction, { type: 'done' }>): readonly [string, SweepResult] => {
     if (action.type === 'read') {
       const from = latin1(action.page.key).replace(/0{31}/, '').replace('\0', '+')
+      // An open pack can get a pointer behind the scan's cursor, and would be freed with it.
+      if (!from.startsWith(PACKS))
+        assert.deepEqual(commits.flat().slice(0, seals.length), seals, 'the scan runs while a pack is open')
       return [from, { type: 'read', page: read(action.page) }]
     }
     if (action.type === 'commit') {
@@ -114,6 +121,28 @@ test('a sweep seals every pack, then scans every pointer, and only then frees an
     [ifOp(exists(key), [deleteOp(key), ...freeBlobsOps([blobAt(1)])])],
   ])
   assert.deepEqual([outcome, hasPostponed], [{ packs: 3, pointers: 7, freedPacks: 1, movedObjects: 3 }, false])
+})
+
+test('a sweep seals the open packs wherever they sort, and frees exactly those without pointers', () => {
+  const shapes = fc.array(fc.record({ isOpen: fc.boolean(), pointers: fc.constantFrom(0, 1, 4) }), { maxLength: 8 })
+  const seen = new Set<string>()
+  const property = fc.property(shapes, fc.integer({ min: 2, max: 5 }), (drawn, pageRecords) => {
+    const packs = drawn.map(({ isOpen, pointers }, at) => ({ isOpen, live: keysOf(pointers, `d/${at}-`) }))
+    const frees = packs.flatMap(({ live }, at) => {
+      const key = packKey(blobAt(at))
+      return live.length === 0 ? [ifOp(exists(key), [deleteOp(key), ...freeBlobsOps([blobAt(at)])])] : []
+    })
+    const { commits, moved } = sweepOf(packs, { pageRecords })
+    assert.deepEqual(commits.flat().slice(packs.filter(({ isOpen }) => isOpen).length), frees)
+    assert.deepEqual(
+      moved,
+      packs.flatMap(({ live }) => (live.length === 1 ? live : [])),
+    )
+    const firstPage = packs.slice(0, pageRecords).map(({ isOpen }) => (isOpen ? 'open' : 'sealed'))
+    if (firstPage.length > 1) seen.add(`${firstPage[0]} to ${firstPage.at(-1)}`)
+  })
+  fc.assert(property, { seed: SEED, numRuns: 60 })
+  assert.equal(seen.size, 4, `the first pages ran only from ${[...seen].join(', ')}`)
 })
 
 test('a sweep can be abandoned only while it loads or packs', () => {
