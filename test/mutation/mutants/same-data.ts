@@ -94,4 +94,13 @@ export const SAME_DATA_MUTANTS: readonly Mutant[] = [
       name: 'a restore that is repeated through a replica that has missed it counts each value once',
     },
   },
+  {
+    name: 'merge-doubles-highest-key',
+    bug: 'a value that is repeated while its key is the highest so far is restored twice',
+    edits: [{ file: CHANGES, text: '(cell, highest) > 0', replacement: '(cell, highest) >= 0' }],
+    test: {
+      file: 'src/ops/backup/merge-changes.test.ts',
+      name: 'each value is restored once, from its last record, wherever its repeats are',
+    },
+  },
 ]
