@@ -103,4 +103,19 @@ export const SAME_DATA_MUTANTS: readonly Mutant[] = [
       name: 'each value is restored once, from its last record, wherever its repeats are',
     },
   },
+  {
+    name: 'identity-changes-id-of-last-space',
+    bug: 'the newest space gets another cluster id when the cluster gets its identity',
+    edits: [
+      {
+        file: 'src/cluster/member/members/identity.ts',
+        text: '> identity.lastSpace',
+        replacement: '>= identity.lastSpace',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/generation-ids.test.ts',
+      name: 'a space never changes its id, and shares it with a twin cluster only if it predates the identity',
+    },
+  },
 ]
