@@ -185,4 +185,19 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
       name: 'the jobs of an interrupted bulk do not appear after a drain',
     },
   },
+  {
+    name: 'bullmq-former-holder-frees-id',
+    bug: 'a job that finishes or is removed frees a deduplication id that has passed to another job',
+    edits: [
+      {
+        file: 'src/client/bullmq/deduplication.ts',
+        text: 'holder?.jobId !== id ||',
+        replacement: "holder === undefined || id === '' ||",
+      },
+    ],
+    test: {
+      file: 'src/client/bullmq/deduplication.test.ts',
+      name: 'a job that ends frees its deduplication id only if it still holds it',
+    },
+  },
 ]
