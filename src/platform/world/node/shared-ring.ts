@@ -1,10 +1,19 @@
 /** A byte stream from one thread to another: a lock-free ring buffer in shared memory, with one writer and one reader. */
+import { Buffer } from 'node:buffer'
+import { uninitializedBytes } from '../../base/index.ts'
 
 /** A power of two, so that positions may wrap around as 32-bit integers. */
 export const RING_BYTES: number = 256 * 1024
 /** The bytes written and read so far, and whether the writer waits for room. */
 const [WRITTEN, READ, WANTS_ROOM] = [0, 1, 2] as const
 const CELLS = 3
+/** Below this, the native call costs more than it saves. */
+const MIN_MEMCPY_BYTES = 1_024
+
+/** V8 copies unaligned shared memory one byte at a time, which is ten times slower than the `memcpy` in `Buffer.fill`. */
+function memcpy(target: Uint8Array, at: number, source: Uint8Array): void {
+  Buffer.from(target.buffer, target.byteOffset + at, source.length).fill(source)
+}
 
 export const createRingMemory = (): SharedArrayBuffer =>
   new SharedArrayBuffer(RING_BYTES + CELLS * Int32Array.BYTES_PER_ELEMENT)
@@ -28,7 +37,9 @@ export class SharedRing {
     if (this.sizeBytes === RING_BYTES) Atomics.store(this.#cells, WANTS_ROOM, 1)
     const at = Atomics.load(this.#cells, WRITTEN) & (RING_BYTES - 1)
     const count = Math.min(bytes.length, RING_BYTES - this.sizeBytes, RING_BYTES - at)
-    this.#bytes.set(count === bytes.length ? bytes : bytes.subarray(0, count), at)
+    const fitting = count === bytes.length ? bytes : bytes.subarray(0, count)
+    if (count < MIN_MEMCPY_BYTES) this.#bytes.set(fitting, at)
+    else memcpy(this.#bytes, at, fitting)
     Atomics.add(this.#cells, WRITTEN, count)
     return count
   }
@@ -37,7 +48,9 @@ export class SharedRing {
   read(most: number): Uint8Array {
     const at = Atomics.load(this.#cells, READ) & (RING_BYTES - 1)
     const count = Math.min(most, this.sizeBytes, RING_BYTES - at)
-    const bytes = this.#bytes.slice(at, at + count)
+    const isSmall = count < MIN_MEMCPY_BYTES
+    const bytes = isSmall ? this.#bytes.slice(at, at + count) : uninitializedBytes(count)
+    if (!isSmall) memcpy(bytes, 0, this.#bytes.subarray(at, at + count))
     Atomics.add(this.#cells, READ, count)
     return bytes
   }
