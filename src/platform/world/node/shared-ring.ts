@@ -2,8 +2,11 @@
 import { Buffer } from 'node:buffer'
 import { uninitializedBytes } from '../../base/index.ts'
 
-/** A power of two, so that positions may wrap around as 32-bit integers. */
-export const RING_BYTES: number = 256 * 1024
+/**
+ * A power of two, so that positions may wrap around as 32-bit integers. With less room, a large value takes several
+ * round trips between the threads, and is slower than over TCP.
+ */
+export const RING_BYTES: number = 1024 * 1024
 /** The bytes written and read so far, and whether the writer waits for room. */
 const [WRITTEN, READ, WANTS_ROOM] = [0, 1, 2] as const
 const CELLS = 3

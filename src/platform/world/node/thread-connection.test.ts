@@ -102,3 +102,9 @@ test('a ring copies unaligned bytes about as fast as aligned ones', () => {
   const [alignedMs, unalignedMs] = [fastestMs(0), fastestMs(1)]
   assert.ok(unalignedMs < 4 * alignedMs, `${unalignedMs} ms, against ${alignedMs} ms`)
 })
+
+test('a value of a megabyte does not wait for the reader', async (t) => {
+  const { connection } = await dialEcho(t, {})
+  connection.write(new Uint8Array(1_000_000))
+  assert.equal(connection.bufferedBytes(), 0)
+})
