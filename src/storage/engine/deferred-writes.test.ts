@@ -8,10 +8,10 @@ import type { Engine, EngineWriter } from './types.ts'
 
 const KEY = utf8('bookcount')
 
+type Counter = { bench: Bench; engine: Engine; count: (otherKeys?: number) => void; saves: () => number }
+
 /** A counter of batches, whose record is deferred. */
-async function withCounter(
-  body: (counter: { bench: Bench; engine: Engine; count(more?: number): void; saves(): number }) => Promise<void>,
-): Promise<void> {
+async function withCounter(body: (counter: Counter) => Promise<void>): Promise<void> {
   const bench = await layeredBench('deferred', createTestDisk('deferred'))
   const engine = await opened(bench)
   let [batches, saves] = [0, 0]

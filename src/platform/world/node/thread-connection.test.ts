@@ -45,7 +45,7 @@ async function dialEcho(t: TestContext, handlers: Partial<ConnectionHandlers>) {
   return { connection, thread }
 }
 
-test('another thread echoes a hundred rings of bytes, in writes of every size', async (t) => {
+test('another thread echoes many rings of bytes, in writes of every size', async (t) => {
   const source = randomBytes(3 * RING_BYTES)
   const [sent, received] = [createHash('sha256'), createHash('sha256')]
   let missingBytes = 0
@@ -85,22 +85,6 @@ test('a ring keeps its order beyond 2 GiB, where its positions wrap around', () 
   const ring = new SharedRing(memory)
   assert.deepEqual([ring.write(Uint8Array.of(1, 2, 3)), ring.write(Uint8Array.of(3)), ring.sizeBytes], [2, 1, 3])
   assert.deepEqual([...ring.read(9), ...ring.read(9), ring.sizeBytes], [1, 2, 3, 0])
-})
-
-test('a ring copies unaligned bytes about as fast as aligned ones', () => {
-  const source = new Uint8Array(RING_BYTES + 1)
-  const ring = new SharedRing(createRingMemory())
-  const writeMs = (offset: number): number => {
-    const startMs = performance.now()
-    ring.write(source.subarray(offset, offset + RING_BYTES))
-    const elapsedMs = performance.now() - startMs
-    assert.equal(ring.read(RING_BYTES).length, RING_BYTES)
-    return elapsedMs
-  }
-  // The minimum does not depend on the machine's load.
-  const fastestMs = (offset: number): number => Math.min(...Array.from({ length: 100 }, () => writeMs(offset)))
-  const [alignedMs, unalignedMs] = [fastestMs(0), fastestMs(1)]
-  assert.ok(unalignedMs < 4 * alignedMs, `${unalignedMs} ms, against ${alignedMs} ms`)
 })
 
 test('a value of a megabyte does not wait for the reader', async (t) => {

@@ -148,7 +148,7 @@ test('groups and limits behave like a list of jobs', () => {
     }
     assert.deepEqual(replicas[0]?.hash(), replicas[1]?.hash())
   }
-  const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 30)
+  const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 50)
   fc.assert(fc.property(fc.array(STEP, { minLength: 20, maxLength: 60 }), check), { seed: SEED, numRuns })
   assert.ok(heldBack > 0, 'no small job waited behind one that did not fit')
 })
