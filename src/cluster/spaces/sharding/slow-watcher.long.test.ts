@@ -115,9 +115,10 @@ clusterTest(
     const users = await createUsers(scene)
     const watch = await users.watch()
     await users.write(2)
-    // Only the last change before the split is missing.
-    await users.read(watch, 2 * KEYS.length - 1)
+    await users.read(watch, 2 * KEYS.length)
     watch.close()
+    // Only the last change before the split is missing. An open watch might get it in one batch with an earlier one.
+    await scene.clients[0].space('users', { kind: 'wide' }).put('y/key', 'small')
     await users.split('m/')
     await users.write(1)
     await scene.simulation.sleep(DISCARD_MS)
