@@ -193,6 +193,7 @@ stepsTest('a native loser warns if it has effects', async ({ data, warnings, not
 })
 
 stepsTest('a wait that holds key locks does not wait for a later check', async ({ simulation, increment, run }) => {
+  let waitedMs = Infinity
   const counts = await run(async (job) => {
     let second: Promise<unknown> | undefined
     const check: typeof increment = async (tx) => {
@@ -200,7 +201,12 @@ stepsTest('a wait that holds key locks does not wait for a later check', async (
       second ??= simulation.sleep(0).then(async () => job.waitFor('second', increment, { timeout: '1d' }))
       return count
     }
-    return [await job.waitFor('first', check, { timeout: '1d' }), await second]
+    const startMs = simulation.nowMs
+    const first = await job.waitFor('first', check, { timeout: '1d' })
+    waitedMs = simulation.nowMs - startMs
+    return [first, await second]
   })
   assert.deepEqual(counts, [1, 2])
+  // The run would end such a deadlock after 250 simulated ms, by releasing the locks.
+  assert.ok(waitedMs < 200, `the first wait took ${waitedMs} ms`)
 })
