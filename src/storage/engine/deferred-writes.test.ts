@@ -13,7 +13,8 @@ type Counter = { bench: Bench; engine: Engine; count: (otherKeys?: number) => vo
 /** A counter of batches, whose record is deferred. */
 async function withCounter(body: (counter: Counter) => Promise<void>): Promise<void> {
   const bench = await layeredBench('deferred', createTestDisk('deferred'))
-  const engine = await opened(bench)
+  // No checkpoint starts by itself.
+  const engine = await opened(bench, { checkpointBytes: 2 ** 26, maxOverlayBytes: 2 ** 27 })
   let [batches, saves] = [0, 0]
   const save = (writer: EngineWriter): void => {
     saves++
