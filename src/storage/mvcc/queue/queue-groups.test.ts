@@ -114,7 +114,7 @@ test('groups and limits behave like a list of jobs', () => {
       const left = model.heads().filter(isFree)
       const deferred = left.filter(({ isLarge }) => hasLarge && isLarge)
       if (deferred.length === 0) return assert.deepEqual(left, [])
-      assert.ok(response.waiting > 0, 'the worker is not told of the deferred job')
+      assert.ok(response.waiting > 0, 'the response does not count the deferred job')
       const hasSpareTurn = most - response.ids.length > 1 && model.flow.groups === undefined
       if (hasSpareTurn && deferred.some((job) => model.hasSmallJobBehind(job))) heldBack++
     }
