@@ -95,6 +95,7 @@ export function createCheckpoints(world: World, store: Store, hooks: CheckpointH
       checkpoints.committer.push({
         write: (transaction) => writeSegment(transaction, hooks.routes(), segment),
         done() {
+          overlay.storedBytes += segment.sizeBytes
           hooks.onSegment(segment.indexes)
           segmentsLeft--
           if (segmentsLeft === 0) complete()

@@ -31,6 +31,23 @@ test('a key that has been read is gone once its group is erased', () =>
     assert.equal(read(), 'missing')
   }))
 
+test('the size counts each write once while a checkpoint commits its segments', () =>
+  on(async (bench) => {
+    const engine = await opened(bench, { checkpointBytes: 100_000_000, maxOverlayBytes: 200_000_000 })
+    for (let index = 1; index <= 12; index++) apply(engine, index, { [`k${index}`]: 'x'.repeat(400_000) })
+    const before = engine.sizeBytes()
+    const durableIndexes = new Set<number>()
+    engine.checkpoint(() => {})
+    while (engine.durableIndex(G1) < 12) {
+      await bench.pass(0.05)
+      durableIndexes.add(engine.durableIndex(G1))
+      const { inUseBytes, overlayBytes } = engine.stats()
+      for (const size of [engine.sizeBytes(), inUseBytes + overlayBytes])
+        assert.ok(Math.abs(size - before) < before / 10, `${size} bytes, and ${before} before`)
+    }
+    assert.ok(durableIndexes.size > 2, 'it was measured between two segments')
+  }))
+
 test('on a full disk checkpoints fail and are retried, reads continue, and nothing is lost or reordered', () =>
   on(async (bench, disk) => {
     const said: boolean[] = []

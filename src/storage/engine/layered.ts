@@ -131,6 +131,8 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
   }
 
   const overlayBytes = (): number => checkpoints.fresh.sizeBytes + (checkpoints.frozen?.sizeBytes ?? 0)
+  /** Counting a committed segment twice would raise the NOSPACE alarm at half the quota. */
+  const dirtyBytes = (): number => overlayBytes() - (checkpoints.frozen?.storedBytes ?? 0)
 
   const updatePressure = (): void => {
     const now = overlayBytes() > Math.min(options.maxOverlayBytes, options.dirtyBudgetBytes?.() ?? Infinity)
@@ -232,12 +234,12 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       invariant(!isClosed, 'engine-open')
       store.compact(done)
     },
-    sizeBytes: () => store.sizeBytes() + overlayBytes(),
-    dirtyBytes: overlayBytes,
+    sizeBytes: () => store.sizeBytes() + dirtyBytes(),
+    dirtyBytes,
     stats: () => ({
       diskBytes: store.sizeBytes(),
       inUseBytes: store.inUseBytes(),
-      overlayBytes: overlayBytes(),
+      overlayBytes: dirtyBytes(),
       checkpoints: checkpoints.count,
       commitSeconds: checkpoints.committer.seconds,
     }),

@@ -31,6 +31,8 @@ export class Overlay {
   readonly map: OrderedMap<Uint8Array | undefined> = new OrderedMap()
   readonly segments: Segment[] = []
   sizeBytes = 0
+  /** The part of `sizeBytes` that its checkpoint has committed, and that the store's size includes. */
+  storedBytes = 0
   /** Whether it has writes that readers see only once the store has them. */
   hasHiddenWrites = false
   /** The position of each key's latest write in the last segment. Earlier segments stay whole: each is a crash point. */

@@ -97,8 +97,8 @@ export function createTestDisk(seed: Seed): TestDisk {
           disk.counts.largestCommitBytes = Math.max(disk.counts.largestCommitBytes, valueBytesOf(changes))
           if (inFlight.push({ changes, done }) === 1) world.clock.setTimer(disk.commitMs, end)
         },
-        sizeBytes: () => 4096,
-        inUseBytes: () => 4096,
+        sizeBytes: () => 4096 + slots.liveBytes,
+        inUseBytes: () => 4096 + slots.liveBytes,
         compact: (done) => world.endOfTurn(() => done(ok())),
         close(done) {
           invariant(inFlight.length === 0, 'close-during-commit')
