@@ -177,7 +177,7 @@ async function changeAll(
     }
     const { value, settings, done, operations } = runSteps(cachedKey.known?.value, changes)
     if (value === undefined) {
-      if (deadline.nowMs() - cachedKey.readMs < FRESH_MS) return done
+      if (!isCached || deadline.nowMs() - cachedKey.readMs < FRESH_MS) return done
       cachedKey.known = undefined
       return RETRY_NOW
     }
