@@ -1,5 +1,5 @@
 /**
- * Opens each console view with a realistic amount of data: nothing may be clipped on a phone, or load slowly.
+ * Opens each console view with a realistic amount of data: none may be clipped on a phone, or read too much.
  * SKEIN_PICTURES names a directory for screenshots.
  */
 import assert from 'node:assert/strict'
@@ -29,8 +29,10 @@ const VIEWS: Readonly<Record<string, readonly [hash: string, words: string]>> = 
   changes: ['#changes/default/config', 'Nothing has changed'],
 }
 const WIDTHS = [360, 1_600] as const
-/** Far longer than a user would wait, because all servers share the machine with the browser. */
-const MAX_LOAD_MS = 30_000
+/** The names of all keys have 3 MB. */
+const MAX_LOAD_BYTES = 2_000_000
+/** These read the names, to find queues that the servers have not indexed. */
+const SCANNING_VIEWS = ['overview', 'queues']
 const { SKEIN_PICTURES: pictures } = process.env
 
 const scrollWidth = async (page: Page): Promise<number> =>
@@ -62,12 +64,14 @@ test('each view loads and is readable with much data', { skip: missing('chromium
       { viewport: { width: 1_600, height: 1_000 } },
       servers.endpoints,
     )
+    let receivedBytes = 0
+    page.on('websocket', (socket) => socket.on('framereceived', ({ payload }) => (receivedBytes += payload.length)))
     const beganMs = performance.now()
     await page.goto(`http://${servers.endpoints[0]}/console/${hash}`)
     await shows(page, words)
-    const tookMs = performance.now() - beganMs
-    t.diagnostic(`${name}: ${tookMs.toFixed(0)} ms`)
-    assert.ok(tookMs < MAX_LOAD_MS, `${name} took ${tookMs} ms`)
+    t.diagnostic(`${name}: ${receivedBytes} bytes in ${(performance.now() - beganMs).toFixed(0)} ms`)
+    const maxBytes = SCANNING_VIEWS.includes(name) ? 10 * MAX_LOAD_BYTES : MAX_LOAD_BYTES
+    assert.ok(receivedBytes > 0 && receivedBytes < maxBytes, `${name} read ${receivedBytes} bytes`)
     for (const width of WIDTHS) {
       await page.setViewportSize({ width, height: 1_000 })
       assert.equal(await scrollWidth(page), width, `${name}: nothing sticks out of the window`)
