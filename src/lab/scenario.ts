@@ -25,6 +25,8 @@ export type Mix = {
   readonly replaceAfterMs?: number
 }
 
+export type MixParts = Pick<Mix, 'workloads' | 'operators'>
+
 /** Cluster size, clients and duration of a run. */
 export type Workload = {
   readonly servers: number

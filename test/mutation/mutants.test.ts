@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { byFile, mutated, WORKER } from '../../src/cli/lab/mutants.ts'
 import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
 import { RENAMED_CHECKS } from '../../src/lab/former-names.ts'
-import { scenarioOf } from '../../src/lab/index.ts'
+import { drawMixedWith, scenarioOf } from '../../src/lab/index.ts'
 import { repository } from '../architecture/sources.ts'
 import { MUTANTS } from './mutants.ts'
 
@@ -46,6 +46,17 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
     }
     assert.ok(edits.length > 0 && /^[a-z][a-z-]*$/.test(name), name)
     for (const { text, replacement } of edits) assert.notEqual(text, replacement, name)
+  }
+})
+
+test('the mutants of mixed, and no others, name workloads and operators that exist', () => {
+  for (const mutant of MUTANTS) {
+    if (mutant.test !== undefined) continue
+    const { name, scenario, mix } = mutant
+    assert.equal(mix !== undefined, scenario === 'mixed', name)
+    if (mix === undefined) continue
+    const { workloads, operators } = drawMixedWith(1, mix).workload.mix ?? assert.fail()
+    assert.deepEqual(new Set([...workloads, ...operators]), new Set([...mix.workloads, ...mix.operators]), name)
   }
 })
 

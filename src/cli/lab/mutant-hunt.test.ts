@@ -39,3 +39,17 @@ test('a mutant that fails only another check survives', async () => {
 test('a search skips the seeds whose case cannot reach the bug, but not the recorded one', async () => {
   assert.deepEqual((await huntWith(2, Infinity, 4, ({ seed }) => seed > 2)).tried, [2, 3])
 })
+
+test('a mutant that names its mix runs only that, on the clusters that it needs', async () => {
+  const mix = { workloads: ['bank'], operators: ['undo'] }
+  const ran: unknown[] = []
+  const run = async (_seed: number, given: Case | undefined) => {
+    const { workloads, operators, hasUsers } = given?.workload.mix ?? assert.fail()
+    ran.push({ workloads, operators, hasUsers })
+    return ['lost: a write']
+  }
+  const needs = ({ workload }: Case): boolean => workload.mix?.hasUsers === true
+  const search = { recorded: undefined, maxSeed: 100, budget: { leftMs: Infinity } }
+  await hunt(run, { scenario: 'mixed', mix, check: 'lost', needs }, search)
+  assert.deepEqual(ran, [{ ...mix, hasUsers: true }])
+})

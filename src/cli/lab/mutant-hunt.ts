@@ -1,5 +1,5 @@
 /** Runs the scenario or the test that must kill a mutant. */
-import { checkOf, scenarioOf } from '../../lab/index.ts'
+import { type Case, checkOf, drawMixedWith, scenarioOf } from '../../lab/index.ts'
 import { openLabThread } from './lab-thread.ts'
 import { type NamedTest, runNamedTest, type Verdict } from './mutant-tests.ts'
 import type { CaughtBySeeds, Mutant, MutableBuild } from './mutants.ts'
@@ -30,13 +30,14 @@ export type SeedSearch = {
 
 /** Runs seeds until the mutant violates its expected invariant. If it never does, returns the first other violation. */
 export async function hunt(
-  run: (seed: number) => Promise<readonly string[]>,
-  { scenario, check, needs }: Pick<CaughtBySeeds, 'scenario' | 'check' | 'needs'>,
+  run: (seed: number, given: Case | undefined) => Promise<readonly string[]>,
+  { scenario, mix, check, needs }: Pick<CaughtBySeeds, 'scenario' | 'mix' | 'check' | 'needs'>,
   { recorded, maxSeed, budget }: SeedSearch,
 ): Promise<Hunted> {
   const searched = Array.from({ length: maxSeed }, (_, i) => i + 1).filter((seed) => seed !== recorded)
+  const namedCase = (seed: number): Case | undefined => mix && drawMixedWith(seed, mix)
   const mayReach = (seed: number): boolean => {
-    const drawn = needs && scenarioOf(scenario)?.draw(seed)
+    const drawn = needs && (namedCase(seed) ?? scenarioOf(scenario)?.draw(seed))
     return drawn === undefined || needs?.(drawn) === true
   }
   let other: Hunted | undefined
@@ -46,7 +47,7 @@ export async function hunt(
     if (isSearch && !mayReach(seed)) continue
     if (isSearch && budget.leftMs <= 0) return { seeds, check: undefined, problem: '', isUnchecked: true }
     const beganMs = performance.now()
-    const problems = await run(seed)
+    const problems = await run(seed, namedCase(seed))
     if (isSearch) budget.leftMs -= performance.now() - beganMs
     seeds++
     const found = problems.find((problem) => checkOf(problem) === check)
@@ -66,8 +67,8 @@ export async function huntInThread(worker: string, mutant: CaughtBySeeds, search
   // A lab check could stop the servers before the checker that the mutant is to test sees the bug.
   const labChecks = mutant.check.startsWith('invariant ')
   const job = { scenario: mutant.scenario, verify: false, stopAt: mutant.check, labChecks }
-  const run = async (seed: number): Promise<readonly string[]> =>
-    (await thread.run({ ...job, id: seed, seed }, MAX_RUN_MS)).problems
+  const run = async (seed: number, given: Case | undefined): Promise<readonly string[]> =>
+    (await thread.run({ ...job, id: seed, seed, ...(given && { given }) }, MAX_RUN_MS)).problems
   try {
     return await hunt(run, mutant, search)
   } finally {

@@ -9,7 +9,7 @@ import { spawnSync } from 'node:child_process'
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { Case } from '../../lab/index.ts'
+import type { Case, MixParts } from '../../lab/index.ts'
 import { temporaryDirectory } from '../../ops/node/index.ts'
 import type { NamedTest } from './mutant-tests.ts'
 
@@ -29,7 +29,9 @@ export type CaughtBySeeds = {
   readonly check: string
   /** The bug must be caught by one of the seeds from 1 to this number. */
   readonly seeds: number
-  /** What a case must have to reach the bug, such as an operator. A search skips the other seeds. */
+  /** What runs, in the scenario `mixed`. If the seed chose, each new workload would make the recorded seed stale. */
+  readonly mix?: MixParts
+  /** What a case must have to reach the bug, such as a fault. A search skips the other seeds. */
   readonly needs?: (drawn: Case) => boolean
   readonly test?: undefined
 }

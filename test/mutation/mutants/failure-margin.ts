@@ -70,8 +70,8 @@ export const FAILURE_MARGIN_MUTANTS: readonly Mutant[] = [
     bug: 'the listing by which a drain decides omits servers that have only blobs',
     edits: DRAIN_IGNORES_BLOBS,
     scenario: 'mixed',
+    mix: { workloads: ['files'], operators: ['drain'] },
     check: 'outcome',
     seeds: 400,
-    needs: ({ workload: { mix } }) => mix?.operators.includes('drain') === true && mix.workloads.includes('files'),
   },
 ]

@@ -3,9 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 import type { Case } from '../../../src/lab/index.ts'
 
 const seeds = 200
-const hasImperfect = ({ workload: { mix } }: Case): boolean => mix?.workloads.includes('imperfect') === true
-const hasOperator = ({ workload: { mix } }: Case, name: string): boolean =>
-  mix?.operators.includes(name) === true && mix.release === undefined
+const hasNewestLevel = ({ workload: { mix } }: Case): boolean => mix?.release === undefined
 
 const WRONG_CLOCKS = 'src/client/queue/wrong-clocks.long.test.ts'
 
@@ -21,9 +19,9 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
+    mix: { workloads: ['imperfect'], operators: [] },
     check: 'job-lost',
     seeds,
-    needs: hasImperfect,
   },
   {
     name: 'mixed-push-dated-by-own-clock',
@@ -36,9 +34,9 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
+    mix: { workloads: ['imperfect'], operators: [] },
     check: 'job-early',
     seeds,
-    needs: hasImperfect,
   },
   {
     name: 'mixed-ticks-by-own-clock',
@@ -51,9 +49,9 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
+    mix: { workloads: ['imperfect'], operators: [] },
     check: 'schedule-postponed',
     seeds,
-    needs: hasImperfect,
   },
   {
     name: 'dead-job-dated-by-other-clock',
@@ -106,9 +104,10 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
+    mix: { workloads: ['counter'], operators: ['restore-cluster'] },
     check: 'causal',
     seeds,
-    needs: (drawn) => hasOperator(drawn, 'backup') || hasOperator(drawn, 'restore-cluster'),
+    needs: hasNewestLevel,
   },
   {
     name: 'mixed-link-survives-restore',
@@ -121,8 +120,9 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
+    mix: { workloads: ['counter'], operators: ['restore-cluster'] },
     check: 'old-credential',
     seeds: 400,
-    needs: (drawn) => hasOperator(drawn, 'restore-cluster') && drawn.workload.mix?.hasUsers === true,
+    needs: (drawn) => hasNewestLevel(drawn) && drawn.workload.mix?.hasUsers === true,
   },
 ]

@@ -108,8 +108,9 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
+    mix: { workloads: ['queue'], operators: [] },
     check: 'queue-starved',
     seeds: 200,
-    needs: ({ seed, workload }) => hasDeadlines(seed) && workload.mix?.workloads.includes('queue') === true,
+    needs: ({ seed }) => hasDeadlines(seed),
   },
 ]

@@ -5,10 +5,6 @@ import type { Case } from '../../../src/lab/index.ts'
 const scenario = 'mixed'
 const seeds = 200
 
-/** Whether a case has all these workloads and operators. */
-const has = ({ workload: { mix } }: Case, ...parts: readonly string[]): boolean =>
-  parts.every((part) => mix?.workloads.includes(part) === true || mix?.operators.includes(part) === true)
-
 const hasOutage = ({ plan, workload }: Case): boolean =>
   plan.some((fault) => fault.kind === 'crash' && fault.params.targets.length === workload.servers)
 
@@ -24,9 +20,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['config'], operators: ['undo'] },
     check: 'no-harm',
     seeds,
-    needs: (drawn) => has(drawn, 'undo') && (drawn.workload.mix?.retentionMs !== undefined || has(drawn, 'quota')),
+    needs: ({ workload }) => workload.mix?.retentionMs !== undefined,
   },
   {
     name: 'mixed-write-dated-after-outage',
@@ -39,27 +36,28 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['config'], operators: [] },
     check: 'timestamps',
     seeds,
-    needs: (drawn) => has(drawn, 'config') && hasOutage(drawn),
+    needs: hasOutage,
   },
   {
     name: 'mixed-undo-drops-lease',
     bug: 'an undo brings a key back without its lease',
     edits: [{ file: 'src/client/undo/writer.ts', text: 'ignoreLease ? 0n : old.lease', replacement: '0n' }],
     scenario,
+    mix: { workloads: ['config'], operators: ['undo'] },
     check: 'outcome',
     seeds,
-    needs: (drawn) => has(drawn, 'undo'),
   },
   {
     name: 'mixed-undo-keeps-added-ttl',
     bug: 'an undo compares only values, so a TTL that was added stays',
     edits: [{ file: 'src/client/undo/snapshots.ts', text: 'old.lease !== now.lease || ', replacement: '' }],
     scenario,
+    mix: { workloads: ['config'], operators: ['undo'] },
     check: 'outcome',
     seeds,
-    needs: (drawn) => has(drawn, 'undo'),
   },
   {
     name: 'mixed-undo-reverts-queue-by-key',
@@ -72,9 +70,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['queue'], operators: ['undo'] },
     check: 'queue-undone',
     seeds,
-    needs: (drawn) => has(drawn, 'undo', 'queue'),
   },
   {
     name: 'mixed-restore-overwrites-live-values',
@@ -91,9 +89,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore'] },
     check: 'outcome',
     seeds,
-    needs: (drawn) => has(drawn, 'restore'),
   },
   {
     name: 'mixed-restore-doubles-counters',
@@ -106,9 +104,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore'] },
     check: 'outcome',
     seeds,
-    needs: (drawn) => has(drawn, 'restore'),
   },
   {
     name: 'mixed-hook-blocks-restore',
@@ -117,9 +115,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       { file: 'src/ops/scale/hook-lock.ts', text: 'if (await isUnused()) {', replacement: 'if (ttlSeconds < 0) {' },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore-cluster'] },
     check: 'outcome',
     seeds,
-    needs: (drawn) => has(drawn, 'restore-cluster'),
   },
   {
     name: 'mixed-offline-token-by-own-clock',
@@ -133,9 +131,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['devices'], operators: [] },
     check: 'token',
     seeds,
-    needs: (drawn) => has(drawn, 'devices') && drawn.plan.some(({ kind }) => kind === 'wall-jump'),
+    needs: ({ plan }) => plan.some(({ kind }) => kind === 'wall-jump'),
   },
   {
     name: 'mixed-doctor-blames-the-witness',
@@ -148,9 +147,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['doctor'] },
     check: 'doctor-blames',
     seeds,
-    needs: (drawn) => has(drawn, 'doctor'),
   },
   {
     name: 'mixed-undo-revives-jobs-before-limits',
@@ -163,9 +162,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['queue'], operators: ['undo'] },
     check: 'queue-rules',
     seeds,
-    needs: (drawn) => has(drawn, 'undo'),
   },
   {
     name: 'mixed-undo-reorders-silently',
@@ -178,9 +177,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['queue'], operators: ['undo'] },
     check: 'queue-rules',
     seeds,
-    needs: (drawn) => has(drawn, 'undo'),
   },
   {
     name: 'mixed-restore-writes-jobs-before-limits',
@@ -193,9 +192,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore'] },
     check: 'queue-rules',
     seeds,
-    needs: (drawn) => has(drawn, 'restore'),
   },
   {
     name: 'mixed-restore-publishes',
@@ -208,18 +207,18 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore-bucket'] },
     check: 'published',
     seeds,
-    needs: (drawn) => has(drawn, 'restore-bucket'),
   },
   {
     name: 'mixed-restore-stops-backups',
     bug: 'one space that is being restored fails the backup of all',
     edits: [{ file: 'src/ops/backup/save-spaces.ts', text: "  'restoring',\n", replacement: '' }],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore'] },
     check: 'terminates',
     seeds,
-    needs: (drawn) => has(drawn, 'restore'),
   },
   {
     name: 'mixed-half-restore-saved-as-whole',
@@ -232,8 +231,8 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
+    mix: { workloads: ['counter'], operators: ['restore'] },
     check: 'unfinished',
     seeds,
-    needs: (drawn) => has(drawn, 'restore'),
   },
 ]

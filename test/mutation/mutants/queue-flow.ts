@@ -49,6 +49,7 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     bug: 'a take applies the queue’s limits, but not those for each group',
     edits: [{ file: PLAN, text: 'flow?.groups ?? {}', replacement: '{}' }],
     scenario: 'mixed',
+    mix: { workloads: ['queue'], operators: [] },
     check: 'queue-slots',
     seeds: 200,
   },

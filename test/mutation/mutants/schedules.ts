@@ -10,9 +10,9 @@ const TESTS = 'src/client/queue/schedules/stored.long.test.ts'
 
 const inMixed = {
   scenario: 'mixed',
+  mix: { workloads: ['queue'], operators: [] },
   seeds: 200,
-  needs: ({ seed, workload: { mix } }: Case): boolean =>
-    hasSchedules(seed) && mix?.workloads.includes('queue') === true,
+  needs: ({ seed }: Case): boolean => hasSchedules(seed),
 } as const
 
 export const SCHEDULE_MUTANTS: readonly Mutant[] = [

@@ -6,16 +6,13 @@ import { LEVELS } from '../../../platform/base/index.ts'
 import type { Fault, FaultKind } from '../../faults/fault.ts'
 import { drawPlan } from '../../faults/plan.ts'
 import { CLOCK_KINDS } from '../../faults/clocks.ts'
-import type { Case, Workload } from '../../scenario.ts'
+import type { Case, MixParts, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import type { MixedOperator } from './operator.ts'
 import { OPERATORS } from './operators.ts'
 import { type ClusterShape, levelOfMix, OLDER_LEVELS, SET_UP_MS } from './shape.ts'
 import type { MixedWorkload } from './workload.ts'
 import { WORKLOADS } from './workloads.ts'
-
-/** Mutants search and record seeds below this. One more part to draw from would change the case of each. */
-export const LOW_SEEDS: number = 1_000
 
 const OPERATOR_COUNTS = [1, 2, 2, 3] as const
 const WORKLOAD_COUNTS = [2, 3, 3, 4] as const
@@ -54,12 +51,25 @@ const oneOf = <T>(seed: number, purpose: string, choices: readonly T[]): T =>
   choices[drawsOf(seed, 'mix', purpose).integer(1, choices.length)] as T
 
 export function drawMixed(seed: number, changes: Partial<Workload> = {}): Case {
-  const named = changes.mix
+  if (changes.mix !== undefined) return drawMixedWith(seed, changes.mix, changes)
   const focus = focusOf(seed)
-  const operators = named ? OPERATORS.filter(({ name }) => named.operators.includes(name)) : drawOperators(seed, focus)
-  const workloads = named
-    ? WORKLOADS.filter(({ name }) => named.workloads.includes(name))
-    : drawWorkloads(seed, focus, operators)
+  const operators = drawOperators(seed, focus)
+  return drawCase(seed, drawWorkloads(seed, focus, operators), operators, changes)
+}
+
+/** Draws only the cluster and the faults, so the case stays the same when `mixed` gains a workload or an operator. */
+export function drawMixedWith(seed: number, parts: MixParts, changes: Partial<Workload> = {}): Case {
+  const workloads = WORKLOADS.filter(({ name }) => parts.workloads.includes(name))
+  const operators = OPERATORS.filter(({ name }) => parts.operators.includes(name))
+  return drawCase(seed, workloads, operators, changes)
+}
+
+function drawCase(
+  seed: number,
+  workloads: readonly MixedWorkload[],
+  operators: readonly MixedOperator[],
+  changes: Partial<Workload>,
+): Case {
   const { servers, dataServers, mayJoin, ...shape } = drawShape(seed, workloads, operators)
   const workload: Workload = {
     servers,
@@ -75,9 +85,6 @@ export function drawMixed(seed: number, changes: Partial<Workload> = {}): Case {
   return { seed, workload, plan: drawFaults(seed, workload, without) }
 }
 
-const drawable = <T extends MixedWorkload | MixedOperator>(seed: number, all: readonly T[]): readonly T[] =>
-  all.filter(({ skipsLowSeeds }) => seed >= LOW_SEEDS || skipsLowSeeds !== true)
-
 /** A weighted random order. Source: Efraimidis and Spirakis, "Weighted random sampling with a reservoir" (2006). */
 function shuffled<T extends MixedWorkload | MixedOperator>(seed: number, purpose: string, all: readonly T[]): T[] {
   const rankOf = ({ name, weight = 1 }: T): number => drawsOf(seed, purpose, name).fraction(0) ** (1 / weight)
@@ -92,20 +99,19 @@ const canOverlap = ({ cannotOverlap }: MixedOperator, { name }: MixedWorkload): 
 
 /** In a block of seeds each operator has one turn, and in a cycle of blocks it meets each workload. */
 function focusOf(seed: number): Focus {
-  const [allOperators, allWorkloads] = [drawable(seed, OPERATORS), drawable(seed, WORKLOADS)]
-  const block = Math.floor(seed / allOperators.length)
-  const blocksPerCycle = Math.ceil(allWorkloads.length / FOCUS_WORKLOADS)
+  const block = Math.floor(seed / OPERATORS.length)
+  const blocksPerCycle = Math.ceil(WORKLOADS.length / FOCUS_WORKLOADS)
   const cycle = Math.floor(block / blocksPerCycle)
-  const operator = shuffled(block, 'focus operator', allOperators)[seed % allOperators.length] as MixedOperator
+  const operator = shuffled(block, 'focus operator', OPERATORS)[seed % OPERATORS.length] as MixedOperator
   const first = (block % blocksPerCycle) * FOCUS_WORKLOADS
-  const workloads = shuffled(cycle, `focus of ${operator.name}`, allWorkloads).slice(first, first + FOCUS_WORKLOADS)
+  const workloads = shuffled(cycle, `focus of ${operator.name}`, WORKLOADS).slice(first, first + FOCUS_WORKLOADS)
   return { operator, workloads: workloads.filter((workload) => canOverlap(operator, workload)) }
 }
 
 function drawOperators(seed: number, focus: Focus): readonly MixedOperator[] {
   const excludes = (one: MixedOperator, other: MixedOperator): boolean => one.excludes?.includes(other.name) === true
   const drawn = [focus.operator]
-  for (const next of shuffled(seed, 'mix operator', drawable(seed, OPERATORS))) {
+  for (const next of shuffled(seed, 'mix operator', OPERATORS)) {
     const isExcluded = drawn.some((one) => one === next || excludes(one, next) || excludes(next, one))
     if (!isExcluded && focus.workloads.every((workload) => canOverlap(next, workload))) drawn.push(next)
   }
@@ -113,8 +119,8 @@ function drawOperators(seed: number, focus: Focus): readonly MixedOperator[] {
 }
 
 function drawWorkloads(seed: number, focus: Focus, operators: readonly MixedOperator[]): readonly MixedWorkload[] {
-  const possible = [...focus.workloads, ...shuffled(seed, 'mix workload', drawable(seed, WORKLOADS))].filter(
-    (workload) => operators.every((operator) => canOverlap(operator, workload)),
+  const possible = [...focus.workloads, ...shuffled(seed, 'mix workload', WORKLOADS)].filter((workload) =>
+    operators.every((operator) => canOverlap(operator, workload)),
   )
   const needed = new Set([
     ...focus.workloads,

@@ -21,7 +21,6 @@ type Model = { acknowledged: string | undefined; readonly interrupted: Set<strin
 export const LEAD: MixedOperator = {
   name: 'zones',
   rounds: 3,
-  skipsLowSeeds: true,
   server: { zones: ZONES },
   // `default` has no leader zone.
   shape: (drawn) => ({ ...drawn, sharesDefault: false }),

@@ -13,8 +13,6 @@ export interface MixedOperator {
   readonly name: string
   /** How often it is drawn, relative to the others. Default: 1. */
   readonly weight?: number
-  /** Seeds below `LOW_SEEDS` do not draw it, so that those recorded for mutants keep their cases. */
-  readonly skipsLowSeeds?: true
   /** How often it acts in a run. Default: 1. */
   readonly rounds?: number
   /** Every run of it has one of these workloads. */

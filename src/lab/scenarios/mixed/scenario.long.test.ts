@@ -7,12 +7,13 @@ import type { Case } from '../../index.ts'
 import { causeOf, createFilm, formatReproducer, pairCoverageOf, parseReproducer, shrink } from '../../index.ts'
 import { inPart } from '../../problems.ts'
 import { DAY_MS } from '../s3-lifecycle.ts'
-import { LOW_SEEDS } from './draw.ts'
+import { drawMixedWith } from './draw.ts'
 import { COMPACT } from './operator-compaction.ts'
-import type { OperatorStage } from './operator.ts'
+import type { MixedOperator, OperatorStage } from './operator.ts'
 import { overlapsOf } from './pairs.ts'
 import { MIXED, serverOptionsOf } from './scenario.ts'
 import { OPERATORS } from './operators.ts'
+import type { MixedWorkload } from './workload.ts'
 import { WORKLOADS } from './workloads.ts'
 
 const saved = (given: Case): string =>
@@ -21,7 +22,7 @@ const saved = (given: Case): string =>
 // Whether a drawn pair also overlaps is known only from its run, and shown by a campaign.
 test('each cycle of seeds draws every possible pair, and no impossible one', () => {
   const cycle = OPERATORS.length * Math.ceil(WORKLOADS.length / 2)
-  for (const first of [0, 1, 9_999_999].map((later) => cycle * (Math.ceil(LOW_SEEDS / cycle) + later))) {
+  for (const first of [0, cycle, 9_999_999 * cycle]) {
     const drawn = Array.from({ length: cycle }, (_, i) => {
       const { workloads, operators } = MIXED.draw(first + i).workload.mix ?? assert.fail()
       return { overlaps: workloads.flatMap((workload) => operators.map((operator) => `${workload}+${operator}`)) }
@@ -29,6 +30,20 @@ test('each cycle of seeds draws every possible pair, and no impossible one', () 
     for (const { workload, operator, runs, impossible } of pairCoverageOf(drawn))
       assert.equal(runs > 0, impossible === undefined, `${workload} with ${operator}: ${runs} seeds from ${first}`)
   }
+})
+
+test('a new workload or operator changes no case whose parts are named', (t) => {
+  const seeds = Array.from({ length: 50 }, (_, i) => i + 1)
+  const parts = { workloads: ['config', 'lease'], operators: ['undo', 'drain'] }
+  const named = (): readonly Case[] => seeds.map((seed) => drawMixedWith(seed, parts))
+  const drawn = (): readonly Case[] => seeds.map((seed) => MIXED.draw(seed))
+  const before = { named: named(), drawn: drawn() }
+  const [workloads, operators] = [WORKLOADS as MixedWorkload[], OPERATORS as MixedOperator[]]
+  workloads.unshift({ name: 'new', start: () => assert.fail() })
+  operators.unshift({ name: 'new', start: () => assert.fail() })
+  t.after(() => void [workloads.shift(), operators.shift()])
+  assert.deepEqual(named(), before.named)
+  assert.notDeepEqual(drawn(), before.drawn)
 })
 
 test('servers get the options that a workload draws for each seed', () => {

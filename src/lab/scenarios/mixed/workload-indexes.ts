@@ -128,7 +128,6 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
 
 export const INDEXES: MixedWorkload = {
   name: TEMPLATE.name,
-  skipsLowSeeds: true,
   start(stage, { clients }) {
     const hooks = startTemplate(TEMPLATE, stage, clients, TEMPLATE.name)
     return {

@@ -28,7 +28,6 @@ type State = {
 
 export const LEASE_READS: MixedWorkload = {
   name: NAME,
-  skipsLowSeeds: true,
   // They stop or advance a monotonic clock. Drift stays within the bound.
   withoutFaults: ['clock-leap', 'clock-freeze', 'unaware-leader', 'rivals'],
   start: (stage, { clients, probes }) =>

@@ -32,7 +32,6 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
 
 export const AUDIT_LOG: MixedWorkload = {
   name: TEMPLATE.name,
-  skipsLowSeeds: true,
   start(stage) {
     const hooks = startTemplate(TEMPLATE, stage, 1, TEMPLATE.name)
     return { ...hooks, checkRestored: async (restored) => auditRestored(hooks.state, restored) }

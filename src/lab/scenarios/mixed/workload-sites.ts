@@ -10,7 +10,6 @@ const TEMPLATE = linkedSites({ earthReplicas: 3, marsServers: 1, firstAtMars: 30
 export const LINKED_SITES: MixedWorkload = {
   name: TEMPLATE.name,
   data: { kind: 'available', name: SITE_SPACE },
-  skipsLowSeeds: true,
   server: TEMPLATE.server ?? {},
   start: (stage, { clients }) => ({
     ...startTemplate(TEMPLATE, stage, clients, TEMPLATE.name),

@@ -13,7 +13,6 @@ const TIMEOUT_MS = 30_000
 
 export const RUNS: MixedWorkload = {
   name: STEPS.name,
-  skipsLowSeeds: true,
   start(stage, { clients, mix }) {
     const { state, ...hooks } = startTemplate({ ...STEPS, prepare: writeDecoys }, stage, clients, STEPS.name)
     let restored = 0

@@ -24,8 +24,6 @@ export interface MixedWorkload {
   readonly data?: DataSet
   /** How often it is drawn, relative to the others. Default: 1. */
   readonly weight?: number
-  /** Seeds below `LOW_SEEDS` do not draw it, so that those recorded for mutants keep their cases. */
-  readonly skipsLowSeeds?: true
   /** Its checker reads the history from the first revision, so the servers must retain all of it. */
   readonly needsHistory?: true
   /** Its `settle` moves the clocks, and so waits until all other workloads have settled. */
