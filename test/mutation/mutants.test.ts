@@ -60,6 +60,13 @@ test('the mutants of mixed, and no others, name workloads and operators that exi
   }
 })
 
+test('no mutant names a test of the bundles, which could fail only because its build has none', () => {
+  assert.deepEqual(
+    MUTANTS.filter((mutant) => mutant.test?.file.startsWith('test/packaging/')).map(({ name }) => name),
+    [],
+  )
+})
+
 test('no mutant expects a check by its former name, which no problem has', () => {
   const checks = MUTANTS.flatMap((mutant) => (mutant.test === undefined ? [mutant.check] : []))
   assert.deepEqual(

@@ -76,8 +76,11 @@ export const WORKER = 'src/cli/lab/lab-worker.js'
 const besides = (file: string, name: string): string => file.replace(/\.ts$/, `.mutant-${name}.ts`)
 const compiled = (file: string): string => file.replace(/\.ts$/, '.js')
 
-/** What a copy shares with the checkout. */
-const LINKED = ['node_modules', 'package.json'] as const
+/** What a copy shares with the checkout. Tests of the manual read their programs from it. */
+const LINKED = ['node_modules', 'package.json', 'README.md', 'docs', 'examples'] as const
+
+/** Matches the path of an ES bundle in `exports`, and the name that it shares with its module. */
+const BUNDLED_ENTRY_POINT = /"\.\/(dist\/(?!src\/)\w+\/([\w-]+\.js))"/g
 
 /** A temporary copy of the checkout, which is safe to modify. */
 type Copy = { readonly folder: string; readonly remove: () => void }
@@ -91,12 +94,25 @@ function openCopy(root: string, withBuild: boolean): Copy {
     for (const name of LINKED) symlinkSync(join(root, name), join(folder, name))
     // Skip source maps, type declarations, and the lock files and file lists of builds or test runs in progress.
     const isRun = (path: string): boolean => !/\.(?:map|d\.ts|lock)$|\/groups-[^/]*$/.test(path)
-    if (withBuild) cpSync(join(root, 'dist'), join(folder, 'dist'), { recursive: true, filter: isRun })
+    if (withBuild) {
+      cpSync(join(root, 'dist'), join(folder, 'dist'), { recursive: true, filter: isRun })
+      unbundleEntryPoints(folder)
+    }
     return { folder, remove }
   } catch (error) {
     remove()
     throw error
   }
+}
+
+/**
+ * Makes the package's entry points re-export the modules, because no mutant reaches a bundle. Being files, they also
+ * serve the threads and processes that a test starts.
+ */
+function unbundleEntryPoints(folder: string): void {
+  const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { readonly exports: object }
+  for (const [, bundle = '', name] of JSON.stringify(exports).matchAll(BUNDLED_ENTRY_POINT))
+    writeFileSync(join(folder, bundle), `export * from '../src/${name}'\n`)
 }
 
 /** Compiles all mutants in a temporary copy of the checkout. If `emits` is false, type-checks them instead. */

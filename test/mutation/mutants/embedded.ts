@@ -9,6 +9,21 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   ...HOT_RELOAD_MUTANTS,
   ...OPEN_MUTANTS,
   {
+    name: 'server-thread-has-no-console',
+    bug: 'a server in a worker thread does not get the console’s files',
+    edits: [
+      {
+        file: 'src/server/embedded/node/server-thread.ts',
+        text: 'readPageFiles(import.meta.url)',
+        replacement: 'undefined',
+      },
+    ],
+    test: {
+      file: 'test/integration/embedded-console.long.test.ts',
+      name: 'an application serves the console from its server’s thread',
+    },
+  },
+  {
     name: 'founding-is-forgotten',
     bug: 'a new cluster whose servers restart early stays at feature level 0',
     edits: [
