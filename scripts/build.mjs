@@ -9,6 +9,7 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beAlone } from './alone.mjs'
 import { bundle, COMPACT } from './bundle.mjs'
+import { ALL_DECLARATIONS, shipDeclarations } from './declarations.mjs'
 import { declareTracedFiles } from './traced-files.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -51,7 +52,11 @@ function isWhole() {
   return ['src', 'test', 'bench', 'examples'].every((folder) =>
     readdirSync(join(root, folder), { recursive: folder !== 'examples', encoding: 'utf8' })
       .filter((file) => /(?<!\.d)\.ts$/.test(file))
-      .every((file) => existsSync(join(dist, folder, file.replace(/ts$/, 'js')))),
+      .every(
+        (file) =>
+          existsSync(join(dist, folder, file.replace(/ts$/, 'js'))) &&
+          existsSync(join(ALL_DECLARATIONS, folder, file.replace(/ts$/, 'd.ts'))),
+      ),
   )
 }
 
@@ -135,6 +140,21 @@ function buildCommonJs(buildSync) {
   writeFileSync(join(dist, THREAD_SHIM), "import '../lib/server-thread.js'\n")
 }
 
+/** The ES modules of the `browser` condition. */
+async function buildForBrowsers(build) {
+  await build({
+    entryPoints: ['edge-web.ts', 'proof.ts'].map((name) => join(root, 'src', name)),
+    outdir: join(dist, 'web'),
+    bundle: true,
+    splitting: true,
+    platform: 'browser',
+    format: 'esm',
+    target: 'es2022',
+    packages: 'external',
+    logLevel: 'warning',
+  })
+}
+
 /** The page that every server serves at `/console/`, and those of `skein up --breakable` and `skein demo train`. */
 async function buildConsole(build) {
   for (const [from, to] of [
@@ -184,7 +204,8 @@ rmSync(stamp, { force: true })
 if (existsSync(dist)) {
   for (const file of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const source = file.replace(/\.(d\.ts|js\.map|js)$/, '.ts')
-    if (source !== file && file !== THREAD_SHIM && !existsSync(join(root, source))) rmSync(join(dist, file))
+    if (source === file || file === THREAD_SHIM) continue
+    if (!existsSync(join(root, source.replace(/^declarations[\\/]/, '')))) rmSync(join(dist, file))
   }
 }
 // Stamp with the start time, so that sources edited during the build count as changed.
@@ -194,7 +215,9 @@ const notes = join(dist, '.tsbuildinfo')
 if (process.argv.includes('--force') || !isWhole()) rmSync(notes, { force: true })
 // Type checking takes three times as long as compiling, and is left to `npm run typecheck`.
 const options = ['-p', join(root, 'tsconfig.json'), '--noCheck', '--incremental', '--tsBuildInfoFile', notes]
-const { status } = spawnSync(process.execPath, [tsc, ...options], { stdio: 'inherit' })
+const { status } = spawnSync(process.execPath, [tsc, ...options, '--declarationDir', ALL_DECLARATIONS], {
+  stdio: 'inherit',
+})
 if (status === 0) {
   const { build, buildSync } = await import('esbuild')
   // The pages of `skein lab show` and `skein lab run` are self-contained, with one bundled script each.
@@ -214,9 +237,11 @@ if (status === 0) {
     jsx: 'automatic',
     jsxImportSource: 'preact',
   })
+  shipDeclarations()
   relaxStepTypes()
   await buildConsole(build)
   buildCommonJs(buildSync)
+  await buildForBrowsers(build)
   await bundle(build)
   declareTracedFiles(root)
   mkdirSync(dist, { recursive: true })

@@ -3,7 +3,7 @@
 // mutants use the modules in `dist/src`.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const src = join(root, 'src')
@@ -20,13 +20,18 @@ const ENTRY_POINTS = [
   'lab.ts',
   'proof.ts',
   'cli/main.ts',
-  // The code that starts a thread looks for its file beside itself.
+  'cli/lab/lab-worker.ts',
+  // The code that starts a thread or a watchdog looks for its file beside itself.
+  'cli/follow/guard-process.ts',
+  'ops/node/tree-watchdog.ts',
   'server/embedded/node/server-thread.ts',
   'platform/world/node/password-thread.ts',
 ]
 
-/** Only the CLI loads these. They locate programs and assets in `dist/src` by their own URL. */
-const KEEPS_ITS_URL = /^src\/(?:cli|lab\/real|ops\/node)\//
+/** Only the CLI loads these. They locate the command, assets and the checkout by their own URL in `dist/src`. */
+const KEEPS_ITS_URL = /^src\/(?:cli\/(?:lab|up)|lab\/real)\//
+/** It hashes the modules, which the package does not have, so the bundles get its result. */
+const BUILD_ID = 'src/cli/lab/build-id.ts'
 /**
  * The application's thread needs a few functions of these modules. Elsewhere barrels stay, because they keep the chunks
  * few.
@@ -80,9 +85,14 @@ function bypassBarrels(file, text) {
   })
 }
 
-function loadModule({ path }) {
+async function constantBuildId() {
+  const { buildOf } = await import(pathToFileURL(join(root, 'dist', BUILD_ID.replace(/ts$/, 'js'))).href)
+  return `export const buildOf = () => '${buildOf()}'`
+}
+
+async function loadModule({ path }) {
   const name = pathFrom(root, path)
-  let text = readFileSync(path, 'utf8')
+  let text = name === BUILD_ID ? await constantBuildId() : readFileSync(path, 'utf8')
   if (BYPASSES_BARRELS.test(name)) text = bypassBarrels(path, text)
   if (KEEPS_ITS_URL.test(name)) text = text.replaceAll('import.meta.url', `new URL('../${name}', import.meta.url).href`)
   // Only a legal comment survives minification.

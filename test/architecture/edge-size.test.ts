@@ -9,7 +9,7 @@ import { repository } from './sources.ts'
 const MAX_BYTES = 23_000
 
 test('a device in a browser has less than 23 kB with gzip', async () => {
-  const resolveDir = join(repository(), 'dist', 'src')
+  const resolveDir = join(repository(), 'dist', 'web')
   const { outputFiles } = await build({
     stdin: { contents: "export { openEdge } from './edge-web.js'", resolveDir },
     bundle: true,

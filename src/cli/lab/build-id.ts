@@ -1,6 +1,6 @@
 /**
  * Computes the build id: a hash of all code that runs in a simulation, because a run replays exactly only on the build
- * that recorded it. A checkout and an installed package give the same id.
+ * that recorded it. The bundles contain it as a constant, so a checkout and an installed package give the same id.
  */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'

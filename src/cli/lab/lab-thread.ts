@@ -1,4 +1,5 @@
 /** A worker thread that runs simulations one at a time, and can be terminated if one hangs. */
+import { existsSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { type Started, starvedMs } from './cpu-starvation.ts'
 import { THREAD_LIMITS, tuneForSimulations } from './v8-tuning.ts'
@@ -23,8 +24,14 @@ export interface LabThread {
   close(): void
 }
 
+/** A checkout runs the modules, whose stack traces name source files. The package has only the bundles. */
+function ownWorker(): string {
+  const module = new URL('./lab-worker.js', import.meta.url)
+  return (existsSync(module) ? module : new URL('../../../lib/lab-worker.js', import.meta.url)).href
+}
+
 /** `build` is the URL of the worker's entry script. Mutation testing passes one from a mutated build. */
-export function openLabThread(build: string = new URL('./lab-worker.js', import.meta.url).href): LabThread {
+export function openLabThread(build: string = ownWorker()): LabThread {
   let worker: Worker | undefined
   let schedule: string | undefined
   let onResult: ((result: Result) => void) | undefined
