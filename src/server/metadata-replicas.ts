@@ -54,10 +54,14 @@ export function manageMetadataReplicas(
       if (request.name !== OBJECT_METADATA_SPACE || request.copies !== DEFAULT_REPLICAS) return resize()
       const untilMs = Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
       const pin = { compare: [], success: [putOp(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
-      return store.commit(pin, { untilMs, frees: true }, (pinned) =>
-        // If the metadata space does not exist, let the resize report that.
-        pinned.ok || pinned.error.code === 'InvalidAccessKeyId' ? resize() : done(err(failureOf(pinned.error))),
-      )
+      return store.exists(untilMs, (exists) => {
+        if (!exists.ok) return done(err(failureOf(exists.error)))
+        // The resize reports that the space is missing.
+        if (!exists.value) return resize()
+        return store.commit(pin, { untilMs, frees: true }, (pinned) =>
+          pinned.ok ? resize() : done(err(failureOf(pinned.error))),
+        )
+      })
     },
   }
 }

@@ -84,7 +84,7 @@ export function startObjectStorage(
   // Use the cluster's clock, so one skewed server cannot affect upload expiry, signature checks or object dates.
   const clusterClockWorld: World = { ...world, clock: server.clock }
   const token = spaces.serverToken
-  const store = createStore({ world, calls, token })
+  const store = createStore({ world, calls, token, hasSpace: spaces.hasObjectMetadataSpace })
   // A dedicated connection pool, so that blob transfers never delay other calls.
   const pool = createPool(world, options, server.keys.signing, supportsChecksums)
   const leads = (): boolean => {
@@ -118,6 +118,7 @@ export function startObjectStorage(
     world: clusterClockWorld,
     clockReadings: server.tokenClock.readings,
     store,
+    hasStorage: store.exists,
     blobs: blobStorage.blobs,
     packBlobs: blobStorage.packBlobs,
     quota,

@@ -142,6 +142,11 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
    * write.
    */
   createObjectMetadataSpace(deadlineMs: number, done: Done<void>): void
+  /**
+   * Whether the object metadata space exists. It is never deleted, so only `false` takes a linearizable read of the
+   * catalogue. Errors: those of that read.
+   */
+  hasObjectMetadataSpace(deadlineMs: number, done: Done<boolean>): void
   /** The members that can host replicas, with their addresses if known. */
   servers(): readonly AddressedServer[]
   /**
@@ -308,6 +313,7 @@ export function createSpaces(
         )
       })
     },
+    hasObjectMetadataSpace: (deadlineMs, done) => hasObjectMetadataSpace(context, copies, limit(deadlineMs), done),
     planReplicas: createReplicaPlanner(member, rebalancer),
     servers: () => rebalancer.sites().map((site) => Object.assign({ address: directory.addressOf(site.server) }, site)),
     ...createServerTokens(member),
@@ -383,6 +389,22 @@ function locate(
     type: 'elsewhere',
     servers: Array.from(new Set(servers)).flatMap((server) => member.directory.addressOf(server) ?? []),
   }
+}
+
+function hasObjectMetadataSpace(
+  context: SpacesContext,
+  copies: Pick<ReplicaReconciler, 'get' | 'isDamaged'>,
+  deadlineMs: number,
+  done: Done<boolean>,
+): void {
+  const { home } = context
+  const isKnown = (isHomeLeaderless: boolean): boolean =>
+    locate(context, copies, OBJECT_METADATA_SPACE, isHomeLeaderless).type !== 'unknown'
+  if (isKnown(home.status().leader === undefined)) return done(ok(true))
+  return home.linearizable(deadlineMs, (barrier) => {
+    if (isKnown(!barrier.ok)) return done(ok(true))
+    return done(barrier.ok ? ok(false) : barrier)
+  })
 }
 
 export function unknownSpace(name: string, names: readonly string[]): ReturnType<typeof failure> {

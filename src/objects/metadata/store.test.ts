@@ -32,7 +32,7 @@ test('a write is not retried after its client disconnects', async (t) => {
     stream: () => assert.fail(),
     watch: () => assert.fail(),
   }
-  const store = createStore({ world, calls, token: () => '' })
+  const store = createStore({ world, calls, token: () => '', hasSpace: () => assert.fail() })
   const untilMs = world.clock.monotonicMs() + 60_000
   const code = await new Promise((resolve) =>
     store.commit(NOTHING, { untilMs, isCancelled: () => isDisconnected }, (result) =>

@@ -19,7 +19,7 @@ import {
   type Failure,
 } from '../../platform/base/index.ts'
 import { createSessions, type SessionSlot } from '../../client/rpc/index.ts'
-import type { InnerCalls } from '../../api/etcd/index.ts'
+import { toStatus, type InnerCalls } from '../../api/etcd/index.ts'
 import { decodeGrpcMessage, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
@@ -74,6 +74,8 @@ export type SpaceStore<Trouble = StoreError> = {
 }
 
 export type MetadataStore = SpaceStore & {
+  /** Whether the space exists. A cluster creates it on first use, and never deletes it. */
+  readonly exists: (untilMs: number, done: Done<boolean, StoreError>) => void
   /** Calls back with the space's generation id, which changes if the space is recreated. */
   readonly generation: (untilMs: number, done: Done<bigint, StoreError>) => void
 }
@@ -83,9 +85,11 @@ export type StoreContext = {
   readonly calls: InnerCalls
   /** Returns the auth token that identifies this server as a cluster member. */
   readonly token: () => string
+  /** Reads from the catalogue whether the space exists. */
+  readonly hasSpace: (untilMs: number, done: Done<boolean>) => void
 }
 
-export function createStore({ world, calls, token }: StoreContext): MetadataStore {
+export function createStore({ world, calls, token, hasSpace }: StoreContext): MetadataStore {
   const sessions = createSessions(world)
   /** The object metadata space's generation and a Raft log position, from which session ids are derived. */
   let server: DescribeResponse | undefined
@@ -173,6 +177,10 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
   }
 
   const store: MetadataStore = {
+    exists: (untilMs, done) =>
+      withRetries<boolean>({ untilMs }, done, (onResponse, failed) =>
+        hasSpace(untilMs, (found) => (found.ok ? onResponse(found.value) : failed(toStatus(found.error)))),
+      ),
     generation: (untilMs, done) =>
       describe({ untilMs }, (response) => done(response.ok ? ok(response.value.clusterId) : response)),
     read: (ranges, untilMs, done) =>
@@ -228,6 +236,7 @@ function reasonOf({ metadata, message }: GrpcStatus): string {
 
 export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   const code = codeOf(status)
+  // No access key can exist without the space. A caller that has another response for this case calls `exists` first.
   if (code === 'space-unknown') return problem('InvalidAccessKeyId', PHRASE.noObjectStorage)
   if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded')

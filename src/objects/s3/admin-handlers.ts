@@ -40,6 +40,8 @@ export type HandlersContext = {
   readonly store: Store
   /** Creates the object metadata space if it does not exist. */
   readonly prepare: (untilMs: number, done: (result: Result<void>) => void) => void
+  /** Whether the object metadata space exists. Without it, there are no buckets, access keys or objects. */
+  readonly hasStorage: (untilMs: number, done: Done<boolean, S3Error>) => void
   readonly secretOf: (id: string) => string
   readonly users: S3Users
 }
@@ -71,11 +73,11 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
   return new Map([
     [OBJECT_PATHS.createBucket, handler(createBucket, true)],
     [OBJECT_PATHS.deleteBucket, handler(deleteBucket, false)],
-    [OBJECT_PATHS.listBuckets, handler(listBuckets, false)],
-    [OBJECT_PATHS.listRestoring, handler(listRestoring, false)],
+    [OBJECT_PATHS.listBuckets, handler(emptyWithoutStorage(listBuckets), false)],
+    [OBJECT_PATHS.listRestoring, handler(emptyWithoutStorage(listRestoring), false)],
     [OBJECT_PATHS.createKey, handler(createKey, true)],
     [OBJECT_PATHS.deleteKey, handler(deleteKey, false)],
-    [OBJECT_PATHS.listKeys, handler(listAllKeys, false)],
+    [OBJECT_PATHS.listKeys, handler(emptyWithoutStorage(listAllKeys), false)],
     [OBJECT_PATHS.allow, handler(allow, false)],
     [OBJECT_PATHS.listUsers, handler(listUsers, false)],
   ])
@@ -106,6 +108,14 @@ const ENTRY: ObjectAdminEntry = {
   ...NO_COUNTS,
 }
 
+const emptyWithoutStorage =
+  (list: AdminOperation): AdminOperation =>
+  (context, adminCall, done) =>
+    context.hasStorage(adminCall.untilMs, (exists) => {
+      if (!exists.ok) return done(err(failureOf(exists.error)))
+      return exists.value ? list(context, adminCall, done) : done(ok([]))
+    })
+
 const createBucket: AdminOperation = ({ world: { clock }, store }, { name, untilMs }, done) =>
   addBucket({ clock, store }, { bucket: name, untilMs }, emptyResult(done))
 
@@ -114,7 +124,6 @@ const deleteBucket: AdminOperation = ({ store }, { name, untilMs }, done) =>
 
 const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done) => {
   const respond = (buckets: Result<readonly Bucket[], S3Error>): void => {
-    // Before the first bucket or access key, the object metadata space may not exist.
     if (!buckets.ok || buckets.value.length === 0) return done(listed(buckets, () => []))
     return store.read([countsRange, prefixRange(POLICIES)], untilMs, (responses) => {
       if (!responses.ok) return done(err(failureOf(responses.error)))
@@ -249,13 +258,11 @@ const emptyResult =
   (result: Result<void, S3Error>): void =>
     done(result.ok ? ok([]) : err(failureOf(result.error)))
 
-/** Treats a missing object metadata space (no bucket or access key created yet) as an empty list. */
 function listed<T>(
   result: Result<readonly T[], S3Error>,
   entriesOf: (item: T) => readonly ObjectAdminEntry[],
 ): Result<readonly ObjectAdminEntry[]> {
-  if (result.ok) return ok(result.value.flatMap(entriesOf))
-  return result.error.code === 'InvalidAccessKeyId' ? ok([]) : err(failureOf(result.error))
+  return result.ok ? ok(result.value.flatMap(entriesOf)) : err(failureOf(result.error))
 }
 
 /**

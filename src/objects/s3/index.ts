@@ -83,7 +83,7 @@ export type S3Context = {
   readonly hasTls: boolean
 } & Pick<OperationContext, 'pageRecords'> &
   FormsFeature &
-  Pick<BackupRpcContext, 'confirmPins' | 'needPublicAccess'> &
+  Pick<BackupRpcContext, 'confirmPins' | 'needPublicAccess' | 'hasStorage'> &
   Pick<CheckObjectsContext, 'inspect' | 'nameCopies' | 'missingNameCopies' | 'refresh'>
 
 export type S3Api = {
@@ -136,7 +136,7 @@ export function createS3Api(context: S3Context): S3Api {
     unary: new Map([
       ...handlersForUsers.map(([path, handler]) => [path, withCallerNumber(users, handler)] as const),
       ...backupHandlers({ ...context, dayMs }),
-      ...publicAccessHandlers(operationContext),
+      ...publicAccessHandlers(operationContext, context.hasStorage),
       [OBJECT_PATHS.quota, quotaHandler(context.quota)],
       [OBJECT_PATHS.check, checkHandler(context)],
     ]),

@@ -91,6 +91,7 @@ export class Service extends FakeEnvironment {
       counts: this.counts,
       onRefusedUpload: (code) => void this.refusedUploads.push(code),
       prepare: (_untilMs, done) => done(this.unless('prepare')),
+      hasStorage: (_untilMs, done) => done(ok(true)),
       users: this.fileUsers,
       needVersions: (_untilMs, done) => done(this.unless('versions')),
       needPublicAccess: (_untilMs, done) => done(this.unless('publicAccess')),

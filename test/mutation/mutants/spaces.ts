@@ -373,6 +373,21 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'space-unconfirmed-has-no-buckets',
+    bug: 'a server that cannot confirm its catalogue concludes that the cluster has no objects',
+    edits: [
+      {
+        file: 'src/objects/s3/admin-handlers.ts',
+        text: 'if (!exists.ok) return done(err(failureOf(exists.error)))',
+        replacement: 'if (!exists.ok) return done(ok([]))',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/admin-handlers.test.ts',
+      name: 'a listing is empty only if the catalogue has no metadata space, whatever the store reports',
+    },
+  },
+  {
     name: 'space-hidden-from-skewed-server',
     bug: 'a server whose token has expired concludes that the cluster has no objects',
     edits: [

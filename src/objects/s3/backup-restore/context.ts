@@ -6,7 +6,7 @@ import type { S3Users } from '../authorization.ts'
 import type { HandlersContext } from '../admin-handlers.ts'
 import type { Store } from '../store.ts'
 
-export type BackupRpcContext = Pick<HandlersContext, 'prepare'> & {
+export type BackupRpcContext = Pick<HandlersContext, 'prepare' | 'hasStorage'> & {
   readonly world: World
   readonly store: Store
   readonly blobs: Blobs

@@ -39,7 +39,7 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
     const request = PIN_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     return withPins(call, () =>
-      changePin(store, request.value, untilOf(call), (changed) =>
+      changePin(context, request.value, untilOf(call), (changed) =>
         changed.ok ? call.respond([PIN_RESPONSE.encode(changed.value)]) : call.fail(toStatus(changed.error)),
       ),
     )

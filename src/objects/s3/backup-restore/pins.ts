@@ -8,6 +8,7 @@ import { deleteOp, exists, pinKey, putOp, range, rangesOf, rangeOp, unchanged } 
 import type { PinResponse } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
 import type { Store } from '../store.ts'
+import type { BackupRpcContext } from './context.ts'
 
 const NONE: PinResponse = { revision: 0 }
 
@@ -15,7 +16,7 @@ const NONE: PinResponse = { revision: 0 }
 export const isRandomId = (name: string): boolean => /^[0-9a-f]{32}$/.test(name)
 
 export function changePin(
-  store: Store,
+  { store, hasStorage }: Pick<BackupRpcContext, 'store' | 'hasStorage'>,
   { id, act }: { readonly id: string; readonly act: string },
   untilMs: number,
   done: Done<PinResponse>,
@@ -23,18 +24,11 @@ export function changePin(
   const key = pinKey(id)
   if (!isRandomId(id))
     return done(err(failure('invalid-request', `the id of a backup pin must be 32 hex digits, not ${excerpt(id)}`)))
-  if (act === 'begin') {
-    // Idempotent: a retry finds the pin created by the first attempt.
-    const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
-    return store.commit(request, { untilMs, frees: true }, (created) => {
-      if (created.ok) {
-        const [found] = rangesOf(created.value).flatMap(({ kvs }) => kvs)
-        return done(ok({ revision: found?.createRevision ?? created.value.header?.revision ?? 0 }))
-      }
-      // `InvalidAccessKeyId` here means that the object metadata space does not exist yet, so there is nothing to pin.
-      return done(created.error.code === 'InvalidAccessKeyId' ? ok(NONE) : err(failureOf(created.error)))
+  if (act === 'begin')
+    return hasStorage(untilMs, (storage) => {
+      if (!storage.ok) return done(err(failureOf(storage.error)))
+      return storage.value ? createPin(store, key, untilMs, done) : done(ok(NONE))
     })
-  }
   const isEnd = act === 'end'
   if (!isEnd && act !== 'renew')
     return done(
@@ -45,6 +39,16 @@ export function changePin(
     if (!changed.ok) return done(err(failureOf(changed.error)))
     const { succeeded, header } = changed.value
     return done(ok(succeeded ? { revision: header?.revision ?? 0 } : NONE))
+  })
+}
+
+/** Idempotent: a retry finds the pin created by the first attempt. */
+function createPin(store: Store, key: Uint8Array, untilMs: number, done: Done<PinResponse>): void {
+  const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
+  store.commit(request, { untilMs, frees: true }, (created) => {
+    if (!created.ok) return done(err(failureOf(created.error)))
+    const [found] = rangesOf(created.value).flatMap(({ kvs }) => kvs)
+    return done(ok({ revision: found?.createRevision ?? created.value.header?.revision ?? 0 }))
   })
 }
 
