@@ -153,6 +153,31 @@ clusterTest('a deletion that has timed out still frees the name', {}, async (it)
   await spaces.create('orders', { timeoutMs: 200 })
 })
 
+/** Crashes the deleting server during its fence, which waits for a server that stays down. */
+async function checkCollected(it: ClusterTest, crashes: 'leader' | 'follower'): Promise<void> {
+  const { leader, home } = await withLease(it)
+  const deleter = crashes === 'leader' ? home : it.cluster.servers.find((one) => one !== leader && one !== home)
+  assert.ok(deleter)
+  leader.crash()
+  await assert.rejects(clientAt(it, deleter).spaces.delete('orders', { timeoutMs: 200 }))
+  deleter.crash({ silent: false })
+  deleter.start()
+  await it.simulation.sleep(5 * LEASE_MS)
+  assert.equal(it.count('deletion-unconfirmed'), 0, 'a deletion has time to finish its own fence')
+  await it.simulation.sleep(10 * LEASE_MS)
+  assert.equal(it.count('deletion-unconfirmed', { space: 'orders', server: leader.name }), 1)
+  // A tombstone would make this wait for a lease.
+  await clientAt(it, await it.leader()).spaces.create('orders', { timeoutMs: LEASE_MS / 4 })
+}
+
+clusterTest('the leader collects the tombstone of an interrupted deletion', {}, async (it) =>
+  checkCollected(it, 'follower'),
+)
+
+clusterTest('a new leader collects the tombstone that its predecessor has left', {}, async (it) =>
+  checkCollected(it, 'leader'),
+)
+
 clusterTest('calls that are resent during a fence get a definite result', {}, async (it) => {
   const { leader } = await withLease(it)
   leader.crash({ silent: false })

@@ -1,7 +1,7 @@
 /**
  * Fences a deleted space's replicas, then removes its tombstone. Otherwise a server with a stale catalogue could still
  * accept writes for it, and an isolated leader serve lease reads, after a new space has taken the name. Every deletion
- * or creation of that name runs the fence, so it needs no recovery after a crash.
+ * or creation of that name runs the fence. If none follows an interrupted deletion, `tombstone-collector.ts` does.
  *
  * A server that has applied the deletion routes no call to its replica and drops its Raft messages, so it renews no
  * leader lease. Servers that do not confirm this are waited out for one lease. If they hold a quorum they keep serving:
@@ -25,7 +25,11 @@ export function awaitFenced(context: SpacesContext, name: string, deadlineMs: nu
     if (tombstone === undefined) return done(barrier)
     // A client resends a slow call to another server, and takes a rejection for final only if both respond together.
     const isFenced = (): boolean => home.tombstoneOf(name)?.number !== tombstone.number
-    return fence(context, tombstone.servers, isFenced, () => {
+    return fence(context, tombstone.servers, isFenced, (unconfirmed) => {
+      for (const id of isFenced() ? [] : unconfirmed) {
+        const fields = { space: name, number: tombstone.number, server: member.directory.nameOf(id), member: id }
+        member.world.diagnostics.log('warn', 'deletion-unconfirmed', fields)
+      }
       const bytes = encodeSpaceChange({ type: 'fenced', name, number: tombstone.number })
       // Outlives the call's deadline, or callers with a timeout shorter than the lease would never free the name.
       const untilMs = member.world.clock.monotonicMs() + member.settings.requestTimeoutMs
@@ -49,7 +53,12 @@ export function afterFence<T>(context: SpacesContext, name: string, deadlineMs: 
 }
 
 /** Calls `done` when all other servers have confirmed, one lease after the last that did, or once `isFenced`. */
-function fence(context: SpacesContext, servers: readonly MemberId[], isFenced: () => boolean, done: () => void): void {
+function fence(
+  context: SpacesContext,
+  servers: readonly MemberId[],
+  isFenced: () => boolean,
+  done: (unconfirmed: ReadonlySet<MemberId>) => void,
+): void {
   const { self, world, settings, directory, tasks } = context.member
   const { clock } = world
   const leaseMs = spaceElectionTimeoutMs(settings)
@@ -68,7 +77,7 @@ function fence(context: SpacesContext, servers: readonly MemberId[], isFenced: (
   const step = (ended: StepDone): void => {
     if (unconfirmed.size > 0 && clock.monotonicMs() < leaseExpiresMs && !isFenced()) return ended()
     task.end()
-    return done()
+    return done(unconfirmed)
   }
   const task = tasks.begin({ name: 'fence-deletion', everyMs: POLL_MS, step })
 }

@@ -54,6 +54,7 @@ import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
 import { readLogTails } from './log-tails.ts'
 import { objectUptime } from './uptimes.ts'
+import { createTombstoneCollector } from './tombstone-collector.ts'
 import { startVoteRequest, type VoteRequest } from './vote-request.ts'
 
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
@@ -222,11 +223,13 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     for (const task of [healing, partners, marking, identifying, voteRequest]) task.wake()
   }
   startSizer(context, { sites: rebalancer.sites, load: () => balancer.view() })
+  const collector = createTombstoneCollector(context)
   const onSpaces = (): void => {
     partners.wake()
     reconciler.reconcile()
     rebalancer.wake()
     availableMoves.wake()
+    collector.wake()
     served.changed()
   }
   listener.begin({
@@ -236,6 +239,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     onLeader() {
       api.onLeader()
       identifying.wake()
+      collector.wake()
     },
     onMembers,
     onHomeLost: partners.wake,

@@ -46,6 +46,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     clusterIdentity: () => applier.catalogue.identity,
     rootPasswordHashOf: (space) => applier.catalogue.rootPasswordHashOf(space),
     tombstoneOf: (name) => applier.catalogue.tombstoneOf(name),
+    tombstoneNames: () => applier.catalogue.tombstoneNames(),
     isReserved: (space) => applier.catalogue.isReserved(space),
     permissionsIn: (space) => applier.catalogue.permissionsIn(space),
     get userNumbers() {

@@ -325,6 +325,8 @@ export interface Replica {
   isReserved(space: GroupId): boolean
   /** Set from a space's deletion until its replicas are fenced. */
   tombstoneOf(name: string): Tombstone | undefined
+  /** The names that tombstones hold, by the number of the deleted space. */
+  tombstoneNames(): ReadonlyMap<GroupId, string>
   /** Permissions of the `default` space's users on an available (CRDT) space. Root needs none. */
   permissionsIn(space: GroupId): UserPermissions
   /** Numeric ids of the users of `default`. A snapshot install replaces this object, so do not keep it across turns. */

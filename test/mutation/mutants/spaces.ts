@@ -373,6 +373,36 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'deletion-tombstone-left-by-new-leader',
+    bug: 'a new home leader does not look for the tombstones of interrupted deletions',
+    edits: [
+      {
+        file: 'src/cluster/spaces/server.ts',
+        text: 'identifying.wake()\n      collector.wake()',
+        replacement: 'identifying.wake()',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/deletion-fence.test.ts',
+      name: 'a new leader collects the tombstone that its predecessor has left',
+    },
+  },
+  {
+    name: 'deletion-tombstone-left-by-leader',
+    bug: 'the home leader looks for tombstones only when it is elected',
+    edits: [
+      {
+        file: 'src/cluster/spaces/server.ts',
+        text: 'availableMoves.wake()\n    collector.wake()',
+        replacement: 'availableMoves.wake()',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/deletion-fence.test.ts',
+      name: 'the leader collects the tombstone of an interrupted deletion',
+    },
+  },
+  {
     name: 'space-unconfirmed-has-no-buckets',
     bug: 'a server that cannot confirm its catalogue concludes that the cluster has no objects',
     edits: [

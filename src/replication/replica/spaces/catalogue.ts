@@ -80,6 +80,7 @@ export interface Catalogue {
    */
   isReserved(space: GroupId): boolean
   readonly tombstoneOf: Tombstones['get']
+  readonly tombstoneNames: Tombstones['names']
 }
 
 export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
@@ -198,6 +199,7 @@ export function openCatalogue(
     rootPasswordHashOf: (number) => loadRoot(engine, space, number),
     isReserved: (number) => engine.get(numberKey(space, 'spaceReserved', number)) !== undefined,
     tombstoneOf: tombstones.get,
+    tombstoneNames: tombstones.names,
     permissionsIn: (number) => permissions.of(number),
     userNumbers,
     forgetUser(user, writer) {
