@@ -18,6 +18,7 @@ import { createMarginInvariant } from './invariants/failure-margin.ts'
 import { trackBlobReferences, type BlobReferences } from './invariants/blob-references.ts'
 import { createPackInvariant, type PackCounts } from './invariants/packs.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
+import { trackDeletedSpaces, type DeletedSpaces } from './invariants/deleted-spaces.ts'
 import { countTargets, trackHomeState } from './invariants/home-state.ts'
 import { allObservers } from './sim/run-observer.ts'
 import {
@@ -74,6 +75,8 @@ export interface SimCluster {
   readonly feed: Pick<MetadataFeedInvariants, 'updates' | 'promoted' | 'isCurrent'> | undefined
   /** The space records of the server with the highest applied index. */
   catalogue(): readonly SpaceRecord[]
+  /** @internal Ground truth about the deletions of spaces. */
+  readonly deletedSpaces: DeletedSpaces
   /** @internal Ground truth about whether a placement group has a replica on the server. */
   hasBlobReplicas(server: MemberId): boolean
   /** @internal What the packer and the sweep have committed so far. */
@@ -123,8 +126,7 @@ export function createSimCluster(
   }
   const raftInvariants = createRaftInvariants(report)
   const { engine = engineOf(simulation) } = options
-  const margins = createMarginInvariant(report, trackLostFiles(servers))
-  const home = trackHomeState(report, margins.onHomeState)
+  const { home, margins, deleted } = observeHome(report, servers)
   const objects = observeObjects(report, (space) => isObjectMetadata(home.current().spaces, space))
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
@@ -201,7 +203,7 @@ export function createSimCluster(
       }
     },
     listen(name, world) {
-      const observedWorld = spaceInvariants.listen(name, holders.listen(name, world))
+      const observedWorld = spaceInvariants.listen(name, holders.listen(name, deleted.listen(name, world)))
       return withAlarms(name, observedWorld, simulation.process(name).disk, report)
     },
   }
@@ -230,6 +232,7 @@ export function createSimCluster(
     isFoundingShard: () => spaceInvariants.isFoundingShard(),
     strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
     catalogue: () => home.current().spaces,
+    deletedSpaces: deleted.facts,
     hasBlobReplicas: margins.hasBlobReplicas,
     ...objects.facts,
     ableServers: () => countTargets(home.current()),
@@ -284,6 +287,13 @@ function leaderOf(servers: readonly SimServer[]): SimServer | undefined {
 
 const isObjectMetadata = (spaces: readonly SpaceRecord[], space: number): boolean =>
   spaces.some(({ number, name }) => number === space && name === OBJECT_METADATA_SPACE)
+
+function observeHome(report: (problem: string) => void, servers: readonly SimServer[]) {
+  const margins = createMarginInvariant(report, trackLostFiles(servers))
+  const deleted = trackDeletedSpaces(servers)
+  const home = trackHomeState(report, [margins.onHomeState, deleted.onHomeState])
+  return { home, margins, deleted }
+}
 
 function observeObjects(report: (problem: string) => void, holdsObjects: (space: GroupId) => boolean) {
   const packs = createPackInvariant(report, holdsObjects)

@@ -36,6 +36,7 @@ const LIVENESS: ReadonlySet<string> = new Set([
   'repairs',
   'replica-removal',
   'scaling',
+  'tombstones',
   // Locks, queues and rate limits.
   'job-late',
   'job-stuck',

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
 import { createMarginInvariant } from './failure-margin.ts'
+import { NO_HOME_STATE } from './home-state.ts'
 
 const IDS = [1n, 2n, 3n].map((id) => memberId(id))
 
@@ -18,6 +19,7 @@ function problemsAfter(...steps: readonly Step[]): readonly string[] {
   for (const { replicas, version, wanted = 3, drained = 0 } of [{ replicas: 3, version: 1 }, ...steps]) {
     const copies = IDS.slice(0, replicas).map((id) => ({ id, server: id, state: 'stays', reason: 'created' }) as const)
     invariant.onHomeState({
+      ...NO_HOME_STATE,
       spaces: [{ number: groupId(2), name: 'carts', kind: 'available', version, wanted, copies, founders: [] }],
       members: IDS.map((id) => ({
         id,
@@ -27,7 +29,6 @@ function problemsAfter(...steps: readonly Step[]): readonly string[] {
         replaces: undefined,
       })),
       drained: new Set(IDS.slice(IDS.length - drained)),
-      removed: new Set(),
     })
   }
   return problems

@@ -1,6 +1,6 @@
 /** Ground truth about members and spaces: the home group's state on the server with the highest applied index. */
 import { spaceId, type MemberId } from '../../platform/base/index.ts'
-import type { SpaceRecord } from '../../protocol/wire/index.ts'
+import type { ClusterIdentity, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Config } from '../../raft/index.ts'
 import { createMembers, openCatalogue, type MemberView, type ReplicaObserver } from '../../replication/replica/index.ts'
 import { checkSlots } from './slots.ts'
@@ -12,9 +12,21 @@ export type HomeState = {
   readonly members: readonly Pick<MemberView, 'id' | 'role' | 'instance' | 'leaves' | 'replaces'>[]
   readonly drained: ReadonlySet<MemberId>
   readonly removed: ReadonlySet<MemberId>
+  readonly level: number
+  readonly identity: ClusterIdentity | undefined
+  /** The names that tombstones of deleted spaces hold. */
+  readonly tombstones: readonly string[]
 }
 
-export const NO_HOME_STATE: HomeState = { spaces: [], members: [], drained: new Set(), removed: new Set() }
+export const NO_HOME_STATE: HomeState = {
+  spaces: [],
+  members: [],
+  drained: new Set(),
+  removed: new Set(),
+  level: 0,
+  identity: undefined,
+  tombstones: [],
+}
 
 export interface HomeStateTracker {
   /** Returns a home group observer for one incarnation of a server. */
@@ -25,7 +37,7 @@ export interface HomeStateTracker {
 
 export function trackHomeState(
   report: (problem: string) => void,
-  onChange: (state: HomeState) => void,
+  listeners: readonly ((state: HomeState) => void)[],
 ): HomeStateTracker {
   let newestIndex = 0
   let state = NO_HOME_STATE
@@ -44,9 +56,19 @@ export function trackHomeState(
           for (const problem of checkSlots(catalogue, engine, config)) report(problem)
           const members = createMembers(HOME)
           members.load(engine, config)
-          const { spaces, drained } = catalogue
-          state = { spaces, drained, members: members.membership.members, removed: members.removed }
-          onChange(state)
+          const { spaces, drained, identity } = catalogue
+          const { removed, membership } = members
+          const tombstones = Array.from(catalogue.tombstoneNames().values())
+          state = {
+            spaces,
+            drained,
+            members: membership.members,
+            removed,
+            level: config.level ?? 0,
+            identity,
+            tombstones,
+          }
+          for (const onChange of listeners) onChange(state)
         },
       }
     },

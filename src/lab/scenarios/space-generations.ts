@@ -1,11 +1,12 @@
 /**
  * Workload in which one client repeatedly creates, uses, moves and deletes a space. Each generation must start empty
  * and keep its acknowledged writes. A lagging server may answer for the previous generation; its cluster id reveals
- * that, and the response is ignored.
+ * that, and `space-fence.ts` checks whether it may.
  */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { isUnknownOutcome, type OperationContext } from './scenario-template.ts'
+import type { FenceChecker } from './space-fence.ts'
 
 const KEY = 'value'
 const MAX_REPLICAS = 4
@@ -18,7 +19,7 @@ export interface SpaceGenerations {
   readonly problems: readonly string[]
 }
 
-export function createSpaceGenerations(name: string): SpaceGenerations {
+export function createSpaceGenerations(name: string, fence: FenceChecker): SpaceGenerations {
   const problems: string[] = []
   /** Writes with an unknown outcome. They may take effect at any time, even in a later generation. */
   const open = new Set<string>()
@@ -31,7 +32,9 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
 
   const create = async (client: Client, copies: number): Promise<void> => {
     // An earlier attempt with an unknown outcome may already have created the space.
-    const made = await client.spaces.create(name, { copies }).catch(except('space-exists'))
+    const made = await fence
+      .fencing(name, async () => client.spaces.create(name, { copies }))
+      .catch(except('space-exists'))
     const known = made ?? (await client.spaces.list()).find((space) => space.name === name)
     stage = 'present'
     acknowledged = undefined
@@ -41,17 +44,18 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
   const remove = async (client: Client): Promise<void> => {
     stage = 'ending'
     try {
-      await client.spaces.delete(name).catch(except('space-unknown'))
+      await fence.fencing(name, async () => client.spaces.delete(name).catch(except('space-unknown')))
     } catch (error) {
       if (isUnknownOutcome(error)) mayVanish = true
       throw error
     }
     stage = 'absent'
+    fence.probe(name, ['lease read', 'write'])
   }
 
   const put = async (client: Client, value: string): Promise<void> => {
     try {
-      const { header } = await client.space(name).put(KEY, value)
+      const { header } = await fence.checked(name, 'write', async () => client.space(name).put(KEY, value))
       if (header?.clusterId === generation) acknowledged = value
     } catch (error) {
       if (isUnknownOutcome(error)) open.add(value)
@@ -60,9 +64,8 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
   }
 
   const get = async (client: Client, isMended = false): Promise<void> => {
-    const { header, kvs } = await client
-      .space(name)
-      .range({ key: utf8(KEY) })
+    const { header, kvs } = await fence
+      .checked(name, 'read', async () => client.space(name).range({ key: utf8(KEY) }))
       .catch((error: unknown) => {
         throw recorded(error)
       })
@@ -98,6 +101,8 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
       if (stage === 'ending' || fraction(1) < 0.15) return remove(client)
       if (fraction(1) < 0.25) return move(client, integer)
       if (fraction(1) < 0.35) return void (await client.spaces.resize(name, 1 + integer(0, MAX_REPLICAS)))
+      // A leader asks for a lease only after a lease read.
+      if (fraction(4) < 0.3) fence.probe(name, ['lease read'])
       return fraction(2) < 0.5 ? put(client, id) : get(client)
     },
     async settle(client) {
@@ -110,7 +115,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
 }
 
 /** Returns a catch handler that ignores errors with this code. */
-function except(code: string): (error: unknown) => undefined {
+export function except(code: string): (error: unknown) => undefined {
   return (error) => {
     if (error instanceof SkeinError && error.code === code) return undefined
     throw error

@@ -373,6 +373,48 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'deletion-fences-majority-only',
+    bug: 'a deletion returns once most servers have confirmed it, although another one may hold the lease',
+    edits: [
+      {
+        file: 'src/cluster/spaces/deletion-fence.ts',
+        text: 'unconfirmed.size > 0',
+        replacement: 'unconfirmed.size > servers.length / 2',
+      },
+    ],
+    scenario: 'spaces',
+    check: 'space-fence',
+    seeds: 3,
+  },
+  {
+    name: 'deletion-skips-sole-replica',
+    bug: 'a deletion does not wait for the server of a space with one replica, which still takes writes',
+    edits: [
+      {
+        file: 'src/cluster/spaces/deletion-fence.ts',
+        text: 'server !== self',
+        replacement: 'server !== self && servers.length > 1',
+      },
+    ],
+    scenario: 'spaces',
+    check: 'space-fence',
+    seeds: 3,
+  },
+  {
+    name: 'deletion-tombstone-not-collected',
+    bug: 'the collector never finds a tombstone old enough',
+    edits: [
+      {
+        file: 'src/cluster/spaces/tombstone-collector.ts',
+        text: 'if (due.has(number))',
+        replacement: 'if (due.has(number) && due.size === 0)',
+      },
+    ],
+    scenario: 'spaces',
+    check: 'tombstones',
+    seeds: 3,
+  },
+  {
     name: 'deletion-tombstone-left-by-new-leader',
     bug: 'a new home leader does not look for the tombstones of interrupted deletions',
     edits: [
