@@ -1,0 +1,65 @@
+/** Checks the key locks against a queue in which a holder waits for each earlier one that it conflicts with. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkCases } from '../../../platform/base/cases.testkit.ts'
+import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { keyStateOf, LockHolder, type KeyLocks } from './key-locks.ts'
+
+const NAMES = ['a', 'b', 'c']
+
+type Request = {
+  readonly holder: LockHolder
+  readonly shared: readonly string[]
+  readonly exclusive: readonly string[]
+  readonly ahead: readonly Request[]
+  isGranted: boolean
+  isReleased: boolean
+}
+
+const blocks = ({ exclusive }: Pick<Request, 'exclusive'>, other: Pick<Request, 'shared' | 'exclusive'>): boolean =>
+  exclusive.some((name) => other.shared.includes(name) || other.exclusive.includes(name))
+
+/** One that gives up keeps its place until its turn. */
+const isDue = ({ ahead }: Request): boolean => ahead.every((earlier) => earlier.isReleased && earlier.isGranted)
+
+test('locks are granted in order, as soon as no earlier request conflicts', async () => {
+  await checkCases({ word: 'key-locks', count: 60 }, async (dice) => {
+    const all: KeyLocks = new Map()
+    const requests: Request[] = []
+    const acquire = (): void => {
+      const wanted = { shared: dice.subset(NAMES), exclusive: dice.subset(NAMES, 0.25) }
+      const ahead = requests.filter((earlier) => blocks(earlier, wanted) || blocks(wanted, earlier))
+      const holder = new LockHolder(all, manualClock())
+      const acquired = holder.acquire(wanted.shared, new Set(wanted.exclusive))
+      const request = { ...wanted, holder, ahead, isGranted: acquired === undefined, isReleased: false }
+      assert.equal(request.isGranted, isDue(request), 'free locks cost no wait')
+      void acquired?.then(() => (request.isGranted = true))
+      requests.push(request)
+    }
+    for (let moves = 0; moves < 20; moves++) {
+      const open = requests.filter(({ isReleased }) => !isReleased)
+      if (open.length === 0 || dice.chance(0.55)) acquire()
+      else Object.assign(dice.pick(...open), { isReleased: true }).holder.release()
+      await yieldMacrotask()
+      for (const request of requests) assert.equal(request.isGranted, isDue(request))
+    }
+    for (const { holder } of requests) holder.close()
+    assert.equal(all.size, 0)
+  })
+})
+
+test('the holders of a key share its newest state, until one has a conflict', async () => {
+  await checkCases({ word: 'key-locks', count: 30 }, (dice) => {
+    const all: KeyLocks = new Map()
+    const holders = dice.list(2, 3, () => new LockHolder(all, manualClock()))
+    for (const holder of holders) holder.track('a')
+    let newest: number | undefined
+    for (const revision of dice.list(10, 10, () => dice.between(0, 9))) {
+      if (revision === 0) dice.pick(...holders).forget()
+      else dice.pick(...holders).learn('a', keyStateOf(new Uint8Array(1), undefined, revision))
+      newest = revision === 0 ? undefined : Math.max(newest ?? 0, revision)
+      for (const holder of holders) assert.equal(holder.latest('a')?.revision, newest)
+    }
+  })
+})
