@@ -82,7 +82,7 @@ async function removeUnstarted(client: Client, id: bigint, name: string): Promis
 }
 
 /** Does nothing if the former member is gone and its replacement is announced, as after an interrupted attempt. */
-async function replaceNamesake(client: Client, name: string, url: string): Promise<void> {
+export async function replaceNamesake(client: Client, name: string, url: string): Promise<void> {
   const members = await withoutDiscardedSuccessor(client, name, url)
   const former = members.find((member) => member.name === name && member.leaves !== true)
   if (former === undefined && members.some(({ peerUrls }) => peerUrls.includes(url))) return

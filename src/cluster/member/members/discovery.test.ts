@@ -1,0 +1,149 @@
+/** Whom a server asks for their cluster, and what it does about their responses, in random situations. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
+import { clusterId, type MemberId } from '../../../platform/base/index.ts'
+import type { MemberState } from '../member.ts'
+import { PeerDiscovery } from './discovery.ts'
+import { memberIdOf } from './identity.ts'
+
+const CLUSTER = clusterId(1n)
+const word = 'members/discovery'
+
+function drawPeer(dice: Dice, name: string, mayBeFounder: boolean) {
+  const isFounder = mayBeFounder && dice.chance(0.6)
+  const isRemoved = isFounder && dice.chance(0.15)
+  const isMember = !isRemoved && (isFounder || dice.chance(0.3))
+  const isUp = isMember && dice.chance(0.5)
+  const listedIn = dice.pick('cluster', 'cluster', 'join', 'neither')
+  // The option `cluster` overrides the address at which a founder began.
+  const foundedAt = listedIn === 'cluster' && dice.chance(0.3) ? `old-${name}:1` : `${name}:1`
+  const role = isFounder ? 'voter' : dice.pick('voter', 'data', 'optional')
+  const isMissing = isFounder && !isRemoved && !isUp && dice.chance(0.6)
+  const id = memberIdOf(CLUSTER, name)
+  return { name, id, address: `${name}:1`, foundedAt, listedIn, role, isFounder, isRemoved, isMember, isUp, isMissing }
+}
+
+function drawServer(dice: Dice) {
+  const joined = dice.chance(0.25)
+  const peers = dice.list(1, 3, (i) => drawPeer(dice, `peer-${i}`, !joined))
+  const appliedIndex = dice.pick(0, 1, 3)
+  const status = { revision: dice.pick(1, 1, 2), appliedIndex, lastIndex: appliedIndex + dice.pick(0, 0, 1, 2) }
+  const it = { joined, peers, status, isEmbedded: dice.chance(0.3), level: dice.pick(0, 0, 0, 1) }
+  const effects: string[] = []
+  const self = { name: 'self', id: memberIdOf(CLUSTER, 'self'), address: 'self:1' }
+  const members = peers.filter(({ isMember }) => isMember)
+  const peerOf = (id: MemberId) => peers.find((peer) => peer.id === id)
+  const member = {
+    self: self.id,
+    isLeaving: false,
+    settings: {
+      ...self,
+      join: [self, ...peers.filter(({ listedIn }) => listedIn === 'join')].map(({ address }) => address),
+    },
+    options: { ...it, cluster: [self, ...peers.filter(({ listedIn }) => listedIn === 'cluster')] },
+    levels: { current: it.level, isClusterNew: () => false },
+    homeReplica: () => ({ status: () => status }),
+    links: { isUp: (id: MemberId) => peerOf(id)?.isUp === true },
+    identity: {
+      current: {
+        joined,
+        cluster: CLUSTER,
+        bootstrap: [
+          self,
+          ...peers.flatMap(({ isFounder, id, name, foundedAt }) => (isFounder ? { id, name, address: foundedAt } : [])),
+        ],
+        peers: new Set(members.filter(({ isMissing }) => !isMissing).map(({ id }) => id)),
+      },
+      change: (change: object, saved: () => void) => (effects.push(Object.keys(change).join()), saved()),
+    },
+    directory: {
+      own: self,
+      peers: members.map(({ id }) => id),
+      names: new Map([self, ...members].map(({ id, name }) => [id, name])),
+      homeServers: () => members.filter(({ role }) => role !== 'data'),
+      hasDataServers: () => members.some(({ role }) => role === 'data'),
+      knows: (id: MemberId) => id === self.id || peerOf(id)?.isMember === true || peerOf(id)?.isRemoved === true,
+      isRemoved: (id: MemberId) => peerOf(id)?.isRemoved,
+      isOptional: (id: MemberId) => peerOf(id)?.role === 'optional',
+      roleOf: (id: MemberId) => peerOf(id)?.role,
+      lastAddressOf: (id: MemberId) => peerOf(id)?.address,
+      admitGuest: () => effects.push('guest'),
+      learnAddresses: () => effects.push('address'),
+    },
+    world: { diagnostics: { log() {} }, endOfTurn() {} },
+    onEvent: ({ type }: { type: string }) => effects.push(type),
+  }
+  const isBlankFounder = !joined && it.level === 0 && status.revision === 1
+  const facts = { isBlankFounder, isUnconfirmed: it.isEmbedded && isBlankFounder, isAlone: members.length === 0 }
+  return { ...it, ...facts, effects, discovery: new PeerDiscovery(() => member as unknown as MemberState) }
+}
+
+test('a server that may be a second cluster asks its peers before it is ready, or votes while empty', async () => {
+  await checkCases({ word, count: 800 }, (dice) => {
+    const { discovery, peers, joined, isBlankFounder, isUnconfirmed, isAlone } = drawServer(dice)
+    const missesFounder = peers.some(({ isMissing }) => isMissing)
+    const mustAsk = missesFounder || isAlone || isUnconfirmed
+    const added = peers.filter((peer) => !joined && peer.listedIn === 'cluster' && !peer.isMember && !peer.isRemoved)
+    const isCutOff = peers.some(({ isMember, isUp, role }) => isMember && !isUp && role === 'voter')
+    const asked = peers
+      .filter((peer) => peer.listedIn !== 'neither' || (isUnconfirmed ? peer.isFounder : peer.isMissing))
+      .filter(({ isUp }) => isUnconfirmed || (!isUp && (mustAsk || isCutOff || added.length > 0)))
+    assert.deepEqual(
+      discovery.notJoined(),
+      added.map(({ name }) => name),
+    )
+    assert.deepEqual(
+      discovery.addresses().toSorted(),
+      asked.map(({ address }) => address),
+    )
+    assert.equal(discovery.problem() !== undefined, mustAsk)
+    assert.equal(discovery.mayVote(), !(isBlankFounder && missesFounder))
+    discovery.onAsked([])
+    assert.deepEqual([discovery.problem(), discovery.mayVote()], [undefined, true])
+  })
+})
+
+function checkResponses(dice: Dice, reach: Reach): void {
+  const { discovery, peers, status, effects, isBlankFounder, isAlone } = drawServer(dice)
+  // The first entry only lists the founders. A later one may be a write, until it is applied.
+  const mayHaveWrites = !isBlankFounder || (status.lastIndex > status.appliedIndex && status.lastIndex > 1)
+  const [problems, warned] = [new Set<string>(), new Set<string>()]
+  discovery.onAsked([])
+  for (let responses = 0; responses < 6; responses++) {
+    const { id, address, isMissing, isUp, isMember, isRemoved } = dice.pick(...peers)
+    const [kind, hasSameKey, appliedIndex] = [
+      dice.pick('silent', 'ours', 'other', 'other'),
+      dice.chance(0.7),
+      dice.pick(0, 1, 2),
+    ]
+    const server = { clusterId: kind === 'ours' ? CLUSTER : 2n, memberId: id, appliedIndex, hasSameKey }
+    discovery.onResponse(address, kind === 'silent' ? undefined : server)
+
+    const hasElected = kind === 'other' && appliedIndex === 2
+    if (hasElected && !mayHaveWrites) {
+      reach('stops')
+      return assert.deepEqual([effects, discovery.addresses()], [['isAbandoned', 'removed'], []])
+    }
+    const isFound = kind === 'ours' && hasSameKey && !isUp
+    const isOutdated = isFound && isAlone && !isMember && !isRemoved
+    const isSplit = hasElected && isMissing && hasSameKey
+    const expected = { guest: isOutdated, address: isFound, warning: kind === 'other' && !warned.has(address) }
+    assert.deepEqual(
+      effects.splice(0),
+      Object.entries(expected).flatMap(([effect, occurs]) => (occurs ? effect : [])),
+    )
+    if (kind === 'other') warned.add(address)
+    if (isOutdated || isSplit) reach(isSplit ? 'split' : 'outdated')
+    problems[isOutdated || isSplit ? 'add' : 'delete'](address)
+    const stillAsked = dice.subset(peers, 0.9).map((peer) => peer.address)
+    discovery.onAsked(stillAsked)
+    for (const one of problems) if (!stillAsked.includes(one)) problems.delete(one)
+    assert.equal(discovery.problem() !== undefined, problems.size > 0)
+  }
+  return undefined
+}
+
+test('only an empty founder stops for another cluster, and a server is unready while the evidence lasts', async () => {
+  await checkCases({ word, count: 600, reaches: ['stops', 'split', 'outdated'] }, checkResponses)
+})
