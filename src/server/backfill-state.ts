@@ -1,5 +1,5 @@
 /** Whether the replicas that are still missing keep a new server unready (pure). `backfill.ts` polls it. */
-import { SERVER_DEFAULTS } from '../platform/base/index.ts'
+import { invariant, SERVER_DEFAULTS } from '../platform/base/index.ts'
 import type { DataRisk } from './data-risks.ts'
 
 /** `stuck`: a reachable server has the data, which does not move. `sourceless`: none has it. */
@@ -41,6 +41,8 @@ export function nextBackfill(
   // A release lets the platform discard the next disk, which may be the source of stuck data.
   const isReleased = phase === 'sourceless' && (nowMs - sinceMs >= patienceMs || state.type === 'released')
   if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
+  const hasSource = pending.some(({ repair }) => repair !== 'no-source')
+  invariant(!hasSource, 'released-data-has-no-source')
   const only = before?.only !== undefined && pending.some(isUnknownBlobs) ? before.only : new Set(pending.map(keyOf))
   return { type: 'released', phase, sinceMs, pending, only }
 }

@@ -5,6 +5,7 @@
  * These are FIFO read-write locks in the client's memory. A transaction queues for all of its keys at once, so they
  * cannot deadlock. They are only an optimisation: the compares of the commit decide, so a lock may be released at any time.
  */
+import { invariant } from '../../../platform/base/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { breakStreak, extendStreak, newStreak, type Streak } from '../streaks.ts'
@@ -96,6 +97,8 @@ export class LockHolder {
 
   /** Queues for the locks. Returns undefined if they were free. */
   acquire(shared: Iterable<string>, exclusive: ReadonlySet<string>): Promise<unknown> | undefined {
+    // A second request would queue behind the first, which could no longer be released.
+    invariant(!this.isHolding(), 'key-locks-requested-once')
     const written = Array.from(exclusive, (name) => this.#lockOf(name))
     const read = [...shared].filter((name) => !exclusive.has(name)).map((name) => this.#lockOf(name))
     const locks = [...written, ...read]

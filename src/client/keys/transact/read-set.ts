@@ -1,5 +1,5 @@
 /** The reads of one run: it makes them at one revision, and turns them into the compares of the commit. */
-import { compareBytes, EMPTY, latin1, SkeinError } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, invariant, latin1, SkeinError } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, type Compare, type KeyValue } from '../../../protocol/etcd/index.ts'
 import { keyAfter, type Interval } from '../../bytes.ts'
 import type { CallOptions } from '../../rpc/index.ts'
@@ -152,7 +152,9 @@ export class ReadSet {
     this.#prefetched ??= this.#read(Array.from(keys.values(), (state) => state.key)).then(
       (states) => new Map(states.map((state) => [latin1(state.key), state])),
     )
-    return (await this.#prefetched).get(name) as KeyState
+    const state = (await this.#prefetched).get(name)
+    invariant(state !== undefined, 'hinted-key-is-prefetched')
+    return state
   }
 
   #check(interval: Interval): void {

@@ -2,7 +2,7 @@
  * The operations of one run. A transaction may change a key only once, so puts and deletes are reduced to their net effect,
  * which the run's reads see. Other operations are opaque: the server decides what they write.
  */
-import { compareBytes, EMPTY, excerpt, latin1, refuse, text } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, excerpt, invariant, latin1, refuse, text } from '../../../platform/base/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import { keyAfter, type Interval } from '../../bytes.ts'
 import { keepingTtl, type ExpiringPut } from '../expiring-puts.ts'
@@ -83,6 +83,7 @@ export class WriteBuffer {
   }
 
   operations(space: string): readonly Operation<unknown>[] {
+    invariant(this.#order.size >= this.keys.size, 'buffered-write-has-a-place')
     const operationOf = (request: RequestOp): Operation<unknown> => ({ space, request, read: () => undefined })
     return [
       ...this.#deletedRanges.flatMap((range) => this.#aroundPuts(range)).map(operationOf),

@@ -2,7 +2,7 @@
  * `job.map`. The children share an id prefix, and every way in which a job ends deletes its `about/ID`. So the parent
  * waits until none is left under that prefix. The last child wakes it, and a poll covers children that could not.
  */
-import { crc32, messageOf, refuse, utf8 } from '../../../platform/base/index.ts'
+import { crc32, invariant, messageOf, refuse, utf8 } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { prefixEnd } from '../../bytes.ts'
@@ -119,6 +119,8 @@ async function pushChildren<T>(execution: Execution, mapping: Mapping<T>): Promi
     pushed += pushes.length
     await journal.write(name, { ...record, state: 'waiting', children: { ...children, pushed } }, pushes)
   }
+  // A child that was never pushed would pass for a cancelled one.
+  invariant(pushed === children.count, 'map-pushes-each-child')
   return { ...children, pushed }
 }
 

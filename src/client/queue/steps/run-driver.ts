@@ -1,5 +1,5 @@
 /** Drives the run of one attempt: turns the handler's calls, timers and answers into events, and carries out the effects. */
-import { failure, handleRejection, SkeinError } from '../../../platform/base/index.ts'
+import { failure, handleRejection, invariant, SkeinError } from '../../../platform/base/index.ts'
 import { bindContext, type Timer } from '../../../platform/world/index.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { Ending } from '../worker/attempt.ts'
@@ -378,8 +378,9 @@ export class RunDriver {
   #deliver(name: string): void {
     const step = this.#pending.get(name) as PendingStep
     const { state, result, failures, order = this.#tentativeOrders.get(name) } = this.#journal.get(name) as StepRecord
+    invariant(order !== undefined, 'delivered-outcome-has-an-order')
     this.#pending.delete(name)
-    this.#journal.replay.onDelivered(name, order as number)
+    this.#journal.replay.onDelivered(name, order)
     this.#checks.onDelivered(step.kind, this.#state.calls)
     this.#linger()
     if (state === 'failed' && !isDecision(step)) step.reject(new StepError(name, failures?.at(-1) ?? {}))

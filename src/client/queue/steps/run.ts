@@ -12,6 +12,7 @@
  * it delivers the oldest outcome, or else starts the queued calls, or else permits one commit, or else suspends a run
  * whose calls all wait. So a race has ended its losers before any of them can commit.
  */
+import { invariant } from '../../../platform/base/index.ts'
 import type { Comparison } from '../../keys/transaction.ts'
 import type { Completion, Ending } from '../worker/attempt.ts'
 import { isDecision, type StepKind } from './format.ts'
@@ -155,10 +156,12 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
     case 'turn':
       return status.type === 'open' ? onTurn(state, event.expected) : [state]
     case 'confirmed':
+      invariant(state.confirming > 0, 'confirmation-was-requested')
       return [{ ...state, confirming: state.confirming - 1 }]
     case 'held':
       return [{ ...state, holds: state.holds + 1 }]
     case 'released':
+      invariant(state.holds > 0, 'released-run-was-held')
       return [{ ...state, holds: state.holds - 1 }]
     case 'stopping':
       return [{ ...state, isStopping: true }]

@@ -1,5 +1,5 @@
 /** Runs a transaction function whose commit is a checkpoint, and tells the function's errors from the store's. */
-import { SkeinError } from '../../../platform/base/index.ts'
+import { invariant, SkeinError } from '../../../platform/base/index.ts'
 import type { Proposal } from '../../keys/transact/store.ts'
 import { transact } from '../../keys/transact/transact.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
@@ -54,7 +54,8 @@ export async function transactStep<V>(
     if (signal.aborted) throw new Withheld()
     try {
       const result = await transact(attempt.session.transactions, guarded, undefined, commitOrExit)
-      return { type: 'committed', written: written as StepCommit, result }
+      invariant(written !== undefined, 'step-transaction-has-a-checkpoint')
+      return { type: 'committed', written, result }
     } catch (error) {
       if (error instanceof Exit) return error.outcome
       const mayPass = error instanceof SkeinError && (error.retryable || error.code === 'contended')

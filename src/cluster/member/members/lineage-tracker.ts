@@ -1,5 +1,5 @@
 /** Makes, announces and remembers lineage marks, and stops a server whose directory is outdated. See `lineage.ts`. */
-import { EMPTY, LEVELS, ok, protocolOf, type Done, type MemberId } from '../../../platform/base/index.ts'
+import { EMPTY, invariant, LEVELS, ok, protocolOf, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { LINEAGE_MARK, type Lineage, type LineageMark, type StoredLineage } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
@@ -153,6 +153,8 @@ export class LineageTracker implements MemberLineage {
     const mark = { instance, incarnation, processId: contact.processId, sequence: ++this.#sequence }
     const last = { mark, atMs: world.clock.monotonicMs(), logBatches: storage.log.stats().batches }
     this.#lineage = withMark(this.#lineage, mark)
+    // Otherwise its peers would refuse this directory at the next start.
+    invariant(!lacksMark(this.#lineage, instance, mark), 'lineage-has-its-own-mark')
     this.#saver.request((saved) => {
       // A mark that a crash can lose would make the restart look like a rollback.
       if (!saved.ok) return done(saved)
