@@ -39,6 +39,7 @@ import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { CONFLICT_MUTANTS } from './mutants/conflicts.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
+import { MODEL_MUTANTS } from './mutants/models.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
@@ -88,6 +89,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...QUEUE_MUTANTS,
   ...WORKER_MUTANTS,
   ...TRANSACT_MUTANTS,
+  ...MODEL_MUTANTS,
   ...CONFLICT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,
