@@ -207,7 +207,10 @@ function drawWait({ scene: { client, data, queue, simulation }, dice, reach, id,
       .commit()
     reach(`event ${how}`)
   })
+  let checks = 0
   const consume = async (tx: Tx): Promise<unknown> => {
+    // Only consecutive errors use up a check's attempts.
+    if (how === 'late' && checks++ % 2 === 0) throw new Error('flaky')
     const found = await tx.get(data, event)
     tx.do(data.op.put(key, 1), data.op.delete(event))
     return found ?? null

@@ -102,7 +102,7 @@ function drawRun(dice: Dice, index: number) {
     [`workflows/${run}`, JSON.stringify(header)],
     [`steps/${run}/one`, '{}'],
   ])
-  if (index >= 36) return { run, fate: 'plain', keys: keys.set(`about/${id}`, JSON.stringify({ run })) }
+  if (index >= 50) return { run, fate: 'plain', keys: keys.set(`about/${id}`, JSON.stringify({ run })) }
   const fate = dice.deal(
     'owned',
     'owned',
@@ -111,6 +111,7 @@ function drawRun(dice: Dice, index: number) {
     'orphan',
     'foreign',
     'returns early',
+    'rewritten late',
     'returns late',
     'returns late',
   )
@@ -141,14 +142,16 @@ async function checkSweep({ clients: [ann, bob], simulation }: Scene, dice: Dice
   const swept = /\/(?:steps|workflows|results)\//
   const before = await keysOf(bob, swept)
 
-  const restore = async ({ fate, owner }: (typeof runs)[number]): Promise<unknown> => {
+  const restore = async ({ run, fate, keys, owner }: (typeof runs)[number]): Promise<unknown> => {
     reach(fate)
+    // An undo restores a run's steps and header before its job.
+    if (fate === 'rewritten late') return all.put(`q/workflows/${run}`, String(keys.get(`workflows/${run}`)))
     return owner && all.put(`q/${owner.key}`, owner.value)
   }
   const records = recordsOf(ann, 'q')
   // The sweep reads the header again after its last check, and before its commit.
   const getMany: typeof records.workflows.getMany = async (names, options) => {
-    for (const one of runs) if (one.fate === 'returns late' && names.includes(one.run)) await restore(one)
+    for (const one of runs) if (one.fate.endsWith('late') && names.includes(one.run)) await restore(one)
     return records.workflows.getMany(names, options)
   }
   const { world } = simulation.process('ann')
@@ -179,7 +182,8 @@ async function checkSweep({ clients: [ann, bob], simulation }: Scene, dice: Dice
 }
 
 test('the sweep deletes a run only if no job names it, even at the last moment', async () => {
-  await checkCases({ word, count: 1, reaches: ['returns early', 'returns late'] }, async (dice, reach) =>
-    runScene(async (scene) => checkSweep(scene, dice, reach)),
+  await checkCases(
+    { word, count: 1, reaches: ['returns early', 'returns late', 'rewritten late'] },
+    async (dice, reach) => runScene(async (scene) => checkSweep(scene, dice, reach)),
   )
 })
