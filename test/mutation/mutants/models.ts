@@ -63,7 +63,7 @@ export const MODEL_MUTANTS: readonly Mutant[] = [
     name: 'transact-assumed-states-pass-for-snapshot',
     bug: 'a result from assumed states is not validated',
     edits: edit('client/keys/transact/read-set.ts', '      this.#hasAssumed = true\n', ''),
-    test: CONCURRENT,
+    test: RUN,
   },
   {
     name: 'transact-repeats-unknown-outcome',

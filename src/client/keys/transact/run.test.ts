@@ -80,7 +80,7 @@ test('no use of a key is mixed with a nested transaction on it, even if the func
   for (const read of reads)
     assert.deepEqual([await outcomeOf(read, nest), await outcomeOf(nest, read)], ['returned', 'threw'])
   for (const write of writes) {
-    const caught = (use: typeof write) => (tx: Tx) => void assert.throws(() => use(tx))
+    const caught = (use: typeof write) => (tx: Tx) => assert.throws(() => use(tx))
     assert.deepEqual([await outcomeOf(write, caught(nest)), await outcomeOf(nest, caught(write))], ['threw', 'threw'])
   }
 })

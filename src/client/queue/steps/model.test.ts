@@ -89,20 +89,11 @@ async function checkWorkflows(shared: Shared): Promise<void> {
 
 test('each call of a workflow runs as often as promised, and on time', async () => {
   const reaches = [
-    ...[
-      'throws',
-      'delays',
-      'gives up',
-      'hangs',
-      'loses its claim',
-      'loses its header',
-      'loses its record',
-      'handled',
-      'dead',
-    ],
-    ...['sleep and wake', 'sleep and promote', 'map interrupted', 'map resent', 'race', 'all'],
-    ...['event woken', 'event polled', 'event unnoticed', 'event late'],
-  ]
+    ['throws', 'delays', 'gives up', 'hangs', 'handled', 'dead'],
+    ['loses its claim', 'loses its header', 'loses its record'],
+    ['sleep and wake', 'sleep and promote', 'map interrupted', 'map resent', 'race', 'all'],
+    ['event woken', 'event polled', 'event unnoticed', 'event late'],
+  ].flat()
   await checkCases({ word: 'steps/model', count: 1, reaches }, async (dice, reach) =>
     runScene(
       async (scene) => checkWorkflows({ scene: stepsSceneOf(scene), dice, reach, idempotencyKeys: new Map() }),
