@@ -128,6 +128,21 @@ test('concurrent functions are strictly serializable, and commit at most once', 
   })
 })
 
+test('without revisions, neither a result nor an error comes from reads on both sides of a commit', async () => {
+  await checkCases({ word, count: 30, reaches: ['threw again', 'only read again'] }, async (dice, reach) => {
+    const rig = new Rig(dice, 0)
+    const [first, second] = [dice.pick('a', 'b'), dice.pick('c', 'd')]
+    const get = (key: string) => ({ type: 'read', together: [{ type: 'get', key }] }) as const
+    const instructions = [get(first), { type: 'pause', ms: 20 } as const, get(second)]
+    const operations = [first, second].map((key) => table.op.put(key, 1))
+    rig.simulation.at(dice.between(1, 30), () => rig.memory.commit({ compares: [], operations }))
+    const host = rig.connect('client', { hasRevisions: false })
+    await rig.simulation.runAsync(async () =>
+      checkCall(rig, host, { id: 0, instructions, throws: dice.chance(0.5) }, reach),
+    )
+  })
+})
+
 test('the functions of one client never conflict in the store', async () => {
   await checkCases({ word, count: 30 }, async (dice) => {
     const rig = new Rig(dice, 0)
