@@ -378,14 +378,12 @@ test('restarts during an outage do not hide it', () => {
   assert.match(report.join(), /For 50 s nothing could be written/)
 })
 
-test('the incidents of a thousand spaces are computed quickly', () => {
+test('fifty leader transfers of a thousand spaces are no incident', () => {
   const changes = Array.from({ length: 50 }, (_, i) => {
     const [atS, old, next] = [10 + i, `S${(i % 3) + 1}`, `S${((i + 1) % 3) + 1}`]
     return `${atS} ${old} ends term=${i + 2} spaces=1-1000 since=${atS}\n${atS + 0.1} ${next} leads term=${i + 3} spaces=1-1000`
   })
-  const beganMs = performance.now()
-  sentences(`${BEGUN}\n${changes.join('\n')}`)
-  assert.ok(performance.now() - beganMs < 5_000)
+  assert.deepEqual(sentences(`${BEGUN}\n${changes.join('\n')}`), [])
 })
 
 test('a planned stop of all servers is no outage', () => {
