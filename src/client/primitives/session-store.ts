@@ -59,7 +59,7 @@ function ttlOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
 
 /**
  * Creates an `express-session` store. Sessions expire automatically, and a request whose session has most of its TTL
- * left costs only one read.
+ * left costs only one read. Experimental.
  *
  * ```ts
  * app.use(session({ store: sessionStore(session.Store, client), secret, resave: false, saveUninitialized: false }))

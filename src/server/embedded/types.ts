@@ -28,6 +28,7 @@ export type StartOptions = Omit<ServerOptions, 'listeners' | 'isEmbedded' | 'sha
   /**
    * Lets a framework evaluate the calling module again: `Skein.start` then returns the running server, and the new
    * workers of its `client` replace their predecessors. `stop` first gives running jobs ten seconds. Default: false.
+   * Experimental.
    */
   readonly hotReload?: boolean
 }
