@@ -3,11 +3,11 @@
  * redeployed like a server. Its only argument is `ApplicationOptions` as JSON.
  */
 import { once } from 'node:events'
-import { appendFileSync, readFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Library from '../../../src/index.ts'
-import { type Case, recordCase } from './coverage.ts'
+import { type Case, recordCase, startMarkerOf } from './coverage.ts'
 
 export type WorkerKind = 'queues' | 'transactions' | 'steps'
 
@@ -16,6 +16,8 @@ export type ApplicationOptions = {
   readonly sourceDirectory: string
   readonly clusterDirectory: string
   readonly logFile: string
+  /** Uses `Skein.open` instead of `Skein.start`. */
+  readonly isShared: boolean
   readonly server: Omit<Library.StartOptions, 'clusterKey'>
   readonly workers: readonly WorkerKind[]
 }
@@ -49,21 +51,40 @@ const load = async (name: string): Promise<unknown> => import(pathToFileURL(join
 const { Skein } = (await load('index.js')) as typeof Library
 
 const clusterKey = readFileSync(join(options.clusterDirectory, 'cluster-key'))
-const server = await Skein.start({ ...options.server, clusterKey }, (event) => {
+const onEvent = (event: Library.ServerEvent): void => {
   if (event.type === 'failed' || event.type === 'removed') throw new Error(JSON.stringify(event))
   if (event.type === 'warning') log(event.message)
-})
-const application = { client: server.client, workerOptions: { ttlSeconds: TTL_SECONDS, onError: log }, load, reached }
-const workers: Stoppable[] = []
-for (const kind of options.workers) workers.push(...(await (await WORKERS[kind]()).startWorkers(application)))
-
-await terminated
-await Promise.all(workers.map(async (worker) => worker.stop({ withinMs: SHUTDOWN_MS })))
-try {
-  await server.stop({ keepQuorum: true, timeoutMs: SHUTDOWN_MS })
-  reached('stops that kept the quorum')
-} catch (error) {
-  log(error)
-  await server.stop()
 }
-process.exit(0)
+
+async function startWorkers(client: Library.Client): Promise<readonly Stoppable[]> {
+  const application = { client, workerOptions: { ttlSeconds: TTL_SECONDS, onError: log }, load, reached }
+  const workers: Stoppable[] = []
+  for (const kind of options.workers) workers.push(...(await (await WORKERS[kind]()).startWorkers(application)))
+  return workers
+}
+
+/** Skein stops the workers and the server, and delays the exit until then. */
+async function runShared(): Promise<void> {
+  const skein = Skein.open({ ...options.server, clusterKey, gracePeriodMs: 2 * SHUTDOWN_MS }, onEvent)
+  await skein.start()
+  process.on('SIGTERM', () => process.exit(0))
+  await startWorkers(skein.client)
+  writeFileSync(startMarkerOf(options.clusterDirectory, process.pid), '')
+}
+
+async function runAlone(): Promise<void> {
+  const server = await Skein.start({ ...options.server, clusterKey }, onEvent)
+  const workers = await startWorkers(server.client)
+  await terminated
+  await Promise.all(workers.map(async (worker) => worker.stop({ withinMs: SHUTDOWN_MS })))
+  try {
+    await server.stop({ keepQuorum: true, timeoutMs: SHUTDOWN_MS })
+    reached('stops that kept the quorum')
+  } catch (error) {
+    log(error)
+    await server.stop()
+  }
+  process.exit(0)
+}
+
+await (options.isShared ? runShared() : runAlone())

@@ -72,7 +72,11 @@ type CommandOptions = {
   readonly cli?: string
   /** Lets an application start on an empty disk. */
   readonly replaceLostDisk?: true
+  /** Lets several processes of an application share the directory. */
+  readonly isShared?: true
 }
+
+type StandIn = readonly [server: number, process: RealProcess]
 
 export type SoakCluster = ClusterPlan & {
   readonly world: World
@@ -93,8 +97,8 @@ export type SoakCluster = ClusterPlan & {
   skein(...args: readonly string[]): Promise<void>
   /** Starts the voters and then the data servers, and waits until all are healthy. */
   start(options?: CommandOptions): Promise<void>
-  /** Rejects if a server does not pass the probe in time. */
-  awaitHealthy(probe?: '/health' | '/readyz'): Promise<void>
+  /** Rejects if a server does not pass the probe in time. `standIn` runs that server instead of its usual process. */
+  awaitHealthy(probe?: '/health' | '/readyz', standIn?: StandIn): Promise<void>
   stop(): Promise<void>
 }
 
@@ -137,10 +141,14 @@ function commandLines(
     ...(hasDataServers ? [`--voters=${layout.voters}`, `--replace-after=${REPLACE_AFTER_MS}ms`] : []),
     ...(server >= layout.servers ? ['--rejoin'] : []),
   ]
-  const applicationOf = (server: number, { cli = CLI, replaceLostDisk }: CommandOptions): ApplicationOptions => ({
+  const applicationOf = (
+    server: number,
+    { cli = CLI, replaceLostDisk, isShared }: CommandOptions,
+  ): ApplicationOptions => ({
     sourceDirectory: entryPointsOf(cli),
     clusterDirectory: directory,
     logFile: applicationLogOf(directory, server),
+    isShared: isShared === true,
     workers: workers.filter((kind) => cli === CLI || PREVIOUS_WORKERS.includes(kind)),
     server: {
       ...SETTINGS,
@@ -177,12 +185,12 @@ export function createCluster(site: Site, directory: string, token: string, plan
   writeClusterKey(directory)
   const commandOf = commandLines(site, directory, token, plan)
   const processes = endpoints.map((_, server) => createProcess(commandOf(server)))
-  const awaitProbe = async (probe: string, count: number): Promise<void> => {
+  const awaitProbe = async (probe: string, count: number, standIn?: StandIn): Promise<void> => {
     const limitMs = probe === '/readyz' ? RETRY_LIMIT_MS : RECOVERY_LIMIT_MS
     const endMs = performance.now() + limitMs
     for (const [server, endpoint] of endpoints.slice(0, count).entries())
       while (!(await passes(`https://${endpoint}${probe}`, tls.ca))) {
-        const { isUp, stderrTail } = processes[server] as RealProcess
+        const { isUp, stderrTail } = standIn?.[0] === server ? standIn[1] : (processes[server] as RealProcess)
         if (!isUp) throw new Error(`${serverName(server)} has exited: ${stderrTail.trim()}`)
         if (performance.now() > endMs)
           throw new Error(`${serverName(server)} fails ${probe} after ${limitMs / 1_000} s without faults`)
@@ -217,7 +225,7 @@ export function createCluster(site: Site, directory: string, token: string, plan
       }
       await awaitProbe('/health', servers)
     },
-    awaitHealthy: async (probe = '/health') => awaitProbe(probe, servers),
+    awaitHealthy: async (probe = '/health', standIn) => awaitProbe(probe, servers, standIn),
     stop: async () => void (await Promise.all(processes.map(async (server) => server.kill()))),
   }
 }

@@ -46,8 +46,15 @@ export type Case =
   | 'runs completed'
   | 'runs resumed after a lost worker'
   | 'moves to empty disks'
+  | 'live pages'
+  | 'indexes rebuilt'
+  | 'handovers after SIGTERM'
+  | 'handovers after SIGKILL'
 
 const fileIn = (directory: string): string => join(directory, 'coverage')
+
+/** The file by which a process that shares its server's directory shows that it has started. */
+export const startMarkerOf = (directory: string, pid: number): string => join(directory, `started-${pid}`)
 
 export function recordCase(directory: string, name: Case, times: number = 1): void {
   appendFileSync(fileIn(directory), `${name}\n`.repeat(times))

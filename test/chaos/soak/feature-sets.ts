@@ -4,6 +4,8 @@ import type { Feature } from './feature.ts'
 import { DATA_SERVERS } from './features/data-servers.ts'
 import { DEVICES } from './features/devices.ts'
 import { EMPTY_DISKS } from './features/empty-disks.ts'
+import { HANDOVERS } from './features/handovers.ts'
+import { INDEXES } from './features/indexes.ts'
 import { LIFECYCLE } from './features/lifecycle.ts'
 import { NOTARY } from './features/notary.ts'
 import { PUBLIC_OBJECTS } from './features/public-objects.ts'
@@ -52,6 +54,8 @@ const FEATURES = new Map<string, Feature>(
     transactions: TRANSACTIONS,
     steps: STEPS,
     'empty-disks': EMPTY_DISKS,
+    indexes: INDEXES,
+    handovers: HANDOVERS,
   }),
 )
 
@@ -71,6 +75,8 @@ const SETS = new Map<string, readonly string[]>([
       'transactions',
       'steps',
       'empty-disks',
+      'indexes',
+      'handovers',
     ],
   ],
 ])

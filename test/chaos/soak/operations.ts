@@ -32,8 +32,11 @@ async function until({ timeline, ending }: Soak, atMs: number): Promise<boolean>
 }
 
 /** Sends SIGTERM, and fails the run unless the process exits in time, and with 0 if it is of this build. */
-export async function stopGracefully(soak: Soak, i: number): Promise<void> {
-  const server = soak.cluster.processes[i] as RealProcess
+export async function stopGracefully(
+  soak: Soak,
+  i: number,
+  server: RealProcess = soak.cluster.processes[i] as RealProcess,
+): Promise<void> {
   const limit = setTimeout(() => {
     soak.fail(`${serverName(i)} has not exited ${STOP_LIMIT_MS / 1_000} s after SIGTERM`)
     void server.kill()
