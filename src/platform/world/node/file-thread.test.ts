@@ -69,6 +69,34 @@ test('errors keep their code, the caller keeps its bytes, and the thread exits w
   assert.deepEqual(await exited, [0])
 })
 
+test('calls complete in order with their own results, whether they use shared memory or a message', async (t) => {
+  const path = join(temporary(t), 'file')
+  const { open, write, close } = start(t)
+  const fd = await open(path)
+  const expected: Uint8Array[] = []
+  let offset = 0
+  for (let round = 0; round < 200; round++) {
+    const order: number[] = []
+    const calls = Array.from({ length: 1 + (round % 3) }, async (_, i) => {
+      const [isBad, size] = [(round + i) % 7 === 0, [1, 0, 65_535, 300, 65_536][(round + i) % 5] as number]
+      const parts = [new Uint8Array(size).fill(round), Uint8Array.of(i)]
+      const written = write(isBad ? 999_999 : fd, parts, offset)
+      if (!isBad) expected.push(...parts)
+      if (!isBad) offset += size + 1
+      const result = await written.then(String, (error: NodeJS.ErrnoException) => error.code)
+      assert.equal(result, isBad ? 'EBADF' : String(size + 1))
+      order.push(i)
+    })
+    await Promise.all(calls)
+    assert.deepEqual(
+      order,
+      order.toSorted((a, b) => a - b),
+    )
+  }
+  await close(fd)
+  assert.ok(fs.readFileSync(path).equals(Buffer.concat(expected)))
+})
+
 test('the pool takes over if the thread cannot start', async (t) => {
   assert.equal(
     startFileThread(() => assert.fail('forbidden')),
@@ -91,7 +119,8 @@ test('once a running thread has died, every call fails with EIO', async (t) => {
 test('the thread frees the bytes of a write without waiting for a garbage collection', async (t) => {
   const probe = `
     const parts = []
-    parentPort.on('message', (call) => call[0] === 'writev' && parts.push(...call[2]))
+    const { writevSync } = fs
+    fs.writevSync = (...args) => (parts.push(...args[1]), writevSync(...args))
     fs.closeSync = () => parts.reduce((sum, part) => sum + part.buffer.byteLength, 0)`
   const { open, write, close } = start(t, (program) => program + probe)
   const fd = await open(join(temporary(t), 'file'))

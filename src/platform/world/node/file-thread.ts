@@ -4,6 +4,7 @@
  */
 import fs from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import { SLOT_PROGRAM, WriteSlot } from './write-slot.ts'
 
 type Callback<T = void> = (error: NodeJS.ErrnoException | null, value: T) => void
 
@@ -37,7 +38,7 @@ type State =
 /** Source text instead of a module, which an application's bundler would leave behind. Its first message says that it runs. */
 const PROGRAM = `
 const fs = require('node:fs')
-const { MessageChannel, parentPort } = require('node:worker_threads')
+const { MessageChannel, parentPort, receiveMessageOnPort } = require('node:worker_threads')
 const closedPort = new MessageChannel().port1
 closedPort.close()
 function perform([name, ...args]) {
@@ -47,13 +48,20 @@ function perform([name, ...args]) {
     return { code: error.code, message: error.message }
   }
 }
-parentPort.on('message', (call) => {
-  if (call === 'stop') return parentPort.close()
+${SLOT_PROGRAM}
+function onMessage() {
+  const call = receiveMessageOnPort(parentPort).message
+  if (call === 'stop') return false
   parentPort.postMessage(perform(call))
   // This thread allocates so little that V8 would let 64 MiB of dead buffers pile up. A transfer frees them at once.
   if (call[0] === 'writev') closedPort.postMessage(undefined, call[2].map((part) => part.buffer))
+  return true
+}
+parentPort.once('message', (memory) => {
+  parentPort.postMessage(undefined)
+  serve(memory, onMessage)
+  parentPort.close()
 })
-parentPort.postMessage(undefined)
 `
 
 /** Throws if threads are forbidden, as by Node.js's permission model. The empty options keep out preloaded modules. */
@@ -72,12 +80,23 @@ export function startFileThread(spawn: typeof spawnWorker = spawnWorker): FileTh
   let state: State = { type: 'starting' }
   let cause = 'it was stopped'
   const pending: Call[] = []
+  const slot = new WriteSlot(complete)
+  worker.postMessage(slot.memory, [])
 
   function dispatch(call: Call): void {
     if (state.type === 'unavailable') return void Reflect.apply(fs[call.name], fs, [...call.args, call.done])
     if (state.type === 'exited') return process.nextTick(call.done, state.error)
     if (pending.push(call) === 1) worker.ref()
-    post(worker, call)
+    const mayUseSlot = state.type === 'running' && pending.length === 1 && call.name === 'writev'
+    if (!mayUseSlot || !slot.offer(...(call.args as Parameters<WriteSlot['offer']>))) post(worker, call)
+    slot.ring()
+  }
+
+  function complete(response: Response): void {
+    const { done } = pending.shift() as Call
+    if (pending.length === 0) worker.unref()
+    if (typeof response === 'object') done(Object.assign(new Error(response.message), response), undefined as never)
+    else done(null, response as never)
   }
 
   worker.on('message', (response: Response) => {
@@ -85,15 +104,14 @@ export function startFileThread(spawn: typeof spawnWorker = spawnWorker): FileTh
       state = { type: 'running' }
       return
     }
-    const { done } = pending.shift() as Call
-    if (pending.length === 0) worker.unref()
-    if (typeof response === 'object') done(Object.assign(new Error(response.message), response), undefined as never)
-    else done(null, response as never)
+    slot.poll()
+    complete(response)
   })
   worker.on('error', (error: Error) => (cause = error.message))
   worker.on('exit', () => {
     const error = Object.assign(new Error(`the thread for the WAL has exited: ${cause}`), { code: 'EIO' })
     state = state.type === 'starting' ? { type: 'unavailable' } : { type: 'exited', error }
+    slot.close()
     for (const call of pending.splice(0)) dispatch(call)
   })
   worker.unref()
@@ -106,7 +124,10 @@ export function startFileThread(spawn: typeof spawnWorker = spawnWorker): FileTh
     fsync: (fd, done) => dispatch({ name: 'fsync', args: [fd], done }),
     rename: (from, to, done) => dispatch({ name: 'rename', args: [from, to], done }),
     close: (fd, done) => dispatch({ name: 'close', args: [fd], done }),
-    stop: () => worker.postMessage('stop', []),
+    stop() {
+      worker.postMessage('stop', [])
+      slot.ring()
+    },
   }
 }
 

@@ -11,6 +11,7 @@ import { requiresCertificate, WITHOUT_TLS } from './peer-certificate.ts'
 import { createRingMemory, SharedRing } from './shared-ring.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
+import { waitAsync } from './wait-async.ts'
 
 /** One side of a connection. It can be posted to another thread, with `port` in the transfer list. */
 export type ConnectionEnd = {
@@ -24,15 +25,6 @@ export type ConnectionEnd = {
 }
 
 const IS_RESET = 2
-
-/** Node.js 20 has this function, but ES2023's types lack it. */
-type AsyncAtomics = {
-  waitAsync(
-    cells: Int32Array,
-    index: number,
-    value: number,
-  ): { async: false } | { async: true; value: Promise<unknown> }
-}
 
 export function createConnectionEnds(address: Address): readonly [ConnectionEnd, ConnectionEnd] {
   const { port1, port2 } = new MessageChannel()
@@ -160,7 +152,7 @@ class ThreadConnection implements Connection {
     const seen = Atomics.load(signals, side)
     this.#advance()
     if (this.#state.type === 'closed') return
-    const wait = (Atomics as unknown as AsyncAtomics).waitAsync(signals, side, seen)
+    const wait = waitAsync(signals, side, seen)
     if (wait.async) void wait.value.then(this.#poll)
     else this.#turns.later(this.#poll, undefined)
   }
