@@ -237,17 +237,17 @@ function writeOut(open: TransportState): void {
 }
 
 /**
- * Opens an HTTP/2 stream for a call. Returns its id, or undefined if the connection is closing or at its stream limit.
+ * Opens an HTTP/2 stream for a call, and sends the message of a unary one. Returns its id, or undefined if the connection
+ * is closing or at its stream limit.
  */
 function begin(
   open: TransportState,
-  path: string,
-  metadata: Metadata,
-  timeoutMs: number | undefined,
+  { path, metadata, timeoutMs, message }: Pick<Request, 'path' | 'metadata'> & Partial<Request>,
   call: SentCall,
 ): number | undefined {
   if (open.isClosing || open.isClosed) return undefined
-  const id = open.http2.open(path, metadata, timeoutMs)
+  const { http2 } = open
+  const id = message ? http2.call(path, metadata, timeoutMs, message) : http2.open(path, metadata, timeoutMs)
   if (id === undefined) return undefined
   open.calls.set(id, call)
   open.pingMonitor.opened(call.isUnary)
@@ -280,7 +280,7 @@ function forget({ calls, pingMonitor }: TransportState, id: number, call: SentCa
 
 function openCall(open: TransportState, request: Request, done: (ended: CallResult) => void): (() => void) | undefined {
   let message: Uint8Array | undefined
-  const id = begin(open, request.path, request.metadata, request.timeoutMs, {
+  const id = begin(open, request, {
     isUnary: true,
     onSilent: request.onSilent,
     onMessage: (received) => (message = received),
@@ -289,7 +289,6 @@ function openCall(open: TransportState, request: Request, done: (ended: CallResu
       done({ status, outcome, message: status.code === GRPC_STATUS.ok ? message : undefined }),
   })
   if (id === undefined) return undefined
-  open.http2.sendMessage(id, request.message, true)
   flush(open)
   return () => cancel(open, id)
 }
@@ -301,13 +300,17 @@ function openStream(
   handlers: StreamHandlers,
 ): OpenStream | undefined {
   const { http2, calls } = open
-  const id = begin(open, path, metadata, undefined, {
-    isUnary: false,
-    onSilent: undefined,
-    onMessage: handlers.onMessage,
-    onWritable: handlers.onWritable,
-    onEnd: (status, outcome) => handlers.onEnd({ status, outcome, message: undefined }),
-  })
+  const id = begin(
+    open,
+    { path, metadata },
+    {
+      isUnary: false,
+      onSilent: undefined,
+      onMessage: handlers.onMessage,
+      onWritable: handlers.onWritable,
+      onEnd: (status, outcome) => handlers.onEnd({ status, outcome, message: undefined }),
+    },
+  )
   if (id === undefined) return undefined
   flush(open)
   return {

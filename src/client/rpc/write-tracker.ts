@@ -2,8 +2,8 @@
  * Tracks one write across its attempts: whether it may have been applied, its session and sequence number, and thus
  * which servers it may be resent to.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import type { Metadata } from '../../protocol/http/index.ts'
+import { memoize, type Failure } from '../../platform/base/index.ts'
+import { SequencedMetadata, type Metadata } from '../../protocol/http/index.ts'
 import type { ServerIdentity } from './connection.ts'
 import type { Sessions, Slot } from './sessions.ts'
 
@@ -27,6 +27,11 @@ export interface WriteTracker {
 export function createWriteTracker(sessions: Sessions, metadata: Metadata, resendWrites: boolean): WriteTracker {
   return new SessionWriteTracker(sessions, metadata, resendWrites)
 }
+
+/** The same object for all writes of a session, so that a connection encodes it once. */
+const withSession = memoize((session: Slot['session']) =>
+  memoize((metadata: Metadata): Metadata => new Map(metadata).set('skein-session', session.id)),
+)
 
 /** A class for speed: each write allocates one, and an object literal with getters is several times slower. */
 class SessionWriteTracker implements WriteTracker {
@@ -64,10 +69,7 @@ class SessionWriteTracker implements WriteTracker {
     if (this.#slot === undefined && !isOpen) this.#slot = this.#sessions.take(server)
     if (this.#slot === undefined) return isOpen ? undefined : this.#metadata
     const { session, sequence } = this.#slot
-    const all = new Map(this.#metadata)
-    all.set('skein-session', session.id)
-    all.set('skein-seq', String(sequence))
-    return all
+    return new SequencedMetadata(withSession(session)(this.#metadata), sequence)
   }
 
   mayHaveEffect(error: Failure): void {

@@ -8,10 +8,12 @@ import type { GrpcClientConnection, GrpcClientHandlers, GrpcLimits, GrpcStatus, 
 import { GRPC_STATUS } from './grpc-types.ts'
 import { encodeHeaders } from './hpack-encode.ts'
 import type { Header } from './hpack.ts'
+import type { Http2Sender } from './http2-sender.ts'
 import type { Stream } from './http2-stream.ts'
 import { Http2Connection, type Http2Handlers } from './http2.ts'
-import { ERROR, MAX_FRAME_BYTES } from './http2-constants.ts'
+import { ERROR, FRAME, MAX_FRAME_BYTES } from './http2-constants.ts'
 import type { ResponseHead } from './http2-headers.ts'
+import { CALL_FIELDS_BYTES, splitCall, writeCallFields, type CallFields } from './unary-frames.ts'
 
 export type Outcome = 'answered' | 'not-processed' | 'unknown'
 
@@ -53,7 +55,14 @@ export function createGrpcClient(
   const connection = new Http2Connection('client', http2LimitsOf(limits), createHttp2Handlers(handlers, finish, onPong))
   const { sender, streams } = connection
 
-  return {
+  const begin = (head: Uint8Array | undefined): Stream | undefined => {
+    const stream = connection.open(head)
+    if (stream !== undefined)
+      stream.state = new ClientCall(stream.id, new MessageReader(limits.maxMessageBytes, partial))
+    return stream
+  }
+
+  const client: GrpcClientConnection = {
     receive(bytes, nowMs) {
       const before = connection.failed
       connection.receive(bytes, nowMs)
@@ -61,12 +70,20 @@ export function createGrpcClient(
     },
     takeOutput: () => connection.takeOutput(),
     open(path, metadata, timeoutMs) {
-      const head = headOf(path, metadata)
       const timeout = timeoutMs === undefined ? EMPTY : timeoutHeader(formatTimeout(timeoutMs))
-      const stream = connection.open(concatBytes([...head, timeout]))
-      if (stream === undefined) return undefined
-      stream.state = new ClientCall(stream.id, new MessageReader(limits.maxMessageBytes, partial))
-      return stream.id
+      return begin(concatBytes([...headOf(path, metadata), timeout]))?.id
+    },
+    call(path, metadata, timeoutMs, message) {
+      const fields = connection.peerHasUnaryFrames ? splitCall(metadata, timeoutMs ?? Infinity) : undefined
+      const head = fields && headOf(path, fields.rest)
+      if (head && sender.maySendCall(CALL_FIELDS_BYTES + sizeOfHead(head), PREFIX_BYTES + message.length)) {
+        const stream = begin(undefined)
+        if (stream !== undefined) writeCall(sender, stream, fields, head, message)
+        return stream?.id
+      }
+      const id = client.open(path, metadata, timeoutMs)
+      if (id !== undefined) client.sendMessage(id, message, true)
+      return id
     },
     sendMessage(id, message, isLast = false) {
       const stream = streams.get(id)
@@ -127,6 +144,23 @@ export function createGrpcClient(
       for (const stream of open) finish(stream, status, 'unknown')
     },
   }
+  return client
+}
+
+/** An encoded header block: the part of the path, and that of the metadata. */
+type Head = readonly [Uint8Array, Uint8Array]
+
+const sizeOfHead = (head: Head): number => head[0].length + head[1].length
+
+function writeCall(sender: Http2Sender, stream: Stream, fields: CallFields, head: Head, message: Uint8Array): void {
+  const blockBytes = sizeOfHead(head)
+  const output = sender.beginUnary(stream, FRAME.call, CALL_FIELDS_BYTES + blockBytes, PREFIX_BYTES + message.length)
+  writeCallFields(output, fields, blockBytes)
+  for (const part of head) output.raw(part)
+  output.u8(0)
+  output.u32(message.length)
+  output.raw(message)
+  sender.ended(stream)
 }
 
 /** Turns the events of an HTTP/2 connection into those of gRPC calls. */
@@ -173,7 +207,7 @@ function createHttp2Handlers(
 }
 
 /** Returns an encoder of request headers. Those of a path are encoded once, and its metadata until that changes. */
-function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => readonly Uint8Array[] {
+function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => Head {
   const headOf = memoizeRecent(MAX_CACHED_HEADS, (path: string) => ({
     fixed: encodeHeaders([
       [':method', 'POST'],

@@ -9,7 +9,7 @@ import type { GrpcLimits, GrpcServerHandlers, GrpcStatus, HttpExchange, HttpRepl
 import { GRPC_STATUS } from './grpc-types.ts'
 import { encodeHeaders } from './hpack-encode.ts'
 import type { Header } from './hpack.ts'
-import { ERROR } from './http2-constants.ts'
+import { ERROR, FRAME } from './http2-constants.ts'
 import { isBodiless } from './http-status.ts'
 import type { Stream } from './http2-stream.ts'
 import type { Http2Connection } from './http2.ts'
@@ -136,6 +136,19 @@ function writeAtOnce(
   return true
 }
 
+/** Writes a whole response as a REPLY frame, if the client expects one and flow control allows it. */
+function writeReply(on: ResponseContext, stream: Stream, call: ServerCall, parts: readonly Uint8Array[]): boolean {
+  const { sender } = on.connection
+  const length = lengthOf(parts)
+  if (stream.callFields === undefined || call.headSent || !sender.maySend(stream, PREFIX_BYTES + length)) return false
+  const output = sender.beginUnary(stream, FRAME.reply, 0, PREFIX_BYTES + length)
+  output.u8(0)
+  output.u32(length)
+  for (const part of parts) output.raw(part)
+  sender.ended(stream)
+  return true
+}
+
 /** Sends one message, given in parts. Returns false if flow control queued it. */
 export function sendParts(on: ResponseContext, id: number, parts: readonly Uint8Array[]): boolean {
   const open = openCall(on, id)
@@ -170,6 +183,7 @@ export function respond(on: ResponseContext, id: number, parts: readonly Uint8Ar
   if (open === undefined) return
   const { stream, call } = open
   const { sender } = on.connection
+  if (writeReply(on, stream, call, parts)) return end(on, stream, call)
   sendHead(on, stream, call)
   if (writeAtOnce(on, stream, parts)) sender.headers(stream, OK_TRAILERS, true)
   else if (isOverfull(on, stream, PREFIX_BYTES + lengthOf(parts))) return

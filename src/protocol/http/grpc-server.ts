@@ -29,6 +29,7 @@ import type { HeaderBlock } from './hpack.ts'
 import type { RequestHead } from './http2-headers.ts'
 import type { Stream } from './http2-stream.ts'
 import { Http2Connection, type Http2Handlers } from './http2.ts'
+import { SequencedMetadata } from './unary-frames.ts'
 
 const TOO_LARGE: HttpReply = {
   status: 431,
@@ -234,8 +235,9 @@ function createHttp2Handlers(
         }
         return ends ? respondToHttp(call) : answering().connection.pause(stream)
       }
-      const { path, metadata, timeoutMs } = request
-      handlers.onCall({ id: stream.id, path, metadata, timeoutMs })
+      const { timeoutMs = request.timeoutMs, sequence = 0 } = stream.callFields ?? {}
+      const metadata = sequence === 0 ? request.metadata : new SequencedMetadata(request.metadata, sequence)
+      handlers.onCall({ id: stream.id, path: request.path, metadata, timeoutMs })
       if (ends) halfClose(call)
     },
     onTrailers: (stream) => halfClose(stream.state as ServerCall),

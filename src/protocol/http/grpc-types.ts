@@ -212,6 +212,8 @@ export interface GrpcClientConnection extends GrpcConnection {
    * closing.
    */
   open(path: string, metadata: Metadata, timeoutMs: number | undefined): number | undefined
+  /** Opens a unary call and sends its request, in one frame if it is small and the server allows that. */
+  call(path: string, metadata: Metadata, timeoutMs: number | undefined, message: Uint8Array): number | undefined
   /**
    * Sends a request message, which must not be modified afterwards. On false, wait for `onWritable` before sending
    * more. `isLast` half-closes the call in the same frame.

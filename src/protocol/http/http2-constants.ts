@@ -12,6 +12,9 @@ export const FRAME = {
   goaway: 7,
   windowUpdate: 8,
   continuation: 9,
+  /** Skein's extension: see `unary-frames.ts`. */
+  call: 0xf0,
+  reply: 0xf1,
 } as const
 
 export const FLAG = { endStream: 1, ack: 1, endHeaders: 4, padded: 8, priority: 32 } as const
@@ -23,6 +26,8 @@ export const SETTING = {
   initialWindowSize: 4,
   maxFrameSize: 5,
   maxHeaderListSize: 6,
+  /** 1 if the server understands `FRAME.call`. */
+  unaryFrames: 0xf5ce,
 } as const
 
 export const ERROR = {

@@ -41,6 +41,7 @@ const BDP_SAMPLE_BYTES = 48 * 1024
 export class Http2Control {
   settingsSeen = false
   settingsAcknowledged = false
+  peerHasUnaryFrames = false
   peerMaxStreams: number = ASSUMED_MAX_STREAMS
   draining: 'no' | 'announced' | 'final' = 'no'
   /** The highest stream id accepted from the peer, which GOAWAY reports as the last stream id. */
@@ -76,6 +77,7 @@ export class Http2Control {
       [SETTING.initialWindowSize, limits.streamWindowBytes],
       [SETTING.maxHeaderListSize, limits.maxHeaderListBytes],
     ]
+    if (this.role === 'server') settings.push([SETTING.unaryFrames, 1])
     output.frameHeader(settings.length * 6, FRAME.settings, 0, 0)
     for (const [id, value] of settings) {
       output.u8(id >> 8)
@@ -122,6 +124,9 @@ export class Http2Control {
         return
       case SETTING.maxConcurrentStreams:
         this.peerMaxStreams = value
+        return
+      case SETTING.unaryFrames:
+        this.peerHasUnaryFrames = value === 1 && this.role === 'client'
         return
       default:
         return

@@ -9,6 +9,7 @@ import { concatBytes, toHex } from '../../platform/base/index.ts'
 import { createGrpcClient } from './grpc-client.ts'
 import { createGrpcServer } from './grpc-server.ts'
 import type { GrpcLimits } from './grpc-types.ts'
+import { encodeHeaders } from './hpack-encode.ts'
 import type { Header } from './hpack.ts'
 import { FLAG, FRAME, SETTING } from './http2-constants.ts'
 import { be32, data, frame, GET, head, headers, hello, ping, request, rst } from './http2.testkit.ts'
@@ -68,6 +69,16 @@ const anyFrame: fc.Arbitrary<Uint8Array> = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(id, list, fc.constantFrom(4, 5, 5, 0, 1)).map(([s, l, f]) => headers(s, l, f)) },
   { weight: 5, arbitrary: fc.tuple(id, message, fc.boolean()).map(([s, m, e]) => data(s, m, e)) },
   { weight: 1, arbitrary: fc.tuple(id, fc.nat({ max: 16_384 })).map(([s, n]) => data(s, new Uint8Array(n))) },
+  {
+    weight: 3,
+    arbitrary: fc
+      .tuple(id, list, message, fc.nat({ max: 2 }), fc.constantFrom(0, 0, 0, -1, 1, 99))
+      .map(([s, l, m, n, off]) => {
+        const block = encodeHeaders(l)
+        return frame(FRAME.call, 0, s, [...be32(n), ...be32(n), ...be32(block.length + off), ...block, ...m])
+      }),
+  },
+  { weight: 3, arbitrary: fc.tuple(id, message).map(([s, m]) => frame(FRAME.reply, 0, s, m)) },
   { weight: 2, arbitrary: fc.tuple(id, fc.nat({ max: 13 })).map(([s, c]) => rst(s, c)) },
   {
     weight: 2,
@@ -223,7 +234,7 @@ test('server: arbitrary bytes instead of the connection preface', () => {
 
 test('client: arbitrary frames and bytes, split anywhere', () => {
   fc.assert(
-    fc.property(streamAfter(concatBytes([settings(), settingsAck()])), cuts, (bytes, sizes) => {
+    fc.property(streamAfter(concatBytes([settings([SETTING.unaryFrames, 1]), settingsAck()])), cuts, (bytes, sizes) => {
       assert.deepEqual(runClient(bytes, sizes), runClient(bytes, []))
     }),
     { seed: SEED, numRuns: RUNS, includeErrorInReport: true },

@@ -138,11 +138,28 @@ export class Http2Sender {
    * then, if `isLast`, calls `ended`.
    */
   beginData(stream: Stream, sizeBytes: number, isLast = false): Output {
+    this.charge(stream, sizeBytes)
+    this.output.frameHeader(sizeBytes, FRAME.data, isLast ? FLAG.endStream : 0, stream.id)
+    return this.output
+  }
+
+  /** Whether a new stream could begin with a CALL frame that has `headBytes` before its data. */
+  maySendCall(headBytes: number, sizeBytes: number): boolean {
+    const fitsWindows = sizeBytes <= this.initialWindow && sizeBytes <= this.window
+    return fitsWindows && headBytes + sizeBytes <= this.maxFrameBytes && this.hasRoom && !this.owesTableUpdate
+  }
+
+  /** Like `beginData`, for a frame of `unary-frames.ts`, which always ends its side of the stream. */
+  beginUnary(stream: Stream, type: number, headBytes: number, sizeBytes: number): Output {
+    this.charge(stream, sizeBytes)
+    this.output.frameHeader(headBytes + sizeBytes, type, 0, stream.id)
+    return this.output
+  }
+
+  private charge(stream: Stream, sizeBytes: number): void {
     stream.sendWindow -= sizeBytes
     this.window -= sizeBytes
     this.sentBytes += sizeBytes
-    this.output.frameHeader(sizeBytes, FRAME.data, isLast ? FLAG.endStream : 0, stream.id)
-    return this.output
   }
 
   /**

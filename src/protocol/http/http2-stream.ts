@@ -1,4 +1,5 @@
 /** An open HTTP/2 stream: its state on both sides, its windows, and the bytes that wait to be sent. */
+import type { CallFields } from './unary-frames.ts'
 
 type Queued = { readonly bytes: Uint8Array; offset: number }
 
@@ -28,6 +29,8 @@ export class Stream {
   after: Uint8Array | null | undefined = undefined
   /** Reset the stream once the local side ends: the rest of the peer's body is not needed. */
   isAbandoned = false
+  /** Set if a CALL frame has opened the stream. */
+  callFields: CallFields | undefined = undefined
   /** Opaque per-stream state of the connection's user, such as its gRPC call. */
   state: unknown = undefined
 

@@ -17,6 +17,7 @@ import { FrameReader, u32 } from './http2-frames.ts'
 import { checkRequest, checkResponse, checkTrailers, type RequestHead, type ResponseHead } from './http2-headers.ts'
 import { Http2Sender } from './http2-sender.ts'
 import { Stream } from './http2-stream.ts'
+import { OK_TRAILERS_BLOCK, readCallFrame, type CallFields } from './unary-frames.ts'
 
 export interface Http2Handlers {
   /**
@@ -153,6 +154,10 @@ export class Http2Connection {
         return this.onGoaway(id, bytes, start, end)
       case FRAME.windowUpdate:
         return this.onWindowUpdate(id, bytes, start, end)
+      case FRAME.call:
+        return this.role === 'server' ? this.onCall(id, bytes, start, end) : this.guard.frame()
+      case FRAME.reply:
+        return this.control.peerHasUnaryFrames ? this.onReply(id, bytes, start, end) : this.guard.frame()
       default:
         // Frames of unknown types are ignored (RFC 9113 section 4.1).
         return this.guard.frame()
@@ -296,7 +301,26 @@ export class Http2Connection {
     else this.onResponse(stream, block, ends)
   }
 
-  private onRequest(id: number, block: HeaderBlock, ends: boolean): void {
+  private onCall(id: number, bytes: Uint8Array, start: number, end: number): void {
+    if (id % 2 === 0 || id <= this.lastRemote)
+      throw new ConnectionError(ERROR.protocol, `CALL on stream ${id}, which cannot be opened`)
+    const call = readCallFrame(bytes, start, end)
+    this.onRequest(id, this.decoder.decode(bytes, call.blockAt, call.dataAt), false, call)
+    this.onData(FLAG.endStream, id, bytes, call.dataAt, end)
+  }
+
+  private onReply(id: number, bytes: Uint8Array, start: number, end: number): void {
+    const stream = this.streams.get(id)
+    if (stream?.hasHead === true) throw new ConnectionError(ERROR.protocol, `REPLY after the headers of stream ${id}`)
+    if (stream === undefined) return this.onData(FLAG.endStream, id, bytes, start, end)
+    stream.hasHead = true
+    this.onData(0, id, bytes, start, end)
+    if (this.streams.get(id) === stream) this.onTrailers(stream, OK_TRAILERS_BLOCK, true)
+    // The data has had the stream cancelled, and no further frame will end that.
+    else this.lingering.delete(id)
+  }
+
+  private onRequest(id: number, block: HeaderBlock, ends: boolean, callFields?: CallFields): void {
     if (id > this.lastRemote + 2) {
       this.skippedFrom = this.lastRemote + 1
       this.skippedTo = id - 1
@@ -309,6 +333,7 @@ export class Http2Connection {
     this.control.lastAccepted = id
     const stream = new Stream(id, this.sender.initialWindow)
     stream.remoteEnded = ends
+    stream.callFields = callFields
     this.streams.set(id, stream)
     if (block.isTooLarge) return this.handlers.onHeadTooLarge(stream)
     const head = (block.headMemo ??= checkRequest(block.headers)) as RequestHead | string
@@ -416,10 +441,15 @@ export class Http2Connection {
     this.sender.streamWindowGrew(stream)
   }
 
+  get peerHasUnaryFrames(): boolean {
+    return this.control.peerHasUnaryFrames
+  }
+
   /**
-   * Opens a stream by sending its headers. Returns undefined at the peer's concurrent stream limit, or after GOAWAY.
+   * Opens a stream by sending its headers, or without them for a caller that sends a CALL frame at once. Returns
+   * undefined at the peer's concurrent stream limit, or after GOAWAY.
    */
-  open(head: Uint8Array): Stream | undefined {
+  open(head: Uint8Array | undefined): Stream | undefined {
     if (this.peerGoesAway || this.failed !== undefined || this.streams.size >= this.control.peerMaxStreams)
       return undefined
     if (this.nextLocal > MAX_31_BIT) {
@@ -430,7 +460,7 @@ export class Http2Connection {
     const stream = new Stream(this.nextLocal, this.sender.initialWindow)
     this.nextLocal += 2
     this.streams.set(stream.id, stream)
-    this.sender.headers(stream, head, false)
+    if (head !== undefined) this.sender.headers(stream, head, false)
     return stream
   }
 
