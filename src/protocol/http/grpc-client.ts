@@ -148,11 +148,17 @@ export function createGrpcClient(
 }
 
 /** An encoded header block: the part of the path, and that of the metadata. */
-type Head = readonly [Uint8Array, Uint8Array]
+type EncodedHead = readonly [Uint8Array, Uint8Array]
 
-const sizeOfHead = (head: Head): number => head[0].length + head[1].length
+const sizeOfHead = (head: EncodedHead): number => head[0].length + head[1].length
 
-function writeCall(sender: Http2Sender, stream: Stream, fields: CallFields, head: Head, message: Uint8Array): void {
+function writeCall(
+  sender: Http2Sender,
+  stream: Stream,
+  fields: CallFields,
+  head: EncodedHead,
+  message: Uint8Array,
+): void {
   const blockBytes = sizeOfHead(head)
   const output = sender.beginUnary(stream, FRAME.call, CALL_FIELDS_BYTES + blockBytes, PREFIX_BYTES + message.length)
   writeCallFields(output, fields, blockBytes)
@@ -207,7 +213,7 @@ function createHttp2Handlers(
 }
 
 /** Returns an encoder of request headers. Those of a path are encoded once, and its metadata until that changes. */
-function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => Head {
+function createHeads(scheme: string, authority: string): (path: string, metadata: Metadata) => EncodedHead {
   const headOf = memoizeRecent(MAX_CACHED_HEADS, (path: string) => ({
     fixed: encodeHeaders([
       [':method', 'POST'],

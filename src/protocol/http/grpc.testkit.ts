@@ -26,7 +26,7 @@ export type Pair = {
   readonly served: string[]
   readonly metadata: Map<number, ReadonlyMap<string, string>>
   /** Carries bytes both ways until neither side has more. */
-  exchange(): void
+  readonly exchange: () => void
 }
 
 /** Makes a client and a server. `react` runs after each event of the server. */

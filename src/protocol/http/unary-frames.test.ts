@@ -12,7 +12,7 @@ const NONE = new Map<string, string>()
 
 function frameTypes(bytes: Uint8Array = new Uint8Array()): number[] {
   const types = []
-  for (let at = 0; at < bytes.length; at += 9 + (readU32(bytes, at) >>> 8)) types.push(bytes[at + 3] as number)
+  for (let at = 0; at < bytes.length; at += 9 + (readU32(bytes, at) >>> 8)) types.push(readU32(bytes, at) & 0xff)
   return types
 }
 
@@ -43,11 +43,11 @@ test('a small call is one frame each way, and a large request or response has th
     [headers, data, headers],
   ])
   assert.deepEqual(both.served.slice(0, 3), [`call 1 ${PATH} 1000`, 'message 1 10', 'half 1'])
-  assert.deepEqual(both.heard, [
-    ...['message 1 20', 'end 1 0  answered'],
-    ...['message 3 17000', 'end 3 0  answered'],
-    ...['message 5 0', 'end 5 0  answered'],
-  ])
+  const sizes = Object.entries({ 1: 20, 3: 17_000, 5: 0 })
+  assert.deepEqual(
+    both.heard,
+    sizes.flatMap(([id, size]) => [`message ${id} ${size}`, `end ${id} 0  answered`]),
+  )
   assert.deepEqual([both.client.openCalls, both.server.openCalls], [0, 0])
 })
 
@@ -82,8 +82,9 @@ test('both sides count the data for flow control, and enforce their limit on mes
   const both = connected({}, { client: windows, server: windows })
   for (let i = 0; i < 100; i++) {
     const id = both.client.call(PATH, NONE, 1_000, new Uint8Array(9_000)) ?? assert.fail()
-    if (i % 10 === 9) both.exchange()
-    for (let sent = id - 18; i % 10 === 9 && sent <= id; sent += 2) both.server.respond(sent, [new Uint8Array(9_000)])
+    if (i % 10 < 9) continue
+    both.exchange()
+    for (let sent = id - 18; sent <= id; sent += 2) both.server.respond(sent, [new Uint8Array(9_000)])
   }
   both.exchange()
   assert.equal(both.heard.filter((event) => /^end \d+ 0 /.test(event)).length, 100, both.heard.at(-1))
@@ -97,7 +98,7 @@ test('both sides count the data for flow control, and enforce their limit on mes
   )
 })
 
-test('a reply that crosses a cancellation is dropped, and a call beyond the limit is refused', () => {
+test('a reply that crosses a cancellation is dropped, and a call after GOAWAY is refused', () => {
   const { client, server, exchange, heard } = connected()
   const id = client.call(PATH, NONE, 1_000, new Uint8Array()) ?? assert.fail()
   exchange()
