@@ -8,12 +8,12 @@ import { countCalls, startApplication, THIS_CHECKOUT } from '../../bench/cost/me
 import { OPERATION_NAMES, type OperationName } from '../../bench/cost/operations.ts'
 
 const CALLS: Readonly<Record<OperationName, number>> = {
-  get: 760,
-  put: 1_790,
-  transact: 3_430,
-  job: 6_990,
-  'job-id': 9_260,
-  'job-group': 12_840,
+  get: 730,
+  put: 1_700,
+  transact: 3_320,
+  job: 6_830,
+  'job-id': 9_080,
+  'job-group': 12_600,
   'job-delay': 9_280,
 }
 const SLACK = 1.1

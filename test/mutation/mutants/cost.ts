@@ -10,7 +10,56 @@ const BOOKKEEPING = {
   name: 'deferred session results and time leave the records and answers of immediate ones',
 }
 
+const unaryFrames = (name: string) => ({ file: 'src/protocol/http/unary-frames.test.ts', name })
+
 export const COST_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'call-frame-loses-sequence',
+    bug: 'a write that is sent as one frame has no sequence number, so its retry is not deduplicated',
+    edits: [
+      {
+        file: 'src/protocol/http/unary-frames.ts',
+        text: 'output.u32(sequence)',
+        replacement: 'output.u32(0 * sequence)',
+      },
+    ],
+    test: unaryFrames('each call has its own sequence number and timeout, however large'),
+  },
+  {
+    name: 'call-frame-without-offer',
+    bug: 'the client sends its extension frame to etcd or a proxy, which ignores it',
+    edits: [
+      {
+        file: 'src/protocol/http/http2-control.ts',
+        text: 'peerHasUnaryFrames = value === 1',
+        replacement: 'peerHasUnaryFrames = value >= 1',
+      },
+    ],
+    test: unaryFrames('a server that does not offer the frames gets none, and cannot send one'),
+  },
+  {
+    name: 'reply-frame-for-any-client',
+    bug: 'the server answers a standard gRPC call with its extension frame',
+    edits: [
+      { file: 'src/protocol/http/grpc-responses.ts', text: 'stream.callFields === undefined || ', replacement: '' },
+    ],
+    test: unaryFrames('a small call is one frame each way, and a large request or response has the usual ones'),
+  },
+  {
+    name: 'shared-write-overtakes',
+    bug: 'a small WAL write uses shared memory while an earlier call is pending, and gets that call’s result',
+    edits: [
+      {
+        file: 'src/platform/world/node/file-thread.ts',
+        text: 'pending.length === 1 && call.name',
+        replacement: 'call.name',
+      },
+    ],
+    test: {
+      file: 'src/platform/world/node/file-thread.test.ts',
+      name: 'calls complete in order with their own results, whether they use shared memory or a message',
+    },
+  },
   {
     name: 'checkpoint-lacks-deferred-records',
     bug: 'a checkpoint has the applied index, but not the session results and windows of its entries',
