@@ -72,6 +72,8 @@ export class Http2Connection {
   private nextLocal = 1
   private peerGoesAway = false
   private readonly lingering: Set<number> = new Set()
+  /** The highest id that was evicted from `lingering`. Any stream up to it may still have frames in flight. */
+  private lastEvicted = 0
 
   constructor(role: Role, limits: Http2Limits, handlers: Http2Handlers) {
     this.role = role
@@ -249,7 +251,8 @@ export class Http2Connection {
    * 5.1).
    */
   private onStray(id: number, ends: boolean, what: string): void {
-    if (!this.lingering.has(id)) throw new ConnectionError(ERROR.streamClosed, `${what} on closed stream ${id}`)
+    if (!this.lingering.has(id) && id > this.lastEvicted)
+      throw new ConnectionError(ERROR.streamClosed, `${what} on closed stream ${id}`)
     this.guard.frame()
     if (ends) this.lingering.delete(id)
   }
@@ -523,6 +526,7 @@ export class Http2Connection {
       if (this.lingering.size > MAX_LINGERING) {
         const [oldest] = this.lingering
         this.lingering.delete(oldest as number)
+        this.lastEvicted = Math.max(this.lastEvicted, oldest as number)
       }
     }
     this.sender.rstStream(id, code)

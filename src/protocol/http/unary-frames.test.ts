@@ -118,6 +118,21 @@ test('a reply that crosses a cancellation is dropped, and a call after GOAWAY is
   assert.deepEqual([client.failed, server.failed, server.isDrained], [undefined, undefined, true])
 })
 
+for (const timeoutMs of [1_000, undefined])
+  test(`late responses to thousands of cancelled calls leave the connection open: timeout ${timeoutMs}`, () => {
+    const limits = { maxConcurrentCalls: 4_096 }
+    const { client, server, exchange } = connected({}, { client: limits, server: limits })
+    const ids = Array.from(
+      { length: 3_000 },
+      () => client.call(PATH, NONE, timeoutMs, new Uint8Array()) ?? assert.fail(),
+    )
+    exchange()
+    for (const id of ids) client.cancel(id)
+    for (const id of ids) server.respond(id, [new Uint8Array(1)])
+    exchange()
+    assert.deepEqual([client.failed, server.failed], [undefined, undefined])
+  })
+
 test('a malformed CALL closes the connection', () => {
   const block = encodeHeaders([[':method', 'POST']])
   const valid = [...be32(1), ...be32(0), ...be32(block.length), ...block]
