@@ -20,7 +20,7 @@ test('a unary call: metadata, timeout, message, answer', () => {
   p.exchange()
   assert.deepEqual(p.served, [`call 1 ${PATH} 2500`, 'message 1 8', 'half 1'])
   assert.deepEqual([...(p.metadata.get(1) ?? [])], [['skein-space', 'x']])
-  assert.deepEqual(p.heard, ['message 1 6', 'end 1 0  answered'])
+  assert.deepEqual(p.clientEvents, ['message 1 6', 'end 1 0  answered'])
   assert.deepEqual([p.client.openCalls, p.server.openCalls], [0, 0])
 })
 
@@ -50,7 +50,7 @@ test('an error status carries its code, a Unicode message and metadata', () => {
   const id = p.client.open(PATH, NO_METADATA, undefined) as number
   p.client.sendMessage(id, utf8('x'), true)
   p.exchange()
-  assert.deepEqual(p.heard, [`end 1 9 ${message} answered`])
+  assert.deepEqual(p.clientEvents, [`end 1 9 ${message} answered`])
   assert.equal(p.trailers.get(1)?.get('skein-code'), 'not-leader')
 })
 
@@ -64,10 +64,10 @@ test('bidirectional streaming, with each side closing independently', () => {
     p.client.sendMessage(id, new Uint8Array(i))
     p.exchange()
   }
-  assert.deepEqual(p.heard, ['message 1 2', 'message 1 4', 'message 1 6'])
+  assert.deepEqual(p.clientEvents, ['message 1 2', 'message 1 4', 'message 1 6'])
   p.client.halfClose(id)
   p.exchange()
-  assert.equal(p.heard.at(-1), 'end 1 0  answered')
+  assert.equal(p.clientEvents.at(-1), 'end 1 0  answered')
 })
 
 test('a server that streams: messages of all sizes, larger than any window', () => {
@@ -81,7 +81,7 @@ test('a server that streams: messages of all sizes, larger than any window', () 
   const id = p.client.open(PATH, NO_METADATA, undefined) as number
   p.client.sendMessage(id, new Uint8Array(0), true)
   p.exchange()
-  assert.deepEqual(p.heard, [...sizes.map((size) => `message 1 ${size}`), 'end 1 0  answered'])
+  assert.deepEqual(p.clientEvents, [...sizes.map((size) => `message 1 ${size}`), 'end 1 0  answered'])
 })
 
 test('client streaming beyond the window size, with an early response', () => {
@@ -96,7 +96,7 @@ test('client streaming beyond the window size, with an early response', () => {
   p.client.sendMessage(id, new Uint8Array(300_000))
   p.exchange()
   assert.deepEqual(p.served, [`call 1 ${PATH} undefined`, 'message 1 100000', 'message 1 200000'])
-  assert.deepEqual(p.heard, ['end 1 3 enough answered'])
+  assert.deepEqual(p.clientEvents, ['end 1 3 enough answered'])
   assert.deepEqual([p.client.openCalls, p.server.openCalls], [0, 0])
   assert.deepEqual([p.client.failed, p.server.failed], [undefined, undefined])
 })
@@ -121,12 +121,12 @@ test('back-pressure, server to client: a client that pauses a call stops what is
   assert.ok(paused >= 5 && paused <= 8, `a window of 64 KiB took ${paused} messages`)
   p.client.sendMessage(p.client.open(PATH, NO_METADATA, undefined) as number, utf8('x'), true)
   p.exchange()
-  assert.equal(p.heard.at(-1), 'end 3 0  answered')
+  assert.equal(p.clientEvents.at(-1), 'end 3 0  answered')
   assert.equal(sent, paused)
   p.client.resume(id)
   p.exchange()
   assert.ok(sent >= 100)
-  assert.equal(p.heard.at(-1), 'end 1 0  answered')
+  assert.equal(p.clientEvents.at(-1), 'end 1 0  answered')
 })
 
 test('back-pressure, client to server: a service that pauses a call', () => {
@@ -136,10 +136,10 @@ test('back-pressure, client to server: a service that pauses a call', () => {
   while (p.client.sendMessage(id, new Uint8Array(10_000))) sent++
   p.exchange()
   assert.equal(p.served.filter((event) => event === 'message 1 10000').length, 6)
-  assert.ok(!p.heard.includes('writable 1'))
+  assert.ok(!p.clientEvents.includes('writable 1'))
   p.server.resume(id)
   p.exchange()
-  assert.ok(p.heard.includes('writable 1'))
+  assert.ok(p.clientEvents.includes('writable 1'))
   assert.equal(p.served.filter((event) => event === 'message 1 10000').length, sent + 1)
 })
 
@@ -154,7 +154,7 @@ test('a client cancellation reaches the server once, and later sends are ignored
   p.server.finish(id, { code: 0, message: '' })
   p.exchange()
   assert.deepEqual(p.served.slice(2), ['cancel 1'])
-  assert.deepEqual(p.heard, [])
+  assert.deepEqual(p.clientEvents, [])
 })
 
 test('closing the connection notifies every open call once', () => {
@@ -165,7 +165,7 @@ test('closing the connection notifies every open call once', () => {
   p.client.closed(failure('connection-lost', 'gone'))
   assert.deepEqual(p.served.slice(3), ['cancel 1', 'cancel 3', 'cancel 5'])
   assert.deepEqual(
-    p.heard,
+    p.clientEvents,
     [1, 3, 5].map((id) => `end ${id} 14 gone unknown`),
   )
 })
@@ -180,11 +180,11 @@ test('both sides reject oversized messages', () => {
   )
   p.client.sendMessage(p.client.open(PATH, NO_METADATA, undefined) as number, new Uint8Array(1001), true)
   p.exchange()
-  assert.deepEqual(p.heard, ['end 1 8 grpc: received message larger than max (1001 vs. 1000) answered'])
+  assert.deepEqual(p.clientEvents, ['end 1 8 grpc: received message larger than max (1001 vs. 1000) answered'])
   assert.deepEqual(p.served.slice(1), ['cancel 1'])
   p.client.sendMessage(p.client.open(PATH, NO_METADATA, undefined) as number, new Uint8Array(1000), true)
   p.exchange()
-  assert.equal(p.heard.at(-1), 'end 3 8 grpc: received message larger than max (2000 vs. 1500) unknown')
+  assert.equal(p.clientEvents.at(-1), 'end 3 8 grpc: received message larger than max (2000 vs. 1500) unknown')
 })
 
 test('incomplete messages are bounded across all calls of a connection', () => {
@@ -233,13 +233,13 @@ test('unread responses are bounded, and further ones fail', () => {
   for (let i = 0; i < 5; i++)
     p.client.sendMessage(p.client.open(PATH, NO_METADATA, undefined) as number, utf8('x'), true)
   p.exchange()
-  assert.deepEqual(p.heard, [
+  assert.deepEqual(p.clientEvents, [
     'end 7 8 grpc: the client does not read what it has been sent answered',
     'end 9 8 grpc: the client does not read what it has been sent answered',
   ])
   p.server.release()
   p.exchange()
-  assert.equal(p.heard.filter((event) => event.endsWith(' 0  answered')).length, 3)
+  assert.equal(p.clientEvents.filter((event) => event.endsWith(' 0  answered')).length, 3)
 })
 
 test('a stream closed for too much unread output also cancels its handler', () => {
@@ -455,17 +455,17 @@ test('trailers of a request end it', () => {
 // Responses that our server would not send.
 
 function hear(frames: readonly Uint8Array[]): string[] {
-  const heard: string[] = []
+  const clientEvents: string[] = []
   const client = createGrpcClient(LIMITS, {
-    onMessage: (id, message) => void heard.push(`message ${id} ${message.length}`),
-    onEnd: (id, { code, message }, outcome) => void heard.push(`end ${id} ${code} ${message} ${outcome}`),
+    onMessage: (id, message) => void clientEvents.push(`message ${id} ${message.length}`),
+    onEnd: (id, { code, message }, outcome) => void clientEvents.push(`end ${id} ${code} ${message} ${outcome}`),
     onWritable() {},
-    onClosing: (reason) => void heard.push(`closing ${reason?.message ?? 'in order'}`),
+    onClosing: (reason) => void clientEvents.push(`closing ${reason?.message ?? 'in order'}`),
   })
   client.receive(concatBytes([settings(), settingsAck()]), 0)
   client.sendMessage(client.open(PATH, NO_METADATA, undefined) as number, utf8('x'), true)
   for (const one of frames) client.receive(one, 0)
-  return heard
+  return clientEvents
 }
 
 const HEAD_OK: readonly Header[] = [
@@ -478,7 +478,7 @@ const trailers = (...fields: Header[]): Uint8Array => headers(1, fields, 5)
 const foreign = (status: number, code: number): string =>
   `end 1 ${code} the server answered with HTTP status ${status} and no grpc-status answered`
 
-const ANSWERS: readonly (readonly [name: string, frames: readonly Uint8Array[], heard: readonly string[]])[] = [
+const ANSWERS: readonly (readonly [name: string, frames: readonly Uint8Array[], clientEvents: readonly string[]])[] = [
   [
     'trailers only',
     [http('200', true, ['content-type', 'application/grpc'], ['grpc-status', '5'], ['grpc-message', 'a%20b%zz'])],
@@ -562,12 +562,12 @@ test('a drain stops new calls, answers open ones, and then completes', () => {
   p.exchange()
   p.server.drain()
   p.exchange()
-  assert.deepEqual(p.heard, ['closing in order', 'closing in order'])
+  assert.deepEqual(p.clientEvents, ['closing in order', 'closing in order'])
   assert.equal(p.client.open(PATH, NO_METADATA, undefined), undefined)
   assert.equal(p.server.isDrained, false)
   p.server.respond(id, [utf8('x')])
   p.exchange()
-  assert.equal(p.heard.at(-1), 'end 1 0  answered')
+  assert.equal(p.clientEvents.at(-1), 'end 1 0  answered')
   assert.equal(p.server.isDrained, true)
 })
 
@@ -582,7 +582,7 @@ test('ten thousand calls on one connection leave nothing behind', () => {
     p.trailers.clear()
   }
   p.exchange()
-  assert.equal(p.heard.filter((event) => event.endsWith(' 0  answered')).length, 10_000)
+  assert.equal(p.clientEvents.filter((event) => event.endsWith(' 0  answered')).length, 10_000)
   assert.deepEqual(
     [p.client.openCalls, p.server.openCalls, p.client.failed, p.server.failed],
     [0, 0, undefined, undefined],

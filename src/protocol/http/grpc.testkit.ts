@@ -19,7 +19,7 @@ export type Pair = {
   readonly client: GrpcClientConnection
   readonly server: GrpcServerConnection
   /** The client's events: `message ID LENGTH`, `end ID CODE MESSAGE OUTCOME`, `writable ID`, `closing REASON`. */
-  readonly heard: string[]
+  readonly clientEvents: string[]
   /** The metadata of the last status of each call. */
   readonly trailers: Map<number, ReadonlyMap<string, string>>
   /** The server's events: `call ID PATH TIMEOUT`, `message ID LENGTH`, `half ID`, `cancel ID`, `writable ID`. */
@@ -34,20 +34,20 @@ export function pair(
   react: Partial<GrpcServerHandlers> = {},
   limits: { readonly client?: Partial<GrpcLimits>; readonly server?: Partial<GrpcLimits> } = {},
 ): Pair {
-  const heard: string[] = []
+  const clientEvents: string[] = []
   const served: string[] = []
   const trailers = new Map<number, ReadonlyMap<string, string>>()
   const metadata = new Map<number, ReadonlyMap<string, string>>()
   const client = createGrpcClient(
     { ...LIMITS, ...limits.client },
     {
-      onMessage: (id, message) => void heard.push(`message ${id} ${message.length}`),
+      onMessage: (id, message) => void clientEvents.push(`message ${id} ${message.length}`),
       onEnd(id, status, outcome) {
-        heard.push(`end ${id} ${status.code} ${status.message} ${outcome}`)
+        clientEvents.push(`end ${id} ${status.code} ${status.message} ${outcome}`)
         trailers.set(id, status.metadata ?? new Map())
       },
-      onWritable: (id) => void heard.push(`writable ${id}`),
-      onClosing: (reason) => void heard.push(`closing ${reason?.message ?? 'in order'}`),
+      onWritable: (id) => void clientEvents.push(`writable ${id}`),
+      onClosing: (reason) => void clientEvents.push(`closing ${reason?.message ?? 'in order'}`),
     },
   )
   const server = createGrpcServer(
@@ -83,7 +83,7 @@ export function pair(
   return {
     client,
     server,
-    heard,
+    clientEvents,
     trailers,
     served,
     metadata,

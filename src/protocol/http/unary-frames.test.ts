@@ -45,20 +45,20 @@ test('a small call is one frame each way, and a large request or response has th
   assert.deepEqual(both.served.slice(0, 3), [`call 1 ${PATH} 1000`, 'message 1 10', 'half 1'])
   const sizes = Object.entries({ 1: 20, 3: 17_000, 5: 0 })
   assert.deepEqual(
-    both.heard,
+    both.clientEvents,
     sizes.flatMap(([id, size]) => [`message ${id} ${size}`, `end ${id} 0  answered`]),
   )
   assert.deepEqual([both.client.openCalls, both.server.openCalls], [0, 0])
 })
 
 test('a server that does not offer the frames gets none, and cannot send one', () => {
-  const { client, heard } = pair()
+  const { client, clientEvents } = pair()
   client.receive(concatBytes([settings([SETTING.unaryFrames, 2]), settingsAck()]), 0)
   client.takeOutput()
   client.call(PATH, NONE, 1_000, new Uint8Array(1))
   assert.deepEqual(frameTypes(client.takeOutput()), [FRAME.headers, FRAME.data])
   client.receive(frame(FRAME.reply, 0, 1, [0, 0, 0, 0, 0]), 0)
-  assert.deepEqual(heard, [])
+  assert.deepEqual(clientEvents, [])
 })
 
 test('each call has its own sequence number and timeout, however large', () => {
@@ -87,25 +87,25 @@ test('both sides count the data for flow control, and enforce their limit on mes
     for (let sent = id - 18; sent <= id; sent += 2) both.server.respond(sent, [new Uint8Array(9_000)])
   }
   both.exchange()
-  assert.equal(both.heard.filter((event) => /^end \d+ 0 /.test(event)).length, 100, both.heard.at(-1))
+  assert.equal(both.clientEvents.filter((event) => /^end \d+ 0 /.test(event)).length, 100, both.clientEvents.at(-1))
 
   const small = connected({}, { client: { maxMessageBytes: 10 }, server: { maxMessageBytes: 10 } })
   roundTrip(small, 10, 11)
   roundTrip(small, 11, 10)
   assert.deepEqual(
-    small.heard.map((event) => event.slice(0, 7)),
+    small.clientEvents.map((event) => event.slice(0, 7)),
     ['end 1 8', 'end 3 8'],
   )
 })
 
 test('a reply that crosses a cancellation is dropped, and a call after GOAWAY is refused', () => {
-  const { client, server, exchange, heard } = connected()
+  const { client, server, exchange, clientEvents } = connected()
   const id = client.call(PATH, NONE, 1_000, new Uint8Array()) ?? assert.fail()
   exchange()
   client.cancel(id)
   server.respond(id, [new Uint8Array(1)])
   exchange()
-  assert.deepEqual([heard, client.failed, server.failed, server.openCalls], [[], undefined, undefined, 0])
+  assert.deepEqual([clientEvents, client.failed, server.failed, server.openCalls], [[], undefined, undefined, 0])
 
   server.drain()
   const [goaway, late] = [server.takeOutput() ?? assert.fail(), client.call(PATH, NONE, 1_000, new Uint8Array())]
@@ -114,7 +114,7 @@ test('a reply that crosses a cancellation is dropped, and a call after GOAWAY is
   // The answer to the PING overtakes the call, which a real client's cannot.
   server.receive(concatBytes([client.takeOutput() ?? assert.fail(), request]), 0)
   exchange()
-  assert.match(heard.join(), new RegExp(`end ${late} .* not-processed`))
+  assert.match(clientEvents.join(), new RegExp(`end ${late} .* not-processed`))
   assert.deepEqual([client.failed, server.failed, server.isDrained], [undefined, undefined, true])
 })
 
