@@ -2,7 +2,7 @@
  * Runs `skein import redis` with settings from the environment: copies the keys with PREFIX from REDIS_URL to Skein,
  * without overwriting existing keys. Arguments such as --dry-run are passed on.
  */
-import { runCommandLine } from '../src/cli/index.ts'
+import { runCommand } from './command.ts'
 import { endpoints } from './endpoints.ts'
 
 const { REDIS_URL = 'redis://127.0.0.1:6379', PREFIX = 'settings:' } = process.env
@@ -12,4 +12,4 @@ const options = [
   '--keep-existing',
   ...process.argv.slice(2),
 ]
-process.exitCode = await runCommandLine(['import', 'redis', ...options, '--', PREFIX])
+await runCommand(['import', 'redis', ...options, '--', PREFIX])

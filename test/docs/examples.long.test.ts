@@ -31,7 +31,7 @@ for (const [name, shows] of Object.entries(EXAMPLES))
 
 test('every example is short, and has a test', () => {
   const folder = join(repository(), 'examples')
-  const files = readdirSync(folder).filter((file) => file !== 'endpoints.ts' && file !== 'helpdesk')
+  const files = readdirSync(folder).filter((file) => !['command.ts', 'endpoints.ts', 'helpdesk'].includes(file))
   assert.deepEqual(
     files.toSorted(),
     [...Object.keys({ ...EXAMPLES, ...LAB_EXAMPLES }), ...TESTED_ELSEWHERE].map((name) => `${name}.ts`).toSorted(),

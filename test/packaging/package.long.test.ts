@@ -170,8 +170,17 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
       ['SECURITY.md', ...filesIn('deploy'), ...examples].filter((file) => !own.includes(file)),
       [],
     )
-    const example = join(application, 'node_modules', 'skein', 'dist', 'examples', 'generals.js')
-    assert.notEqual(execFileSync(process.execPath, [example], { env: environment, encoding: 'utf8' }), '')
+    const shipped = join(application, 'node_modules', 'skein')
+    const runExample = (name: string, ...args: string[]): string =>
+      execFileSync(process.execPath, [join(shipped, 'dist', 'examples', name), ...args], {
+        env: environment,
+        encoding: 'utf8',
+      })
+    assert.notEqual(runExample('generals.js'), '')
+    assert.match(runExample('from-redis.js', '--help'), /^skein import redis/)
+    for (const file of examples.filter((one) => one.endsWith('.js')))
+      for (const [, imported = ''] of readFileSync(join(shipped, file), 'utf8').matchAll(/from '(\.[^']+)'/g))
+        assert.ok(own.includes(join(file, '..', imported)), `${file} imports ${imported}, which the package lacks`)
 
     // jest loads modules in its own way, and on most versions of Node.js it cannot load ES modules.
     npm(application, 'install', 'jest@30')
