@@ -15,6 +15,11 @@ export function toBytes(what: string, value: unknown): Uint8Array {
   return refuse('invalid-request', `${what} must be a Uint8Array or a string, not ${given}`)
 }
 
+/** `toBytes` for a key or name that outlives its call, after which the caller may reuse its buffer. */
+export function toOwnBytes(what: string, value: unknown): Uint8Array {
+  return typeof value === 'string' ? utf8(value) : new Uint8Array(toBytes(what, value))
+}
+
 const typeName = (value: unknown): string => (Array.isArray(value) ? 'an array' : typeof value)
 
 export type Interval = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
@@ -50,9 +55,12 @@ export function keysOf(request: {
   if (prefix !== undefined) {
     if (key !== undefined || rangeEnd !== undefined)
       refuse('invalid-request', 'pass either prefix, or key and rangeEnd, not both')
-    return prefixInterval(toBytes('the prefix', prefix))
+    return prefixInterval(toOwnBytes('the prefix', prefix))
   }
-  return { key: toBytes('the key', key), rangeEnd: rangeEnd === undefined ? EMPTY : toBytes('the end', rangeEnd) }
+  return {
+    key: toOwnBytes('the key', key),
+    rangeEnd: rangeEnd === undefined ? EMPTY : toOwnBytes('the end', rangeEnd),
+  }
 }
 
 /** The smallest key after `key`. */

@@ -10,7 +10,7 @@ import { EMPTY, failure, fromBase64, refuse, SkeinError, toBase64, type Failure 
 import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import { AVAILABLE_PATHS, AVAILABLE_WATCH_RESPONSE, AVAILABLE_WATCH } from '../../protocol/wire/index.ts'
 import { changeOf, type AvailableChange } from './available-change.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toOwnBytes, type Bytes } from '../bytes.ts'
 import { cancelled, createFailoverStream, type Signals, type StreamPool } from '../rpc/index.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
@@ -232,8 +232,8 @@ function selectionOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'pre
   readonly name: Uint8Array
   readonly prefix: boolean
 } {
-  if (name === undefined) return { name: toBytes('the prefix', prefix ?? ''), prefix: true }
-  const bytes = toBytes('the name', name)
+  if (name === undefined) return { name: toOwnBytes('the prefix', prefix ?? ''), prefix: true }
+  const bytes = toOwnBytes('the name', name)
   if (prefix === undefined && bytes.length > 0) return { name: bytes, prefix: false }
   const problem =
     prefix === undefined ? 'the name to watch must not be empty' : 'watch takes a name or a prefix, not both'

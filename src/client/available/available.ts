@@ -22,7 +22,7 @@ import { createAvailableBackup, type AvailableBackup } from './available-backup.
 import type { DeviceCalls } from './device-calls.ts'
 import type { Exchange } from './exchange.ts'
 import type { AvailableWatch, AvailableWatches, AvailableWatchOptions } from './available-watch.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toOwnBytes, type Bytes } from '../bytes.ts'
 import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
 import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
@@ -293,7 +293,7 @@ function stalenessBoundOf(
 }
 
 function nonEmptyName(what: string, name: Bytes): Uint8Array {
-  const bytes = toBytes(what, name)
+  const bytes = toOwnBytes(what, name)
   if (bytes.length > 0) return bytes
   return refuse('invalid-request', `${what} must not be empty`)
 }

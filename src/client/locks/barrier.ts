@@ -6,7 +6,7 @@ import { concatBytes, EMPTY, refuse, text, utf8 } from '../../platform/base/inde
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { isWaiterKey, waitQueueRange, waiterKey, waiterRequest } from '../../protocol/wire/index.ts'
 import type { Compare, RangeRequest, RequestOp } from '../../protocol/etcd/index.ts'
-import { keyAfter, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
+import { keyAfter, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
 import { leaseId, type LeaseName } from '../lease-types.ts'
 import { enter, readRanges, readWaiter, readWaiters, revisionNow, stillExists } from './wait-queue.ts'
 import type { CoordinationHost, WaiterKey } from './wait-queue.ts'
@@ -35,7 +35,7 @@ export interface Barrier {
 }
 
 export function createBarrier(world: ClientEnvironment, client: StoreCalls, name: Bytes): Barrier {
-  const key = toBytes('the name', name)
+  const key = toOwnBytes('the name', name)
   return {
     async raise(options) {
       const compare = [absent(key, EMPTY)]

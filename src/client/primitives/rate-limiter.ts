@@ -3,7 +3,7 @@
  * calls locally for a second.
  */
 import { refuse, SkeinError, text } from '../../platform/base/index.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toOwnBytes, type Bytes } from '../bytes.ts'
 import { Displaced, type CasUpdater, type Change, type Changed } from './cas-updates.ts'
 import { CONFLICT, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline, type DeadlineHost } from '../keys/deadline.ts'
@@ -72,7 +72,7 @@ export function createRateLimiter(
     )
   if (by !== 'name' && by !== 'address')
     refuse('invalid-request', `the option by must be "name" or "address", not ${JSON.stringify(by)}`)
-  const nameBytes = toBytes('the name', name)
+  const nameBytes = toOwnBytes('the name', name)
   const label = text(nameBytes)
   const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
   const requested = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })

@@ -28,7 +28,7 @@ import { concatBytes, EMPTY, SkeinError, text, toHex, utf8, KEY_TOO_LONG } from 
 import { MAX_NARROW_PRIORITY, pushedMsIn } from '../../protocol/wire/index.ts'
 import type { DeadJobMetadata, JobMetadata } from './job-metadata.ts'
 import type { RunHeader, StepRecord } from './steps/format.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
 import { spaceOfTransactions } from '../keys/transaction.ts'
@@ -95,7 +95,7 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
   return {
     space: spaceOfTransactions(client),
     name: text(toBytes('the name', name)),
-    nameBytes: toBytes('the name', name),
+    nameBytes: toOwnBytes('the name', name),
     all: view(codecs.bytes, ''),
     jobs: view(codecs.bytes, 'jobs/'),
     claims: view(codecs.text, 'claims/'),

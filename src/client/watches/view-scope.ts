@@ -1,6 +1,6 @@
 /** The codec and key prefix of a view, which a nested view extends. */
 import { concatBytes, isAwaitable, refuse } from '../../platform/base/index.ts'
-import { prefixEnd, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
+import { prefixEnd, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { Naming } from '../keys/operations.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
@@ -21,7 +21,8 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   if (!isOptions || isAwaitable(options) || ('encode' in options && !('codec' in options)))
     refuse('invalid-request', "with takes options, such as with({ prefix: 'user/', codec })")
   const { codec = (outer?.codec ?? codecs.json()) as Codec<T>, prefix } = options
-  const prefixes = [...(outer?.prefixes ?? []), ...(prefix === undefined ? [] : [prefix])]
+  const own = prefix === undefined ? [] : [typeof prefix === 'string' ? prefix : toOwnBytes('the prefix', prefix)]
+  const prefixes = [...(outer?.prefixes ?? []), ...own]
   const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields ?? false
   if (typeof keepsUnknownFields !== 'boolean') refuse('invalid-request', 'keepUnknownFields must be true or false')
   return { codec, prefixes, keepsUnknownFields, naming: createNaming(prefixes) }
@@ -29,10 +30,8 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
 
 function createNaming(prefixes: readonly Bytes[]): Naming {
   const prefix = concatBytes(prefixes.map((given) => toBytes('the prefix', given)))
-  const under = (what: string, key: Bytes): Uint8Array => {
-    const bytes = toBytes(what, key)
-    return prefix.length === 0 ? bytes : concatBytes([prefix, bytes])
-  }
+  const under = (what: string, key: Bytes): Uint8Array =>
+    prefix.length === 0 ? toOwnBytes(what, key) : concatBytes([prefix, toBytes(what, key)])
   return {
     prefix,
     keyOf: (key) => under('the key', key),
