@@ -6,6 +6,7 @@ import {
   insufficientStorageCode,
   latin1,
   ok,
+  PHRASE,
   utf8,
   type Done,
   type Result,
@@ -27,7 +28,7 @@ import { bucketNameOf, POLICIES, prefixRange, publicPrefixesIn, restoringBuckets
 import type { S3Users } from './authorization.ts'
 import { accessKeyId, addKey, ID_RANDOM_BYTES, listKeys, ownerOf, revokeKey, type KeyOwner } from './access-keys.ts'
 import { addBucket, readBuckets, removeBucket, type Bucket } from './buckets.ts'
-import { addGrant, readableBy, readGrants, removeGrant } from './grants.ts'
+import { addGrant, NO_BUCKET, readableBy, readGrants, removeGrant } from './grants.ts'
 import type { ObjectQuota } from './context.ts'
 import type { S3Error } from './errors.ts'
 import { countsIn, countsRange } from './lifecycle/bucket-usage.ts'
@@ -72,14 +73,14 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
     }
   return new Map([
     [OBJECT_PATHS.createBucket, handler(createBucket, true)],
-    [OBJECT_PATHS.deleteBucket, handler(deleteBucket, false)],
-    [OBJECT_PATHS.listBuckets, handler(emptyWithoutStorage(listBuckets), false)],
-    [OBJECT_PATHS.listRestoring, handler(emptyWithoutStorage(listRestoring), false)],
+    [OBJECT_PATHS.deleteBucket, handler(ifStorage(deleteBucket, NOTHING), false)],
+    [OBJECT_PATHS.listBuckets, handler(ifStorage(listBuckets, NOTHING), false)],
+    [OBJECT_PATHS.listRestoring, handler(ifStorage(listRestoring, NOTHING), false)],
     [OBJECT_PATHS.createKey, handler(createKey, true)],
-    [OBJECT_PATHS.deleteKey, handler(deleteKey, false)],
-    [OBJECT_PATHS.listKeys, handler(emptyWithoutStorage(listAllKeys), false)],
-    [OBJECT_PATHS.allow, handler(allow, false)],
-    [OBJECT_PATHS.listUsers, handler(listUsers, false)],
+    [OBJECT_PATHS.deleteKey, handler(ifStorage(deleteKey, NOTHING), false)],
+    [OBJECT_PATHS.listKeys, handler(ifStorage(listAllKeys, NOTHING), false)],
+    [OBJECT_PATHS.allow, handler(ifStorage(allow, NO_BUCKET), false)],
+    [OBJECT_PATHS.listUsers, handler(ifStorage(listUsers, NO_BUCKET), false)],
   ])
 }
 
@@ -108,12 +109,15 @@ const ENTRY: ObjectAdminEntry = {
   ...NO_COUNTS,
 }
 
-const emptyWithoutStorage =
-  (list: AdminOperation): AdminOperation =>
+const NOTHING: Result<void, S3Error> = ok()
+
+/** `otherwise` is the result in a cluster without object storage: the same as in one whose buckets are all deleted. */
+const ifStorage =
+  (run: AdminOperation, otherwise: Result<void, S3Error>): AdminOperation =>
   (context, adminCall, done) =>
     context.hasStorage(adminCall.untilMs, (exists) => {
       if (!exists.ok) return done(err(failureOf(exists.error)))
-      return exists.value ? list(context, adminCall, done) : done(ok([]))
+      return exists.value ? run(context, adminCall, done) : emptyResult(done)(otherwise)
     })
 
 const createBucket: AdminOperation = ({ world: { clock }, store }, { name, untilMs }, done) =>
@@ -283,5 +287,7 @@ export function failureOf({ code, message, mayHaveEffect }: S3Error): ReturnType
   if (code === 'ServiceUnavailable') return failure('no-leader', message)
   if (code === 'SlowDown') return failure('too-many-requests', message)
   if (code === 'InsufficientStorage') return failure(insufficientStorageCode(message), message)
+  // Released clients look for the second sentence.
+  if (message === PHRASE.noObjectStorage) return failure('invalid-request', `${PHRASE.noBucket} ${message}`)
   return failure('invalid-request', message)
 }
