@@ -295,7 +295,7 @@ export type ServerEvent =
       readonly term: number
     }
   | { readonly type: 'peer-refused'; readonly reason: Failure }
-  /** A non-fatal warning for the operator. One about storage has a `code`, and is a process warning if there is no listener. */
+  /** A non-fatal warning for the operator. One about storage, or from the log, has a `code`, and is a process warning if there is no listener. */
   | {
       readonly type: 'warning'
       readonly message: string
@@ -306,6 +306,7 @@ export type ServerEvent =
         | 'quota-filling'
         | 'quota-exceeded'
         | 'data-corrupt'
+        | 'server-log'
     }
   /**
    * The server stops: it was removed (`member-removed`), its directory is empty or outdated (`wrong-instance`), or it

@@ -9,6 +9,7 @@
  */
 export { startShared, type ReloadHost, type SharedServers } from './hot-reload/shared-server.ts'
 export { startEmbedded } from './life-cycle.ts'
+export { withLogWarnings } from './log-warnings.ts'
 export { openSkein } from './open/open.ts'
 export type { OpenedDirectory } from './open/opened-directory.ts'
 export type { OpenHost } from './open/host.ts'

@@ -12,6 +12,7 @@ import type { Failure, InvariantViolation, Result, Warn } from '../../platform/b
 import type { World } from '../../platform/world/index.ts'
 import type * as Server from '../index.ts'
 import { withLibraryHint } from './hints.ts'
+import { withLogWarnings } from './log-warnings.ts'
 import type { ServerHandle } from './types.ts'
 
 export type Runtime = {
@@ -98,7 +99,7 @@ export function startInProcess(
         },
       })
     }
-    startServer(world, options, onEvent, started, runtime.pageFiles?.())
+    startServer(withLogWarnings(world, onEvent), options, onEvent, started, runtime.pageFiles?.())
   })
 }
 

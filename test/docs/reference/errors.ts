@@ -35,6 +35,11 @@ const WARNINGS = [
   ['`disk-filling`', 'An embedded server has less than a fifth of its disk left, and less than 1 GiB.'],
   ['`quota-filling`', 'A space of an embedded server uses four fifths of its quota.'],
   ['`history-shortened`', 'An embedded server has compacted history early, to fit its disk.'],
+  [
+    '`server-log`',
+    'An embedded server reports what a server process logs as an error, such as `checkpoint-failed` or `files-lost`, or a `deletion-unconfirmed`.',
+  ],
+  ['`data-in-build-output`', 'A data directory is inside a build’s output, which the next build deletes.'],
   ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],
   ['an error code', 'An error in the background, for example in a worker without `onError`.'],
 ]

@@ -210,3 +210,12 @@ deployed('a growth succeeds after two that were discarded with their disks', 1, 
   const client = platform.connect(names.map(instance))
   for (const write of rig.ledger.acknowledged) await platform.poll(async () => whyMissing(client, write))
 })
+
+deployed('an embedded server warns of a server that has not confirmed the deletion of a space', 3, async (rig) => {
+  const { platform, instance } = rig
+  const { client } = instance('S1').server() ?? assert.fail()
+  await client.spaces.create('orders')
+  instance('S2').kill()
+  await client.spaces.delete('orders', { timeoutMs: 60_000 })
+  assert.match(platform.warnings.join('\n'), /deletion-unconfirmed \(space: orders, .*server: S2/)
+})

@@ -1,8 +1,9 @@
 /** The entry point of an embedded server's worker thread. `thread.ts` is the host's side. */
 import type { FromThread, ToThread } from './thread.ts'
 import { startServer } from '../../index.ts'
-import type { DependentSpace, ServerOptions } from '../../../cluster/member/index.ts'
+import type { DependentSpace, ServerEvent, ServerOptions } from '../../../cluster/member/index.ts'
 import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../../platform/world/node/index.ts'
+import { withLogWarnings } from '../index.ts'
 import { createStatusReporter, type StatusReporter } from './status-reporter.ts'
 
 const host = insideThread()
@@ -21,15 +22,16 @@ function run(port: NonNullable<typeof host>): void {
       port.close()
     },
   })
+  const onEvent = (event: ServerEvent): void => {
+    // Do not forward `failed` events: the World's `onFail` callback has already reported them to the host thread.
+    if (event.type === 'failed') return
+    reporter?.flush()
+    send({ type: 'event', event })
+  }
   startServer(
-    world,
+    withLogWarnings(world, onEvent),
     port.data as ServerOptions,
-    (event) => {
-      // Do not forward `failed` events: the World's `onFail` callback has already reported them to the host thread.
-      if (event.type === 'failed') return
-      reporter?.flush()
-      send({ type: 'event', event })
-    },
+    onEvent,
     (result) => {
       if (!result.ok) {
         send({ type: 'refused', error: result.error })
