@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { type MemberId, memberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
+import type { SpaceRecord } from '../../protocol/wire/index.ts'
+import { createSpaceInvariants } from '../invariants/space-groups.ts'
 import { createLossBudget } from './loss-budget.ts'
 
 const ids = (...numbers: readonly number[]): readonly MemberId[] => numbers.map((n) => memberId(BigInt(n)))
@@ -107,4 +109,16 @@ test('a majority of voters stays intact under any sequence of losses and replace
     }),
     { seed: 1, numRuns: 300 },
   )
+})
+
+test('once a drain is about to leave a space with two replicas, neither may lose its data', () => {
+  const mayLose = (...states: readonly string[]): boolean => {
+    const copies = states.map((state, i) => ({ id: BigInt(10 + i), server: ids(i + 1)[0], state, reason: 'drained' }))
+    const space = { kind: 'strong', version: 2, wanted: 3, copies } as unknown as SpaceRecord
+    const invariants = createSpaceInvariants(assert.fail, () => [space])
+    return createLossBudget(() => invariants.configs()).take(one)
+  }
+  assert.equal(mayLose('stays', 'stays', 'stays'), true)
+  assert.equal(mayLose('stays', 'stays', 'leaving', 'joining'), true)
+  assert.equal(mayLose('stays', 'stays', 'leaving'), false)
 })

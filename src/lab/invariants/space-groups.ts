@@ -37,6 +37,18 @@ type Group = {
 }
 
 /**
+ * The servers of a configuration that no Raft log has yet, but that a disk loss can no longer prevent: a new space's
+ * founders, or those left by a drain or resize without a successor. Otherwise none.
+ */
+function plannedVoters({ kind, version, copies }: SpaceRecord): readonly MemberId[] {
+  if (kind === 'available' || copies.some(({ state }) => state === 'joining')) return []
+  const kept = copies.filter(
+    ({ state, reason }) => state !== 'leaving' || (reason !== 'drained' && reason !== 'number'),
+  )
+  return version === 1 || kept.length < copies.length ? kept.map(({ server }) => server) : []
+}
+
+/**
  * Creates the invariant checker for the Raft groups of all spaces. `spaces` returns the records in the latest
  * catalogue.
  */
@@ -120,16 +132,10 @@ export function createSpaceInvariants(
       },
     }),
     *configs() {
-      // A new space's founders count before they have started, when no Raft configuration names their servers.
-      for (const { kind, version, copies } of spaces())
-        if (kind !== 'available' && version === 1)
-          yield {
-            voters: copies.map(({ server }) => server),
-            votersOutgoing: [],
-            learners: [],
-            learnersNext: [],
-            autoLeave: false,
-          }
+      for (const space of spaces()) {
+        const voters = plannedVoters(space)
+        if (voters.length > 0) yield { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+      }
       for (const { inside } of groups.values())
         for (const config of inside.configs())
           yield {
