@@ -192,12 +192,20 @@ export async function fillUnequalDisks(churn: Churn): Promise<void> {
   }
   await simulation.sleep(2_000)
   const dataBytes = OBJECTS * OBJECT_BYTES
-  for (const [at, { process }] of cluster.servers.entries()) {
-    const freeBytes = at < FOUNDERS ? dataBytes * (1 / SMALL_DISK_SHARE - 1) : 50 * dataBytes
-    process.disk.capacityBytes = Math.floor(process.disk.usedBytes + freeBytes)
+  const limitFreeSpace = (): void => {
+    for (const [at, { process }] of cluster.servers.entries()) {
+      const { disk } = process
+      const freeBytes = at < FOUNDERS ? dataBytes * (1 / SMALL_DISK_SHARE - 1) : 50 * dataBytes
+      disk.capacityBytes = Math.min(disk.capacityBytes, Math.floor(disk.usedBytes + freeBytes))
+    }
   }
+  limitFreeSpace()
   await setBounds(FOUNDERS, FOUNDERS + 2)
-  await until(churn, 'the cluster grows', async () => (await client.scaling.status()).members > FOUNDERS)
+  await until(churn, 'the cluster grows', async () => {
+    // Files that a server deletes meanwhile, such as WAL segments, would leave its disk below the threshold.
+    limitFreeSpace()
+    return (await client.scaling.status()).members > FOUNDERS
+  })
   const status = await awaitFixedPoint(churn, FOUNDERS)
   if (status?.wanted === FOUNDERS) stage.problems.push('scaling: the cluster has given up a disk that it needs')
   for (const { process } of cluster.servers) process.disk.capacityBytes = Number.POSITIVE_INFINITY
