@@ -1,5 +1,6 @@
 /** Bugs in restores and rescue backups. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import { ENCRYPTION_MUTANTS } from './encryption.ts'
 
 const RESTORING = 'src/replication/replica/spaces/restoring.ts'
 const APPLIER = 'src/replication/replica/apply/applier.ts'
@@ -12,6 +13,7 @@ const INTERRUPTED = {
 }
 
 export const RESTORE_MUTANTS: readonly Mutant[] = [
+  ...ENCRYPTION_MUTANTS,
   {
     name: 'restore-applies-duplicates',
     bug: 'records of a restore that are sent again are not recognised',

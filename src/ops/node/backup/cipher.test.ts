@@ -54,8 +54,11 @@ test('a file is bound to its name and key', () => {
   assert.throws(() => cipher.open('two', sealed), /two does not belong here/)
   assert.throws(() => other.open('one', sealed), /another key/)
   assert.throws(() => cipher.open('one', Buffer.alloc(200)), /not encrypted/)
+  // Only the label's hash changes: with another salt, any key derivation would fail.
+  const labelAt = HEADER_BYTES - 32
   const relabelled = Buffer.concat([
-    cipher.seal('two', Buffer.alloc(0)).subarray(0, HEADER_BYTES),
+    sealed.subarray(0, labelAt),
+    cipher.seal('two', Buffer.alloc(0)).subarray(labelAt, HEADER_BYTES),
     sealed.subarray(HEADER_BYTES),
   ])
   assert.throws(() => cipher.open('two', relabelled), /fails authentication/)
