@@ -340,3 +340,37 @@ test('the entries of a quiet group do not retain the batches of a busy one', () 
   const retainedBytes = [...new Set(read.map(({ data }) => data.buffer))].reduce((sum, one) => sum + one.byteLength, 0)
   assert.ok(retainedBytes <= 2 * 40 * 100, `${retainedBytes} bytes`)
 })
+
+test('consecutive entries that were relocated together are read together', () => {
+  const rig = new Rig('together', { segmentBytes: 4 * 1024 * 1024 })
+  const counts: Counts = { writes: 0, datasyncs: 0, bytes: 0 }
+  rig.open()
+  rig.append([G1, G2].map((group) => ({ group, base: base(0, 0) })))
+  const quiet = entries(1, 50, 1, 100)
+  // The busy group's batches are so large that each entry of the quiet one is an extent.
+  for (let index = 1; rig.files()[0] === '0000000000000001.log'; index++) {
+    rig.append([{ group: G1, entries: entries(index, index, 1, 70_000) }])
+    rig.log.compact(G1, base(index, 1))
+    if (index <= quiet.length) rig.append([{ group: G2, entries: quiet.slice(index - 1, index) }])
+  }
+  rig.close()
+  rig.open(counting(rig.machine.world, counts))
+  counts.readBytes = 0
+  assert.deepEqual(readAll(rig, G2, 1, quiet.length, 1_000_000), quiet)
+  assert.ok(counts.readBytes < 100_000, `${counts.readBytes} bytes were read, more than one batch`)
+})
+
+test('a relocated entry does not retain the others of its batch', () => {
+  const rig = started('interleaved')
+  rig.append([{ group: G2, base: base(0, 0) }])
+  const quiet = entries(1, 100, 1, 500)
+  // With one entry in each segment, a batch relocates entries that are a whole log apart.
+  for (const [at, one] of quiet.entries()) {
+    rig.append([{ group: G2, entries: [one] }])
+    load(rig, 10 * at + 1, 10 * at + 10, 5)
+  }
+  const read = readAll(rig, G2, 1, quiet.length, 1_000_000)
+  assert.deepEqual(read, quiet)
+  const retainedBytes = [...new Set(read.map(({ data }) => data.buffer))].reduce((sum, one) => sum + one.byteLength, 0)
+  assert.ok(retainedBytes <= 2 * 100 * 500, `${retainedBytes} bytes`)
+})

@@ -198,7 +198,10 @@ export class GroupLog {
     const liveBytes = recordBytes(record)
     segment.liveBytes += liveBytes
     const endOffset = offset + sizeBytes
-    this.extents = [...left, { first, last, isMoved: true, segment, offset, endOffset, liveBytes }, ...right]
+    let filled: Extent = { first, last, isMoved: true, segment, offset, endOffset, liveBytes }
+    if (canJoin(left.at(-1), filled)) filled = joined(left.pop() as Extent, filled)
+    if (canJoin(filled, right[0])) filled = joined(filled, right.shift() as Extent)
+    this.extents = [...left, filled, ...right]
     this.fillRuns(live, first, last)
     this.configs = this.configs.filter((entry) => entry.index < first || entry.index > last)
     for (const entry of live) if (entry.type === 'config') this.configs.push(copyOf(entry))
@@ -242,6 +245,20 @@ export class GroupLog {
     const { group, base, hardState, lastIndex, runs, configs } = this
     return { group, base, hardState, lastIndex, termRuns: [...runs], configEntries: [...configs] }
   }
+}
+
+/**
+ * Whether two extents have consecutive entries that one batch has relocated. Each extent spans the whole batch, which
+ * would otherwise be read and decoded once for each. The limit keeps every later relocation from enlarging the batch.
+ */
+function canJoin(left: Extent | undefined, right: Extent | undefined): boolean {
+  if (left === undefined || right === undefined) return false
+  const isSameBatch = left.isMoved && right.isMoved && left.segment === right.segment && left.offset === right.offset
+  return isSameBatch && left.last + 1 === right.first && left.liveBytes + right.liveBytes <= MAX_EXTENT_BYTES
+}
+
+function joined(left: Extent, right: Extent): Extent {
+  return { ...left, last: right.last, liveBytes: left.liveBytes + right.liveBytes }
 }
 
 /** Copies a log entry with its data, which may be a view into a large buffer that would otherwise stay allocated. */

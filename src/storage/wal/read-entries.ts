@@ -50,7 +50,9 @@ export function readExtent(
         }
         at += batchBytes(payload.length)
       }
-      const sorted = [...entries.values()].sort((a, b) => a.index - b.index)
+      // A batch of the cleaner also has the entries of the group's other extents.
+      const own = [...entries.values()].filter(({ index }) => index >= extent.first && index <= extent.last)
+      const sorted = own.sort((a, b) => a.index - b.index)
       // Entries are views of the read buffer, which may be mostly padding and other groups' batches. A caller that
       // collects many extents would retain a hundred times the bytes that it counts.
       const isSparse = 2 * sorted.reduce((sum, { data }) => sum + data.length, 0) < endOffset - offset

@@ -80,6 +80,51 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     test: { file: 'src/storage/wal/log.long.test.ts', name: 'a read concurrent with an append finds every entry' },
   },
   {
+    name: 'relocated-extents-not-joined',
+    bug: 'a batch of the cleaner is read once for each of its records',
+    edits: [
+      {
+        file: 'src/storage/wal/group-log.ts',
+        text: 'return isSameBatch &&',
+        replacement: 'return !isSameBatch && isSameBatch &&',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/compaction.long.test.ts',
+      name: 'consecutive entries that were relocated together are read together',
+    },
+  },
+  {
+    name: 'relocated-extents-unbounded',
+    bug: 'each relocation joins more entries into one batch',
+    edits: [
+      {
+        file: 'src/storage/wal/group-log.ts',
+        text: ' && left.liveBytes + right.liveBytes <= MAX_EXTENT_BYTES',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/group-log.test.ts',
+      name: 'a joined extent stays small, so that relocation does not write ever larger batches',
+    },
+  },
+  {
+    name: 'extent-retains-batch',
+    bug: 'the read of an extent returns all entries of its batch',
+    edits: [
+      {
+        file: 'src/storage/wal/read-entries.ts',
+        text: 'index >= extent.first && index <= extent.last',
+        replacement: 'index > 0',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/compaction.long.test.ts',
+      name: 'a relocated entry does not retain the others of its batch',
+    },
+  },
+  {
     name: 'checksum-ignored',
     bug: 'a batch whose payload is torn is accepted as valid',
     edits: [
