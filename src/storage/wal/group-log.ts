@@ -41,6 +41,11 @@ type EntriesRecord = LogRecord & { readonly type: 'entries' | 'moved' }
  * whole extent.
  */
 const MAX_EXTENT_BYTES = 64 * 1024
+/**
+ * Maximum size to which an extent's entries grow within one batch. A further extent would read the whole batch again,
+ * but the cleaner relocates an extent in one piece.
+ */
+const MAX_BYTES_IN_BATCH = 1024 * 1024
 
 export class GroupLog {
   readonly group: GroupId
@@ -116,13 +121,14 @@ export class GroupLog {
     const endOffset = offset + sizeBytes
     segment.liveBytes += liveBytes
     const before = this.extents.at(-1)
+    const fitsInBatch = before?.endOffset === endOffset && before.liveBytes + liveBytes <= MAX_BYTES_IN_BATCH
     const grows =
       before !== undefined &&
       !truncates &&
       !before.isMoved &&
       before.last === first - 1 &&
       before.segment === segment &&
-      endOffset - before.offset <= MAX_EXTENT_BYTES
+      (fitsInBatch || endOffset - before.offset <= MAX_EXTENT_BYTES)
     if (grows) {
       before.last = last
       before.endOffset = endOffset

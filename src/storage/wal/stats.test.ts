@@ -217,3 +217,15 @@ test('markers and compactions use the reserve at the end of a file, so they need
   rig.rest(20)
   assert.deepEqual(rig.fullness, [true])
 })
+
+test('appends that share a large batch are read together', () => {
+  const { rig, counts } = begun({ segmentBytes: 4_194_304 })
+  const all = entries(1, 200, 1, 2_000)
+  // As behind a slow fsync, the appends queue up.
+  rig.settle<void>((done) => {
+    for (const one of all) rig.log.append([{ group: G1, entries: [one] }], () => one === all.at(-1) && done())
+  })
+  counts.readBytes = 0
+  assert.deepEqual(readAll(rig, G1, 1, all.length, 1_000_000), all)
+  assert.ok(counts.readBytes < 500_000, `${counts.readBytes} bytes were read`)
+})

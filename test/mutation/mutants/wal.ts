@@ -110,6 +110,18 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'appends-of-batch-not-joined',
+    bug: 'a large batch is read once for each of its appends',
+    edits: [
+      {
+        file: 'src/storage/wal/group-log.ts',
+        text: '(fitsInBatch || endOffset',
+        replacement: '((fitsInBatch && !fitsInBatch) || endOffset',
+      },
+    ],
+    test: { file: 'src/storage/wal/stats.test.ts', name: 'appends that share a large batch are read together' },
+  },
+  {
     name: 'extent-retains-batch',
     bug: 'the read of an extent returns all entries of its batch',
     edits: [
