@@ -15,13 +15,17 @@ const segmentOf = (number: number): Segment => ({
 function relocate(sizeBytes: number, batches: readonly (readonly number[])[]): string {
   const log = new GroupLog(G1, base(0, 0))
   const [old, fresh] = [segmentOf(1), segmentOf(2)]
-  const recordOf = (index: number) => ({ group: G1, entries: entries(index, index, 1, sizeBytes) })
+  const recordOf = (type: 'entries' | 'moved', index: number) => ({
+    type,
+    group: G1,
+    entries: entries(index, index, 1, sizeBytes),
+  })
   for (let index = 1; index <= 6; index++)
-    log.append({ type: 'entries', ...recordOf(index) }, { segment: old, offset: index * 100_000, sizeBytes })
+    log.append(recordOf('entries', index), { segment: old, offset: index * 100_000, sizeBytes })
   const { liveBytes } = old
   for (const [at, indexes] of batches.entries())
     for (const index of indexes)
-      log.fill({ type: 'moved', ...recordOf(index) }, { segment: fresh, offset: at * 200_000, sizeBytes: 200_000 })
+      log.fill(recordOf('moved', index), { segment: fresh, offset: at * 200_000, sizeBytes: 200_000 })
   assert.deepEqual([old.liveBytes, fresh.liveBytes], [0, liveBytes])
   const extents = log.extents.map(({ first, last }) => `${first}-${last}`).join(' ')
   log.free()
