@@ -49,3 +49,16 @@ test('consecutive records of one batch become one extent, in any order', () => {
 test('a joined extent stays small, so that relocation does not write ever larger batches', () => {
   assert.equal(relocate(20_000, [[1, 2, 3, 4, 5, 6]]), '1-3 4-6')
 })
+
+test('the appends of one batch share an extent up to a megabyte, and the next batch starts another', () => {
+  const log = new GroupLog(G1, base(0, 0))
+  const segment = segmentOf(1)
+  const append = (index: number, offset: number, sizeBytes: number): boolean =>
+    log.append(
+      { type: 'entries', group: G1, entries: entries(index, index, 1, 300_000) },
+      { segment, offset, sizeBytes },
+    )
+  for (let index = 1; index <= 5; index++) append(index, 0, 1_600_000)
+  append(6, 1_600_000, 400_000)
+  assert.equal(log.extents.map(({ first, last }) => `${first}-${last}`).join(' '), '1-3 4-5 6-6')
+})
