@@ -74,7 +74,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     name: 'workflow-gap-every-time',
     bug: 'every replay waits for a removed step',
-    edits: edit('queue/steps/replay.ts', 'record.passed ?? []', '[]'),
+    edits: edit('queue/steps/replay.ts', 'record.passed ?? []', 'record.passed?.slice(0, 0) ?? []'),
     test: { file: LONG_RUNS, name: 'only one replay waits for a removed step, and not within the time limit' },
   },
   {
@@ -128,7 +128,11 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     name: 'workflow-direct-write-repeats',
     bug: 'a transaction function repeats its direct write until the timeout',
-    edits: edit('keys/transact/transact.ts', 'if (read === undefined) return', 'if (read !== null) return'),
+    edits: edit(
+      'keys/transact/transact.ts',
+      'direct.overlaps(spanOf(compare))',
+      'direct.overlaps(spanOf(compare)) && compare.key.length < 0',
+    ),
     test: { file: PITFALLS, name: 'a function that conflicts with its own direct write is not repeated' },
   },
   {
