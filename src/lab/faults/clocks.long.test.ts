@@ -2,6 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createSimCluster, createSimulation, type Fault, type FaultPlan, scenarioOf, startNemesis } from '../index.ts'
+import { EPOCH_MS } from '../sim/clock.ts'
+import { CLOCK_FAULTS } from './clocks.ts'
+import { scene } from './faults.testkit.ts'
+import { FaultRandom } from './kind.ts'
+import { FAULT_KINDS, KINDS } from './kinds.ts'
 
 /**
  * Returns how far the clocks of S1 are from simulated time at each of these times, and when a timer fires that is set
@@ -93,4 +98,35 @@ test('a cluster tolerates clock faults, also on the leader', async () => {
   assert.deepEqual(run.problems, [])
   assert.deepEqual(Object.keys(run.faults).sort(), plan.map(({ kind }) => kind).sort())
   assert.ok(run.answered > 40, `${run.answered} answers`)
+})
+
+test('CLOCK_FAULTS has exactly the kinds that change a clock', async () => {
+  const changing = []
+  for (const kind of FAULT_KINDS.filter((one) => KINDS[one].weight > 0)) {
+    const params = KINDS[kind].draw(new FaultRandom(1, kind, 0, 3, false))
+    const { cluster, awaitTo } = scene([{ kind, atMs: 2_000, untilMs: 2_500, params }] as FaultPlan)
+    let isChanged = false
+    for (let atMs = 2_010; atMs < 2_500; atMs += 10) {
+      await awaitTo(atMs)
+      const errorsMs = cluster.servers.flatMap(({ process: { clock } }) => [
+        clock.localMs(atMs) - atMs,
+        clock.wallMs(atMs) - EPOCH_MS - atMs,
+      ])
+      isChanged ||= errorsMs.some((errorMs) => Math.abs(errorMs) > 0.01)
+    }
+    if (isChanged) changing.push(kind)
+  }
+  assert.deepEqual(changing.toSorted(), [...CLOCK_FAULTS].toSorted())
+})
+
+test('a scenario whose checker needs right clocks draws no fault that changes one', () => {
+  for (const name of ['application', 'outage-history'])
+    for (let seed = 1; seed <= 200; seed++) {
+      const { plan } = scenarioOf(name).draw(seed)
+      // `outage-history` sets a single wall clock wrong by itself, which the other two outvote.
+      const allowed = name === 'outage-history' ? 1 : 0
+      const kinds = plan.map(({ kind }) => kind).filter((kind) => CLOCK_FAULTS.has(kind))
+      assert.ok(kinds.length <= allowed, `${name}, seed ${seed}: ${kinds.join(', ')}`)
+      assert.ok(kinds.every((kind) => kind === 'wall-jump'))
+    }
 })

@@ -2,7 +2,7 @@
  * Clock faults. A monotonic clock may drift, jump forward or freeze, but never goes back. A wall clock may show
  * anything, since no guarantee depends on it.
  */
-import type { FaultParams } from './fault.ts'
+import type { FaultKind, FaultParams } from './fault.ts'
 import { numberFrom, TARGET, TARGETS } from './param-validation.ts'
 import { DONE, type KindOf, repeat, resolveAll, withTarget } from './kind.ts'
 
@@ -91,3 +91,9 @@ export const CLOCK_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindOf
       }),
   },
 }
+
+/** Every kind that changes a server's clock, including two partitions that do so as well. */
+export const CLOCK_FAULTS: ReadonlySet<FaultKind> = new Set([
+  ...(Object.keys(CLOCK_KINDS) as Kinds[]),
+  ...(['unaware-leader', 'rivals'] as const),
+])

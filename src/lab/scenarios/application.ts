@@ -3,7 +3,7 @@
  * Job queues and locks run after healing, under targeted faults that must not cause long waits.
  */
 import type { RateLimiter } from '../../client/index.ts'
-import type { FaultKind } from '../faults/fault.ts'
+import { CLOCK_FAULTS } from '../faults/clocks.ts'
 import { checkLimit, type Limit, type LimitedCall } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
@@ -15,11 +15,6 @@ import { isUnknownOutcome, scenarioFrom, type ScenarioTemplate, type OperationCo
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 /** Range of intervals between membership changes. */
 const CHANGES_MS = [1_000, 3_000] as const
-/** No clock faults: rate limit windows follow the clocks, so the checker could not decide. */
-const NEVER: ReadonlySet<FaultKind> = new Set([
-  ...(['clock-drift', 'clock-leap', 'clock-freeze'] as const),
-  ...(['wall-jump', 'wall-offset', 'wall-freeze', 'wall-strobe'] as const),
-])
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
 /**
  * Rate limits to test, in calls per window. A sliding window with a small limit records each call's time; one with a
@@ -80,5 +75,6 @@ const drawn = scenarioFrom(TEMPLATE)
 
 export const APPLICATION: Scenario = {
   ...drawn,
-  draw: (seed, changes) => drawCase(seed, { ...WORKLOAD, ...changes }, NEVER, CHANGES_MS),
+  // No clock faults: rate limit windows follow the clocks, so the checker could not decide.
+  draw: (seed, changes) => drawCase(seed, { ...WORKLOAD, ...changes }, CLOCK_FAULTS, CHANGES_MS),
 }

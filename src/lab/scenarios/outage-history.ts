@@ -8,6 +8,7 @@ import { type ClusterHistory, mergeHistories, incidentReportOf } from '../../ops
 import { type Interval, checkOutages } from '../checkers/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../cluster.ts'
+import { CLOCK_FAULTS } from '../faults/clocks.ts'
 import type { Fault, FaultKind } from '../faults/fault.ts'
 import { identityOf } from '../invariants/identity-file.ts'
 import { TOPOLOGIES } from '../topologies.ts'
@@ -36,15 +37,10 @@ const PROMPT_MS = 300
 const LONG_FAULT_MS = 6_000
 
 /**
- * Excluded faults: clock leaps and freezes corrupt all timestamps, and client-side network faults look like outages but
- * are not.
+ * Excluded faults: clock leaps and freezes corrupt all timestamps, and with few servers left a wrong wall clock can
+ * become the median. Client-side network faults look like outages but are not.
  */
-const NEVER: ReadonlySet<FaultKind> = new Set<FaultKind>([
-  ...(['clock-leap', 'clock-drift', 'clock-freeze', 'unaware-leader', 'rivals'] as const),
-  // Wall clock faults are excluded too: with few servers left, a wrong clock can become the cluster's median time.
-  ...(['wall-jump', 'wall-offset', 'wall-strobe'] as const),
-  ...(['cut-client', 'slow-reader'] as const),
-])
+const NEVER: ReadonlySet<FaultKind> = new Set<FaultKind>([...CLOCK_FAULTS, 'cut-client', 'slow-reader'])
 
 /** Fault kinds under which servers keep their estimates of each other's clock offsets. */
 const WITH_CLOCKS: ReadonlySet<FaultKind> = new Set<FaultKind>([
