@@ -99,3 +99,18 @@ clusterTest('the only server is replaced once its replicas have moved', { server
   await it.until('the first one leaves', () => first.removed, 60_000)
   assert.equal(await valueIn(clientOf(it), 'orders'), '1')
 })
+
+clusterTest('a move to a replaced server is refused, and advises no undrain', { servers: 3 }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const { copies } = await client.spaces.create('orders', { copies: 1 })
+  const from = copies[0]?.memberId ?? assert.fail()
+  const to = (await client.memberList()).members.find(({ id }) => id !== from)?.id ?? assert.fail()
+  const { member } = await client.memberAdd({ peerUrls: ['http://S4:2379'], replaces: to })
+  await assert.rejects(client.spaces.move('orders', from, to), {
+    code: 'invalid-request',
+    message: /is being replaced or removed, so no replica can move there$/,
+  })
+  await client.memberRemove(member?.id ?? assert.fail())
+  await client.spaces.move('orders', from, to)
+})

@@ -116,6 +116,8 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     if (site === undefined) return err(failure('member-not-found', `${next} is not a member that can host replicas`))
     if (site.admits !== undefined)
       return err(failure('member-not-found', `${next} is still joining, so no replica can move there yet`))
+    if (site.isReplaced === true)
+      return err(failure('invalid-request', `${next} is being replaced or removed, so no replica can move there`))
     if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein member undrain ${next}`))
     if (site.awayMs > 0)
       return err(failure('invalid-request', `${next} cannot be reached, so no replica can move there`))
