@@ -56,7 +56,8 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   const { simulation, cluster } = stage
   const having = await letOthersLead(trial)
   const from = having[draws.integer(0, having.length)]
-  const free = servers.filter((server) => !having.includes(server) && server !== cluster.leader())
+  const targets = await possibleTargets(trial)
+  const free = targets.filter((server) => !having.includes(server) && server !== cluster.leader())
   // Prefer a data server: three home servers lose their quorum if one is isolated and the other two are partitioned.
   const to = free.find(isDataServer) ?? free[0]
   const [old, member] = [from?.running?.memberId, to?.running?.memberId]
@@ -115,6 +116,13 @@ async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   return awaitConvergence(trial, 'the removal of all replicas but one')
 }
 
+/** A replaced server takes no replicas. It keeps running if the faults left its successor unstarted. */
+async function possibleTargets({ client, servers }: Trial): Promise<readonly SimServer[]> {
+  const { members } = await client.memberList({ linearizable: true })
+  const replaced = members.flatMap(({ replaces }) => replaces ?? [])
+  return servers.filter(({ member }) => !replaced.some((id) => id === member?.id))
+}
+
 /** Whether a voter of the home group still reaches a quorum while these pairs are partitioned. */
 function keepsQuorum(servers: readonly SimServer[], partitioned: readonly Pair[]): boolean {
   const voters = servers.filter((server) => !isDataServer(server) && server.running?.status().isLearner !== true)
@@ -135,7 +143,8 @@ async function addSeveral(trial: Trial): Promise<readonly string[]> {
   const having = await letOthersLead(trial)
   const [from] = having
   const others = servers.filter((server) => server !== from)
-  if (from === undefined || having.length > 1 || others.length < NEW_REPLICAS) return []
+  const targets = (await possibleTargets(trial)).filter((server) => server !== from)
+  if (from === undefined || having.length > 1 || targets.length < NEW_REPLICAS) return []
   const isolation = others.map((other): Pair => [from, other])
   if (!keepsQuorum(servers, isolation)) return []
   const problems = await writeKnown(trial, from)
