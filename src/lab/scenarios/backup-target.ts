@@ -17,8 +17,6 @@ export type CallerLife = {
 /** A process that is never paused or killed. */
 export const WELL: CallerLife = { killedMs: Number.POSITIVE_INFINITY, pausedMs: [0, 0] }
 
-const NEVER = new Promise<never>(() => {})
-
 /** Resolves when a backup command's process may proceed: after its pause, and never once it is killed. */
 export async function untilRunnable(
   simulation: Simulation,
@@ -26,7 +24,8 @@ export async function untilRunnable(
 ): Promise<void> {
   const { nowMs } = simulation
   if (nowMs >= from && nowMs < to) await simulation.sleep(to - nowMs)
-  if (simulation.nowMs >= killedMs) await NEVER
+  // A promise that outlived the run would retain each waiter, and through it the whole simulation.
+  if (simulation.nowMs >= killedMs) await new Promise<never>(() => {})
 }
 
 /** A simulated backup target. */
