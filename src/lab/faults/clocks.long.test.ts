@@ -122,7 +122,7 @@ test('CLOCK_FAULTS has exactly the kinds that change a clock', async () => {
 test('a scenario whose checker needs right clocks draws no fault that changes one', () => {
   for (const name of ['application', 'outage-history'])
     for (let seed = 1; seed <= 200; seed++) {
-      const { plan } = scenarioOf(name).draw(seed)
+      const { plan } = scenarioOf(name)?.draw(seed) ?? assert.fail(name)
       // `outage-history` sets a single wall clock wrong by itself, which the other two outvote.
       const allowed = name === 'outage-history' ? 1 : 0
       const kinds = plan.map(({ kind }) => kind).filter((kind) => CLOCK_FAULTS.has(kind))
