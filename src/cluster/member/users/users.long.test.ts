@@ -154,6 +154,8 @@ clusterTest('users survive a full cluster crash, and are included in snapshots a
   for (const server of it.cluster.servers) server.start()
   await it.leader()
   await ann.put('ann/a', '2')
+  // The leader truncates its log only at a checkpoint, and until then would send the log instead of a snapshot.
+  await it.simulation.sleep(1_000)
   const fourth = it.cluster.join('S4')
   await it.until('it votes', () => fourth.running?.status().isLearner === false)
   assert.ok(it.count('snapshot-begins') > 0, 'it came by snapshot')
