@@ -129,6 +129,21 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'move-to-replaced-advises-undrain',
+    bug: 'the refusal of a move to a server that is being replaced advises an undrain, which cannot help',
+    edits: [
+      {
+        file: 'src/cluster/spaces/placement-requests.ts',
+        text: 'if (site.isReplaced === true)',
+        replacement: 'if (false)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/member-replacement.long.test.ts',
+      name: 'a move to a replaced server is refused, and advises no undrain',
+    },
+  },
+  {
     name: 'transfer-to-dead-voter',
     bug: 'a leader with a stalled disk keeps transferring leadership to a voter that has crashed',
     edits: [{ file: 'src/replication/replica/peers.ts', text: 'isReachable(replica, peer),', replacement: 'true,' }],
