@@ -234,6 +234,8 @@ clusterTest('snapshot: the follower loses power after each disk operation', {}, 
       return
     }
     assert.ok(after < 40, 'a snapshot takes only so many operations of the disk')
+    // The leader retains its log for a follower until CheckQuorum finds it unreachable, up to two election timeouts.
+    await it.simulation.sleep(2_000)
     // Only some crashes kept the new state, so force another snapshot either way.
     for (let i = 0; i < 3; i++) {
       await it.fill(it.cluster.leader() as SimServer, 100)
