@@ -69,6 +69,8 @@ export interface SimCluster {
   readonly elections: number
   /** The Raft configurations currently in use. */
   configs(): Iterable<Config>
+  /** A fingerprint of the Raft state that a server has persisted, in all its groups. */
+  persistedRaftState(server: MemberId): string
   /** Ground truth about the servers' Raft state, independent of what they report. */
   readonly facts: Pick<RaftInvariants, 'highestCommitted' | 'durableOf' | 'isBetween'>
   /** Ground truth about the metadata of data servers. Undefined if the cluster starts without any. */
@@ -226,6 +228,10 @@ export function createSimCluster(
       return leaders.size
     },
     configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
+    persistedRaftState: (server) =>
+      [raftInvariants.persistedBy(server), ...spaceInvariants.persistedBy(server)]
+        .map((disk) => disk && [disk.last, disk.lastTerm, disk.term, disk.vote].join())
+        .join(';'),
     facts: raftInvariants,
     feed,
     misplacedCopies: () => spaceInvariants.differences(),

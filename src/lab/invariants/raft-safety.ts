@@ -45,6 +45,8 @@ export interface RaftInvariants {
   isBetween(member: bigint): boolean
   /** A member's last durable log index; undefined if it was never observed. */
   durableOf(member: bigint): number | undefined
+  /** What a member must recover after a restart: the end of its log, its term and its vote. */
+  persistedBy(member: bigint): OnDisk | undefined
 }
 
 /** Creates the safety checker for one Raft group. `space` selects the group's key range in the storage engine. */
@@ -67,6 +69,7 @@ export function createRaftInvariants(
     highestCommitted: () => Math.max(0, ...[...facts.servers.values()].map(({ commit }) => commit)),
     isBetween: (member) => (facts.servers.get(member)?.config.votersOutgoing.length ?? 0) > 0,
     durableOf: (member) => facts.servers.get(member)?.durableLast,
+    persistedBy: (member) => facts.servers.get(member)?.disk,
     observer(name, lost) {
       let server: ServerModel | undefined
       let refusal: ReplicaObserver | undefined

@@ -9,6 +9,7 @@ import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { createSplitInvariant } from './shard-splits.ts'
+import type { OnDisk } from './raft-model.ts'
 import { createRaftInvariants, type RaftInvariants } from './raft-safety.ts'
 
 export interface SpaceInvariants {
@@ -18,6 +19,8 @@ export interface SpaceInvariants {
   listen(name: string, world: World): World
   /** Latest configuration of each observed replica, with replica ids mapped to server ids. */
   configs(): Iterable<Config>
+  /** The persisted Raft state of each replica that this server has opened. */
+  persistedBy(server: MemberId): readonly OnDisk[]
   /** Reports spaces whose Raft voters differ from the catalogue. Call only while no replica is moving. */
   differences(): readonly string[]
   /** Whether the catalogue lists a child shard whose group has not started yet. */
@@ -145,6 +148,10 @@ export function createSpaceInvariants(
             learners: serversOf(config.learners),
             learnersNext: serversOf(config.learnersNext),
           }
+    },
+    persistedBy(server) {
+      const replicas = [...servers.keys()].filter((replica) => servers.get(replica) === server)
+      return [...groups.values()].flatMap(({ inside }) => replicas.flatMap((id) => inside.persistedBy(id) ?? []))
     },
     stranded: (removed, lost) =>
       spaces().flatMap(({ name, number }) => {

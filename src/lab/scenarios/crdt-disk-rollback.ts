@@ -26,34 +26,23 @@ export type RollbackResult = {
   readonly setBack: number
 }
 
-/** Runs the disk rollback check. `strong` names a strong space that may have a replica on the rolled-back server. */
-export async function checkDiskRollbacks(context: PartitionContext, strong: string): Promise<RollbackResult> {
-  const { stage, client } = context
+export async function checkDiskRollbacks(context: PartitionContext): Promise<RollbackResult> {
+  const { stage } = context
   const draws = drawsOf(stage.seed, 'images', 'all')
   // Wait for the cluster to settle: there may be no leader yet right after a partition.
   const problems = [...(await awaitNoMoves(context))]
   const server = problems.length === 0 ? await chooseServer(context, draws) : undefined
-  if (server === undefined) return { problems, setBack: 0 }
-  /** Fingerprint of the server's Raft state: terms and indexes of the home group and the strong space. */
-  const raftState = async (): Promise<string | undefined> => {
-    const { term, lastIndex } = server.running?.status() ?? {}
-    const status = await client
-      .space(strong)
-      .status(server.address)
-      .catch(() => undefined)
-    return status && [term, lastIndex, status.raftTerm, status.raftIndex].join()
-  }
-  const before = await raftState()
-  if (before === undefined) return { problems, setBack: 0 }
+  const id = server?.running?.memberId
+  if (server === undefined || id === undefined) return { problems, setBack: 0 }
+  const before = stage.cluster.persistedRaftState(id)
   const restore = server.process.disk.image()
   let setBack = 0
   while (setBack < TIMES && problems.length === 0) {
     const item = setBack * ITEMS
     problems.push(...(await use(context, server, `image-${setBack}`, (one) => draws.fraction(item + one))))
     await stage.simulation.sleep(draws.fraction(item + ITEMS - 1) * MAX_UPTIME_MS)
-    // Stop if the Raft state changed since the disk image. Ask twice: the first call after a crash may hit a broken
-    // connection.
-    if ((await raftState()) !== before && (await raftState()) !== before) break
+    // Nothing may be awaited between this check and the crash, or the server could acknowledge another entry.
+    if (stage.cluster.persistedRaftState(id) !== before) break
     server.crash({ keepWrites: false, silent: draws.fraction(item + ITEMS - 2) < 0.5 })
     // The peers would refuse an older lineage. CRDTs must also survive a rollback that no peer notices.
     const keepLineage = server.process.disk.image('data/lineage')

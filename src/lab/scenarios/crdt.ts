@@ -81,7 +81,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     const context = { stage, ledger, spaces: SPACES, client, doMove: doMove(stage.seed) }
     problems.push(...(await checkPartitions(context)))
     if (problems.length === 0) {
-      const images = await checkDiskRollbacks(context, STRONG)
+      const images = await checkDiskRollbacks(context)
       problems.push(...images.problems)
       state.setBack = images.setBack
     }
