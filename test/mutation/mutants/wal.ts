@@ -191,9 +191,10 @@ export const WAL_MUTANTS: readonly Mutant[] = [
         replacement: 'if (!isTorn) return done(ok())',
       },
     ],
-    scenario: 'dense-faults',
-    check: 'raft durability',
-    seeds: 60,
+    test: {
+      file: 'src/storage/wal/log.long.test.ts',
+      name: 'after a failed sync, recovery makes data from the page cache durable before reporting it',
+    },
   },
   {
     name: 'compaction-beyond-durable',
