@@ -4,8 +4,8 @@
  *
  * What `snapshot restore` makes of Skein's snapshots is in etcd-files.long.test.ts.
  *
- * `etcdctl check` measures for a minute and more, and needs the machine for itself. So it runs only if SKEIN_CHECKS is
- * set, first on one side and then on the other.
+ * `etcdctl check` takes a minute and more on each side, so it runs only if SKEIN_CHECKS is set. Its verdicts on latency
+ * and throughput are printed, not asserted: on a busy machine etcd fails them too.
  */
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -142,16 +142,17 @@ describe('etcdctl 3.4, as an operator uses it', { skip }, () => {
 
   for (const check of ['check perf --load=s', 'check datascale --load=s']) {
     const options = { skip: process.env['SKEIN_CHECKS'] === undefined && 'takes minutes: SKEIN_CHECKS=1 runs it' }
-    test(`as etcd: ${check} passes, compacts and defragments`, options, async () => {
-      const said: unknown[] = []
+    test(`as etcd: ${check} has no errors, compacts and defragments`, options, async (t) => {
       for (const side of sides()) {
-        const { status, stdout } = await etcdctl(one(side), `${check} --auto-compact --auto-defrag`, '', CHECK_MS)
+        const { stdout } = await etcdctl(one(side), `${check} --auto-compact --auto-defrag`, '', CHECK_MS)
         const left = await etcdctl(one(side), 'get /etcdctl-check --prefix --keys-only --limit=1')
-        const verdicts = [...stdout.matchAll(/(PASS|FAIL)(: [A-Z][a-z]+)?/g)].map(([verdict]) => verdict)
-        said.push({ status, verdicts, left: left.stdout })
+        const verdicts = stdout.match(/(PASS|FAIL|Slowest request took too|Stddev too).*/g)?.join('; ') ?? ''
+        t.diagnostic(`${side.name}: ${verdicts}`)
+        assert.match(verdicts, /Throughput|Approximate system memory/, side.name)
+        assert.doesNotMatch(verdicts, /too many errors/, side.name)
+        assert.match(stdout, /Compacted with revision \d+.*Defragmented "/s, side.name)
+        assert.equal(left.stdout, '', side.name)
       }
-      const [expected, actual] = said
-      assert.deepEqual(actual, expected)
     })
   }
 })
