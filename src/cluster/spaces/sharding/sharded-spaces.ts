@@ -172,7 +172,7 @@ function placeShards(
 }
 
 export const NO_SERVER =
-  'no server can take a replica: each is drained or about to leave (skein member undrain NAME lets a server take replicas again)'
+  'no server can take a replica: each is drained, about to leave or still joining (skein member undrain NAME lets a server take replicas again)'
 
 function validateSplitKeys(splitKeys: readonly Uint8Array[]): Result<never> | undefined {
   const refuse = (message: string): Result<never> => err(failure('invalid-request', message))
