@@ -15,7 +15,7 @@ const SETTLE_MS = 12_000
 /** Creates the space `orders` on three data servers, and waits until only the needed links are left. */
 async function withOrders(it: ClusterTest) {
   const [homes, data] = [it.cluster.servers.slice(0, 3), it.cluster.servers.slice(3)]
-  await it.until('all have joined', () => data.every(({ running }) => running?.status().role === 'data'))
+  await it.until('all can take replicas', () => it.cluster.ableServers() === it.cluster.servers.length)
   const connect = (...servers: SimServer[]) =>
     connectClient(it.simulation.process('client').world, { endpoints: servers.map(({ address }) => address) })
   const operator = connect(...homes)

@@ -27,7 +27,7 @@ function linksOf({ logged }: ClusterTest, server: SimServer): string {
 /** Creates the space `orders` on three data servers. Returns them, and the two others. */
 async function withOrders(it: ClusterTest) {
   const [home, ...data] = it.cluster.servers as [SimServer, ...SimServer[]]
-  await it.until('all have joined', () => data.every(({ running }) => running?.status().role === 'data'))
+  await it.until('all can take replicas', () => it.cluster.ableServers() === it.cluster.servers.length)
   const operator = connect(it, home)
   await operator.spaces.drain(home.running?.memberId ?? 0n)
   const { copies } = await operator.spaces.create('orders')

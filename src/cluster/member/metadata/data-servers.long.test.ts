@@ -186,7 +186,7 @@ clusterTest(
   { servers: 4, server: { voterCount: 1 } },
   async (it) => {
     const [home, ...data] = it.cluster.servers as [SimServer, SimServer, ...SimServer[]]
-    await it.until('the data servers have joined', () => data.every(isData))
+    await it.until('all can take replicas', () => it.cluster.ableServers() === it.cluster.servers.length)
     const operator = connect(it, home)
     await operator.spaces.drain(idOf(home))
     await operator.spaces.create('work')
