@@ -11,17 +11,19 @@ const targets = [0, 1, 2]
 const CRASH: Fault = { kind: 'crash', ...LONG, params: { targets, keepWrites: true, silent: false } }
 
 /** The run must pass, and `longGaps` of the three spaces must have had a gap to report. */
-async function pass(longGaps: number, ...plan: readonly Fault[]): Promise<ScenarioRun> {
+async function passWithSeed(seed: number, longGaps: number, ...plan: readonly Fault[]): Promise<ScenarioRun> {
   const workload = {
     servers: 3,
     clients: 1,
     durationMs: Math.max(...plan.map(({ atMs, untilMs = atMs }) => untilMs)) + 1_000,
   }
-  const run = await runScenario(OUTAGE_HISTORY, withMembers({ seed: 1, workload, plan }), { yieldMacrotask })
+  const run = await runScenario(OUTAGE_HISTORY, withMembers({ seed, workload, plan }), { yieldMacrotask })
   assert.deepEqual([run.problems, run.tally['longGaps']], [[], longGaps])
   for (const { kind } of plan) assert.ok(kind in run.faults, `${kind} was not injected`)
   return run
 }
+
+const pass = (longGaps: number, ...plan: readonly Fault[]): Promise<ScenarioRun> => passWithSeed(1, longGaps, ...plan)
 
 test('a crash of all servers is reported', async () => {
   await pass(3, CRASH)
@@ -60,9 +62,12 @@ test('an outage is reported if the leader dies while its peers are paused', asyn
 
 test('no outage is reported for a replica that accepted writes alone until it lost power', async () => {
   const params = { targets: [2], keepWrites: false, silent: false }
-  await pass(
-    2,
-    { kind: 'pause', ...LONG, params: { targets: [0, 1] } },
-    { kind: 'crash', atMs: 9_400, untilMs: 9_500, params },
-  )
+  // A power loss keeps an unsynced write by chance, in about a third of the seeds.
+  for (let seed = 1; seed <= 5; seed++)
+    await passWithSeed(
+      seed,
+      2,
+      { kind: 'pause', ...LONG, params: { targets: [0, 1] } },
+      { kind: 'crash', atMs: 9_400, untilMs: 9_500, params },
+    )
 })
