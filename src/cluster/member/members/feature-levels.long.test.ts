@@ -227,7 +227,9 @@ upgradedTest(
   async (it) => {
     const leader = await it.leader()
     assert.equal(await need(it, leader), 'ok')
-    await it.fill(leader, 300)
+    // The leader truncates its log only between batches, and at a checkpoint. Until then it would send no snapshot.
+    for (let batch = 0; batch < 3; batch++) await it.fill(leader, 100)
+    await it.simulation.sleep(1_000)
     const fourth = it.cluster.join('S4')
     await it.until('it votes', () => fourth.running?.status().isLearner === false)
     assert.ok(it.count('snapshot-begins') > 0, 'it came by snapshot')
