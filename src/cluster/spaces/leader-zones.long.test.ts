@@ -73,7 +73,7 @@ clusterTest('leadership returns to the preferred zone after each failure, in one
 
   assert.match(
     await messageOf(client.spaces.lead('orders', 'mars')),
-    /^invalid-request: .* no replica .* in eu, us, ap; /,
+    /^invalid-request: .* no replica .* in ap, eu, us; /,
   )
   assert.match(await messageOf(client.spaces.lead('default', 'eu')), /^invalid-request: .*MoveLeader/)
   assert.match(await messageOf(client.spaces.lead('carts', 'eu')), /^space-unknown/)

@@ -40,7 +40,7 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
     const zones = servers.map((server) => served.siteOf(server).zone)
     // Accept a zone with no known replica if one of the replicas' servers has not announced its zone yet.
     if (zone === '' || zones.includes(zone) || !servers.every(served.hasSite)) return ok(space)
-    const knownZones = [...new Set(zones)].filter((candidate) => candidate !== '')
+    const knownZones = [...new Set(zones)].filter((candidate) => candidate !== '').toSorted()
     const zonesText =
       knownZones.length === 0 ? 'their servers were started without --zone' : `they are in ${knownZones.join(', ')}`
     const advice = 'move a replica there with skein space move'
