@@ -128,7 +128,7 @@ export function createSimCluster(
   }
   const raftInvariants = createRaftInvariants(report)
   const { engine = engineOf(simulation) } = options
-  const { home, margins, deleted } = observeHome(report, servers)
+  const { home, margins, deleted, homeFacts } = observeHome(report, servers)
   const objects = observeObjects(report, (space) => isObjectMetadata(home.current().spaces, space))
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
@@ -228,18 +228,14 @@ export function createSimCluster(
       return leaders.size
     },
     configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
-    persistedRaftState: (server) =>
-      [raftInvariants.persistedBy(server), ...spaceInvariants.persistedBy(server)]
-        .map((disk) => disk && [disk.last, disk.lastTerm, disk.term, disk.vote].join())
-        .join(';'),
+    persistedRaftState: (id) => fingerprintOf([raftInvariants.persistedBy(id), ...spaceInvariants.persistedBy(id)]),
     facts: raftInvariants,
     feed,
     misplacedCopies: () => spaceInvariants.differences(),
     isFoundingShard: () => spaceInvariants.isFoundingShard(),
     strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
     catalogue: () => home.current().spaces,
-    deletedSpaces: deleted.facts,
-    hasBlobReplicas: margins.hasBlobReplicas,
+    ...homeFacts,
     ...objects.facts,
     ableServers: () => countTargets(home.current()),
     copyAt: (name, space) => holders.replicaAt(name, space),
@@ -262,6 +258,9 @@ function trackLostFiles(servers: readonly SimServer[]): (id: MemberId) => boolea
     return losses !== earlierLosses.get(id)
   }
 }
+
+const fingerprintOf = (states: readonly ReturnType<RaftInvariants['persistedBy']>[]): string =>
+  states.map((disk) => disk && [disk.last, disk.lastTerm, disk.term, disk.vote].join()).join(';')
 
 const memberNamed = (name: string) => ({ name, address: `${name}:${PORT}` })
 
@@ -298,7 +297,8 @@ function observeHome(report: (problem: string) => void, servers: readonly SimSer
   const margins = createMarginInvariant(report, trackLostFiles(servers))
   const deleted = trackDeletedSpaces(servers)
   const home = trackHomeState(report, [margins.onHomeState, deleted.onHomeState])
-  return { home, margins, deleted }
+  const homeFacts = { deletedSpaces: deleted.facts, hasBlobReplicas: margins.hasBlobReplicas }
+  return { home, margins, deleted, homeFacts }
 }
 
 function observeObjects(report: (problem: string) => void, holdsObjects: (space: GroupId) => boolean) {
