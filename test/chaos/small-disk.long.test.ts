@@ -1,6 +1,6 @@
 /** An embedded server with default options on a small tmpfs, whose mounting needs privileges. */
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -71,7 +71,8 @@ diskTest(
   },
 )
 
-diskTest('live data that fills the disk can be deleted, and writes then resume', async ({ start, warnings }) => {
+diskTest('live data that fills the disk can be deleted, and writes then resume', async (disk) => {
+  const { start, warnings, directory } = disk
   const { client } = await start()
   let count = 0
   while (await fits(client, `rows/${count}`)) count++
@@ -79,6 +80,8 @@ diskTest('live data that fills the disk can be deleted, and writes then resume',
   await until('a warning', () => warnings.includes('disk-full'))
   assert.ok(warnings.slice(0, warnings.indexOf('disk-full')).includes('disk-filling'))
   assert.equal((await client.deleteRange({ prefix: 'rows/' })).deleted, count)
+  // The delete has grown the database file, which may have left the WAL no room for a write.
+  await until('the database file shrinks', () => statfsSync(directory).bfree > statfsSync(directory).blocks / 2)
   await until('writes resume', async () => fits(client, 'again'))
 })
 

@@ -31,6 +31,21 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     seeds: 2,
   },
   {
+    name: 'emptied-database-keeps-disk',
+    bug: 'after a large delete the database file keeps the whole disk, and may leave the WAL no room',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/storage-guard.ts',
+        text: '    this.#defragmentIfNeeded()\n',
+        replacement: '    void this.#defragmentIfNeeded\n',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'live data that fills the disk can be deleted, and writes then resume',
+    },
+  },
+  {
     name: 'ranges-read-tombstones',
     bug: 'every range reads all deleted keys again',
     edits: [

@@ -20,6 +20,8 @@ const WARNING_FRACTION = 1 / 5
 const MAX_WARNING_BYTES = 1_024 * MIB
 /** Compactions begin before the warning, which they usually avert. */
 const PRESSURE_FACTOR = 5 / 3
+/** The room for a defragmentation's copy, as a multiple of the pages in use. */
+const COPY_FACTOR = 5 / 4
 
 export type DiskUsage = Pick<DiskSpace, 'freeBytes' | 'sizeBytes'> & {
   /** Free pages of the database file, which only the database can use. */
@@ -76,6 +78,17 @@ export function fitOnDisk(usage: DiskUsage, costBytes: number): Fit {
   const leftForWalBytes = freeAfterCheckpoint(usage) + usage.reservedBytes - costBytes
   if (leftBytes < 1.5 * keptBytes || leftForWalBytes < keptBytes / 2) return 'full'
   return leftBytes < 4 * keptBytes || leftForWalBytes < 2 * keptBytes ? 'tight' : 'well'
+}
+
+/**
+ * Whether the database's free pages leave the WAL too little room, and a compact copy fits beside the old file. A large
+ * delete on a full disk grows the file, and only a defragmentation shrinks it.
+ */
+export function wantsDefragmentation(usage: DiskUsage, inUseBytes: number): boolean {
+  const keptBytes = reserveBytes(usage)
+  const isWalShort = freeAfterCheckpoint(usage) + usage.reservedBytes < 4 * keptBytes
+  const isWorthwhile = usage.reusableBytes >= 4 * keptBytes
+  return isWalShort && isWorthwhile && inUseBytes * COPY_FACTOR <= usage.freeBytes
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   fitOnDisk,
   historyBudgetBytes,
   reserveBytes,
+  wantsDefragmentation,
   wantsReserveFile,
   warningBytes,
   type DiskUsage,
@@ -116,8 +117,7 @@ export class StorageGuard {
   }
 
   #historyBudgetBytes(): number {
-    if (this.#defragmentations > 0 || this.#world.clock.monotonicMs() < this.#staleUntilMs)
-      return Number.POSITIVE_INFINITY
+    if (this.#isMeasurementStale()) return Number.POSITIVE_INFINITY
     const usage = this.#storage.diskUsage()
     const budgetBytes = usage === undefined ? Number.POSITIVE_INFINITY : historyBudgetBytes(usage)
     return this.#storage.engine.sizeBytes() < budgetBytes ? Number.POSITIVE_INFINITY : budgetBytes
@@ -127,8 +127,26 @@ export class StorageGuard {
     // Without writes there is no checkpoint, while other programs may still fill the disk.
     this.#storage.trimLog()
     this.#checkDisk()
+    this.#defragmentIfNeeded()
     for (const { checkQuota } of this.#spaces) checkQuota()
     ended()
+  }
+
+  #defragmentIfNeeded(): void {
+    const usage = this.#storage.diskUsage()
+    if (usage === undefined || usage.reusableBytes === 0 || this.#isMeasurementStale()) return
+    const { sizeBytes: before, inUseBytes } = this.#storage.sizes()
+    if (!wantsDefragmentation(usage, inUseBytes)) return
+    const onEnd = this.beginDefragmentation()
+    this.#storage.engine.defragment((result) => {
+      onEnd()
+      const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
+      this.#world.diagnostics.log(result.ok ? 'info' : 'warn', 'defragmented', { before, why: 'disk', ...errorFields })
+    })
+  }
+
+  #isMeasurementStale(): boolean {
+    return this.#defragmentations > 0 || this.#world.clock.monotonicMs() < this.#staleUntilMs
   }
 
   #checkDisk(): void {
