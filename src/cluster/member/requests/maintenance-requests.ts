@@ -87,24 +87,9 @@ function purgeAndDefragment(member: MemberState, done: Done<Erasure>): void {
   return member.storage.purgeLog((purged) => (purged.ok ? defragmentNow(member, erasure, done) : done(purged)))
 }
 
-function defragmentNow(
-  { world, storage: { engine }, storageGuard, isClosed }: MemberState,
-  erasure: Erasure,
-  done: Done<Erasure>,
-): void {
+function defragmentNow({ storageGuard, isClosed }: MemberState, erasure: Erasure, done: Done<Erasure>): void {
   if (isClosed) return done(err(STOPPING))
-  const beforeBytes = engine.stats().diskBytes
-  const onEnd = storageGuard.beginDefragmentation()
-  engine.defragment((result) => {
-    onEnd()
-    const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
-    world.diagnostics.log('info', 'defragmented', {
-      before: beforeBytes,
-      after: engine.stats().diskBytes,
-      ...errorFields,
-    })
-    done(result.ok ? ok(erasure) : result)
-  })
+  return storageGuard.defragment('request', (result) => done(result.ok ? ok(erasure) : result))
 }
 
 export function createMaintenanceRequests(

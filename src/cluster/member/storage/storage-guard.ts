@@ -2,7 +2,7 @@
  * Keeps a server within its disk without an operator. As the disk fills, it trims the WAL, compacts history, warns,
  * rejects writes that add data, and at last releases the reserve file. Each of these ends by itself once there is room.
  */
-import { failure, ok, type Failure } from '../../../platform/base/index.ts'
+import { failure, ok, type Done, type Failure } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import {
@@ -96,13 +96,20 @@ export class StorageGuard {
     return this.#fit(costBytes) === 'full' ? this.#refuse() : undefined
   }
 
-  /** The copy of the database takes room only for a while, which must cost no history. Call the result at its end. */
-  beginDefragmentation(): () => void {
+  /** The copy of the database takes room only for a while, which must cost no history. */
+  defragment(why: 'request' | 'disk', done: Done<void>): void {
+    const { engine } = this.#storage
+    const before = engine.stats().diskBytes
     this.#defragmentations++
-    return () => {
+    engine.defragment((result) => {
       this.#defragmentations--
       this.#staleUntilMs = this.#world.clock.monotonicMs() + 2 * POLL_MS
-    }
+      const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
+      const fields = { before, after: engine.stats().diskBytes, why, ...errorFields }
+      // Only a request's failure reaches a caller.
+      this.#world.diagnostics.log(result.ok || why === 'request' ? 'info' : 'warn', 'defragmented', fields)
+      done(result)
+    })
   }
 
   close(): void {
@@ -135,14 +142,7 @@ export class StorageGuard {
   #defragmentIfNeeded(): void {
     const usage = this.#storage.diskUsage()
     if (usage === undefined || usage.reusableBytes === 0 || this.#isMeasurementStale()) return
-    const { sizeBytes: before, inUseBytes } = this.#storage.sizes()
-    if (!wantsDefragmentation(usage, inUseBytes)) return
-    const onEnd = this.beginDefragmentation()
-    this.#storage.engine.defragment((result) => {
-      onEnd()
-      const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
-      this.#world.diagnostics.log(result.ok ? 'info' : 'warn', 'defragmented', { before, why: 'disk', ...errorFields })
-    })
+    if (wantsDefragmentation(usage, this.#storage.sizes().inUseBytes)) this.defragment('disk', () => undefined)
   }
 
   #isMeasurementStale(): boolean {
