@@ -44,13 +44,25 @@ function diskTest(name: string, body: (disk: SmallDisk) => Promise<void>): void 
   })
 }
 
-async function fits(client: Client, key: string): Promise<boolean> {
+const fits = async (client: Client, key: string, value = VALUE): Promise<boolean> => isAdmitted(client.put(key, value))
+
+async function isAdmitted(write: Promise<unknown>): Promise<boolean> {
   try {
-    await client.put(key, VALUE)
+    await write
     return true
   } catch (error) {
     if (error instanceof SkeinError && error.code === 'disk-full') return false
     throw error
+  }
+}
+
+const rowKey = (i: number): string => `rows/${String(i).padStart(5, '0')}`
+
+/** Writes `atOnce` values at a time until one is rejected. Returns how many were stored. */
+async function fill(write: (i: number) => Promise<unknown>, atOnce = 1): Promise<number> {
+  for (let count = 0; ; count += atOnce) {
+    const results = await Promise.all(Array.from({ length: atOnce }, async (_, i) => isAdmitted(write(count + i))))
+    if (results.includes(false)) return count + results.filter(Boolean).length
   }
 }
 
@@ -74,15 +86,52 @@ diskTest(
 diskTest('live data that fills the disk can be deleted, and writes then resume', async (disk) => {
   const { start, warnings, directory } = disk
   const { client } = await start()
-  let count = 0
-  while (await fits(client, `rows/${count}`)) count++
+  const count = await fill(async (i) => client.put(rowKey(i), VALUE))
   assert.ok(count > DISK_MIB, `only ${count} values fit`)
   await until('a warning', () => warnings.includes('disk-full'))
   assert.ok(warnings.slice(0, warnings.indexOf('disk-full')).includes('disk-filling'))
   assert.equal((await client.deleteRange({ prefix: 'rows/' })).deleted, count)
-  // The delete has grown the database file, which may have left the WAL no room for a write.
-  await until('the database file shrinks', () => statfsSync(directory).bfree > statfsSync(directory).blocks / 2)
   await until('writes resume', async () => fits(client, 'again'))
+  await until('the database file shrinks', () => statfsSync(directory).bfree > statfsSync(directory).blocks / 2)
+})
+
+diskTest('bursts stop at the reserve, and refill what each partial delete has freed', async ({ start, warnings }) => {
+  const { client } = await start()
+  const kept = await fill(async (i) => client.put(rowKey(i), VALUE), 40)
+  await client.deleteRange({ key: rowKey(kept >> 1), rangeEnd: 'rows0' })
+  for (const round of [1, 2]) {
+    await until('writes resume', async () => fits(client, 'again'))
+    const count = await fill(async (i) => client.put(`more/${i}`, VALUE), 40)
+    assert.ok(count > 0.4 * kept, `only ${count} values fit in round ${round}, where ${kept >> 1} were deleted`)
+    await client.deleteRange({ prefix: 'more/' })
+  }
+  assert.equal(warnings.filter((code) => code === 'disk-full').length, 3)
+  assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
+})
+
+diskTest('bursts into an available space stop at the reserve too', async ({ start, warnings }) => {
+  const { client } = await start()
+  await client.spaces.create('carts', { kind: 'available' })
+  const carts = client.space('carts', { kind: 'available' })
+  const count = await fill(async (i) => carts.register(rowKey(i)).put('x'.repeat(VALUE.length)), 40)
+  assert.ok(count > DISK_MIB, `only ${count} values fit`)
+  assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
+  for (let i = 0; i < count >> 1; i++) await carts.register(rowKey(i)).delete()
+  await until('writes resume', async () => fits(client, 'again'))
+})
+
+diskTest('large values that find no adjacent free pages can still be deleted', async ({ start, warnings }) => {
+  const { client } = await start()
+  const [small, large] = [new Uint8Array(60_000), new Uint8Array(1_000_000)]
+  const count = await fill(async (i) => client.put(rowKey(i), small), 8)
+  for (let i = 0; i < count; i += 2) await client.deleteRange({ key: rowKey(i) })
+  await until('writes resume', async () => fits(client, 'again', small))
+  const stored = await fill(async (i) => client.put(`large/${i}`, large))
+  assert.ok(stored > 0 && stored < 15, `${stored} large values fit`)
+  await client.deleteRange({ prefix: 'large/' })
+  await client.deleteRange({ prefix: 'rows/' })
+  await until('large values fit again', async () => fits(client, 'again', large))
+  assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
 })
 
 diskTest('a retention holds, and the full server still starts and compacts', async ({ start, directory }) => {

@@ -1,5 +1,5 @@
 /** skein.v1.Available: reads and writes the CRDTs of an available space on the local replica. */
-import { EMPTY, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Done, type Failure, type Result } from '../../platform/base/index.ts'
 import type { CrdtType, Operation, ValueName } from '../../replication/crdt/index.ts'
 import {
   encodeEntryKey,
@@ -46,10 +46,10 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
     const operations = operationsOf(request.value.operations, bytes.length, Math.max(0, Math.floor(wallMs())))
     if (!operations.ok) return rejectCall(call, operations.error)
     const isRemoval = operations.value.every(({ type }) => type === 'remove')
-    const full = isRemoval ? undefined : (replica.refusalOfSize(bytes.length) ?? replica.refusalOfDisk(bytes.length))
+    const full = isRemoval ? undefined : replica.refusalOfSize(bytes.length)
     if (full !== undefined) return rejectCall(call, full)
     return afterOwnWrites(replica, request.value.own, call, (missing) =>
-      replica.write(operations.value, (result) => {
+      writeWithinDisk(replica, operations.value, isRemoval ? 0 : bytes.length, (result) => {
         if (!result.ok) return rejectCall(call, result.error)
         const name = result.value
         const respond = (replicas: number): void =>
@@ -98,6 +98,17 @@ function afterOwnWrites(
 ): void {
   if (own.length > MAX_OWN_WRITES) return rejectCall(call, tooManyOwnWrites(own))
   return replica.waitFor(own, call.deadlineMs, (missing) => (call.cancelled ? undefined : proceed(missing)))
+}
+
+function writeWithinDisk(
+  { diskGuard, write }: AvailableReplica,
+  operations: readonly Operation[],
+  costBytes: number,
+  done: Done<Dot | undefined>,
+): void {
+  diskGuard.admit(costBytes, (refusal) =>
+    refusal === undefined ? write(operations, diskGuard.track(costBytes, done)) : done(err(refusal)),
+  )
 }
 
 export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {

@@ -84,7 +84,9 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
         // A write sent to the wrong shard skips the quota check, so that even a full shard redirects a client with a
         // stale shard map.
         const admitted = (refusal: Failure | undefined): void =>
-          refusal === undefined || isMisplacedWrite(replica, write) ? keys.write(write, done) : done(err(refusal))
+          refusal === undefined || isMisplacedWrite(replica, write)
+            ? keys.write(write, member.storageGuard.track(write.costBytes ?? 0, done))
+            : done(err(refusal))
         return quota.admit(write.costBytes ?? 0, admitted, {
           grows: () => makesLarger(replica.store, write),
           frees: freesOf(write.caller.metadata.get(FREES_METADATA)),

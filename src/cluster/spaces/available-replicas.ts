@@ -38,8 +38,8 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
     readonly awaitFreshness: (ms: number, done: (result: Result<void>) => void) => void
     /** Returns the error `quota-exceeded` if a write of `addedBytes` would exceed the space's quota. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
-    /** Returns the error `disk-full` if it would use the disk's reserve. */
-    readonly refusalOfDisk: (addedBytes: number) => Failure | undefined
+    /** Rejects a write that would use the disk's reserve. */
+    readonly diskGuard: Pick<MemberState['storageGuard'], 'admit' | 'track'>
     readonly deviceTokens: DeviceTokens
     /** Whether the replica still serves clients. Long-lived streams that write must check it. */
     readonly isServing: () => boolean
@@ -335,7 +335,7 @@ function sizeChecks(
   context: AvailableReplicasContext,
   name: string,
   sizeBytes: () => number,
-): Pick<AvailableReplica, 'refusalOfSize' | 'refusalOfDisk'> {
+): Pick<AvailableReplica, 'refusalOfSize' | 'diskGuard'> {
   const quotaBytes = quotaOf(context.options.quotaBytes)
   const warnings = createWarnings(context)
   return {
@@ -344,7 +344,7 @@ function sizeChecks(
       warnIfQuotaFills(warnings, name, usedBytes, quotaBytes)
       return overQuota(usedBytes, addedBytes, quotaBytes)
     },
-    refusalOfDisk: (addedBytes) => context.storageGuard.refusalOf(addedBytes),
+    diskGuard: context.storageGuard,
   }
 }
 

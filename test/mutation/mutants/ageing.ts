@@ -46,6 +46,80 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'burst-overruns-reserve',
+    bug: 'admission ignores the writes in flight, so a burst fills the disk',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/storage-guard.ts',
+        text: 'fitOnDisk(usage, costBytes, this.#inFlightBytes)',
+        replacement: 'fitOnDisk(usage, costBytes, 0)',
+      },
+    ],
+    scenario: 'ageing',
+    check: 'ageing-writes',
+    seeds: 2,
+  },
+  {
+    name: 'available-burst-overruns-reserve',
+    bug: 'writes to an available space are not counted while in flight',
+    edits: [
+      {
+        file: 'src/api/etcd/available.ts',
+        text: 'diskGuard.track(costBytes, done)',
+        replacement: 'done',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'bursts into an available space stop at the reserve too',
+    },
+  },
+  {
+    name: 'burst-is-rejected',
+    bug: 'a write is rejected although earlier ones only wait for a checkpoint',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/storage-guard.ts',
+        text: 'if (!isFull) return false',
+        replacement: 'if (isFull || !isFull) return false',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'bursts stop at the reserve, and refill what each partial delete has freed',
+    },
+  },
+  {
+    name: 'scattered-pages-admit-large-values',
+    bug: 'large values grow the database file until their deletion no longer fits',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-budget.ts',
+        text: 'const PAGE_BYTES = 4_096',
+        replacement: 'const PAGE_BYTES = Infinity',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'large values that find no adjacent free pages can still be deleted',
+    },
+  },
+  {
+    name: 'history-blocks-defragmentation',
+    bug: 'a server rejects large writes for ever, because history keeps the copy of its database from fitting',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/storage-guard.ts',
+        text: 'Math.min(historyBudgetBytes(usage), rejectingBytes)',
+        replacement: 'Math.min(historyBudgetBytes(usage), rejectingBytes + Infinity)',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'large values that find no adjacent free pages can still be deleted',
+    },
+  },
+  {
     name: 'ranges-read-tombstones',
     bug: 'every range reads all deleted keys again',
     edits: [

@@ -1,11 +1,22 @@
 /** Divides a server's free disk between the WAL, the history and a reserve. Pure functions of one measurement. */
 import type { DiskSpace } from '../../../platform/world/index.ts'
+import { LIMITS } from '../limits.ts'
 import type { Fit } from './quota-wait-queue.ts'
 
 const MIB = 2 ** 20
 /** The WAL's share of the space that it has or could take. */
 const WAL_FRACTION = 1 / 8
 const MIN_WAL_BYTES = 2 * MIB
+/** What an append may take beyond its entries: a new segment, and the zeros that it preallocates. */
+const APPEND_SLACK_BYTES = 2 * MIB
+/** Kept from the database file, which does not give space back. Without it, the WAL could take no more writes. */
+const WAL_ROOM_BYTES = MIN_WAL_BYTES + APPEND_SLACK_BYTES
+/** A larger write may need adjacent free pages, and otherwise grows the database file however many it has. */
+const PAGE_BYTES = 4_096
+/** A delete copies each value, and frees its pages a few commits later. So the file grows by this many values. */
+const DELETE_FACTOR = 3
+/** A write is stored in the WAL and in the database, and must leave room for its own deletion. */
+const WRITE_FACTOR = 2 + DELETE_FACTOR
 /** Less than what objects leave free, so that they alone never block the writes of keys. */
 const RESERVE_FRACTION = 1 / 32
 const RESERVE_BYTES = { least: 4 * MIB, most: 32 * MIB } as const
@@ -48,7 +59,9 @@ export function historyBudgetBytes(usage: DiskUsage): number {
   // One mistaken `deleteRange` can turn half of the disk into history, which an undo needs.
   if (leftBytes >= warningBytes(usage) * PRESSURE_FACTOR) return Number.POSITIVE_INFINITY
   // Otherwise a server would reject writes for ever after a small backlog has drained.
-  if (leftBytes + usage.reservedBytes < 2 * reserveBytes(usage)) return reserveBytes(usage) / 2
+  const keptBytes = reserveBytes(usage)
+  const nearlyFullBytes = floorBytes(keptBytes) + Math.max(keptBytes / 2, WRITE_FACTOR * LIMITS.maxRequestBytes)
+  if (keptBytes > 0 && leftBytes + usage.reservedBytes < nearlyFullBytes) return keptBytes / 2
   return Math.max(leftBytes, clamp(usage.sizeBytes * LARGE_HISTORY_FRACTION, LARGE_HISTORY_BYTES))
 }
 
@@ -60,24 +73,32 @@ export const warningBytes = ({ sizeBytes }: DiskUsage): number =>
 export const reserveBytes = ({ sizeBytes }: DiskUsage): number =>
   sizeBytes < MIN_RESERVING_DISK_BYTES ? 0 : clamp(sizeBytes * RESERVE_FRACTION, RESERVE_BYTES)
 
+/** Writes that add data leave this much: the reserve, half as much for the growth of a delete, and the WAL's room. */
+const floorBytes = (keptBytes: number): number => 1.5 * keptBytes + WAL_ROOM_BYTES
+
 const freeAfterCheckpoint = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
   freeBytes - Math.max(0, dirtyBytes - reusableBytes)
 
 /** Whether the reserve file should exist. The gap between the thresholds is wider than the file. */
 export function wantsReserveFile(usage: DiskUsage): boolean {
   const [leftBytes, wantedBytes] = [freeAfterCheckpoint(usage), reserveBytes(usage)]
-  if (usage.reservedBytes > 0) return leftBytes >= wantedBytes / 4
-  return wantedBytes > 0 && leftBytes >= 2 * wantedBytes && leftBytes < AMPLE_BYTES
+  if (usage.reservedBytes > 0) return leftBytes >= Math.max(wantedBytes / 4, WAL_ROOM_BYTES)
+  return wantedBytes > 0 && leftBytes >= 2 * wantedBytes + WAL_ROOM_BYTES && leftBytes < AMPLE_BYTES
 }
 
-/** How a write fits beside the reserve. It is stored twice at first: in the WAL, and in the database. */
-export function fitOnDisk(usage: DiskUsage, costBytes: number): Fit {
+/** How a write fits beside the reserve, after the `inFlightBytes` of admitted writes that are not applied yet. */
+export function fitOnDisk(usage: DiskUsage, costBytes: number, inFlightBytes: number): Fit {
+  const { freeBytes, dirtyBytes, reservedBytes } = usage
   const keptBytes = reserveBytes(usage)
   if (keptBytes === 0) return 'well'
-  const leftBytes = availableBytes(usage) + usage.reservedBytes - 2 * costBytes
-  const leftForWalBytes = freeAfterCheckpoint(usage) + usage.reservedBytes - costBytes
-  if (leftBytes < 1.5 * keptBytes || leftForWalBytes < keptBytes / 2) return 'full'
-  return leftBytes < 4 * keptBytes || leftForWalBytes < 2 * keptBytes ? 'tight' : 'well'
+  const leftBytes = availableBytes(usage) + reservedBytes - 2 * inFlightBytes - WRITE_FACTOR * costBytes
+  if (leftBytes < floorBytes(keptBytes)) return 'full'
+  // What stays outside the database file, even if no write finds free pages there.
+  const outsideBytes = freeBytes + reservedBytes - dirtyBytes - 2 * inFlightBytes
+  if (outsideBytes - reservedBytes - costBytes < APPEND_SLACK_BYTES) return 'full'
+  const neededBytes = costBytes > PAGE_BYTES ? keptBytes + DELETE_FACTOR * costBytes : keptBytes / 2
+  if (outsideBytes < neededBytes) return 'full'
+  return leftBytes < 4 * keptBytes || outsideBytes - costBytes < 2 * keptBytes ? 'tight' : 'well'
 }
 
 /**
@@ -93,9 +114,11 @@ export function wantsDefragmentation(usage: DiskUsage, inUseBytes: number): bool
 
 /**
  * The most that checkpoints may have to write. A delete moves each value into the history, and the database can reuse
- * its old pages only a few commits later. So on a nearly full disk, a large delete fits only in small steps.
+ * its old pages only a few commits later. So on a nearly full disk, a large delete fits only in small steps. Free
+ * pages do not count, since they may be too scattered for the values.
  */
 export function dirtyBudgetBytes(usage: DiskUsage | undefined): number {
   if (usage === undefined || reserveBytes(usage) === 0) return Number.POSITIVE_INFINITY
-  return Math.max(MIB / 4, (usage.freeBytes + usage.reusableBytes) / 8)
+  const roomBytes = usage.freeBytes + usage.reservedBytes - reserveBytes(usage) - WAL_ROOM_BYTES
+  return Math.max(MIB / 4, roomBytes / 8)
 }

@@ -23,6 +23,10 @@ import { createWarnings, mebibytes, type StorageWarnings, type WarningHost } fro
 const POLL_MS = 5_000
 /** Less than this is not worth a checkpoint for a write that waits for room. */
 const MIN_FLUSHED_BYTES = 1_048_576
+/** The measurement of the free disk is exact again once it has been sampled this long after the last write. */
+const SETTLE_MS = 1_200
+/** Each attempt copies the database, and pauses checkpoints meanwhile. */
+const DEFRAGMENT_RETRY_MS = 600_000
 /** A warning can come again after the available space has been this many times its threshold. */
 const HYSTERESIS_FACTOR = 5 / 4
 
@@ -43,7 +47,12 @@ export class StorageGuard {
   readonly #reserving: Task
   readonly #stopListening: () => void
   #waitingCount = 0
+  #inFlightBytes = 0
+  #lastWriteMs = Number.NEGATIVE_INFINITY
+  /** The cost of the last rejected write, until such a write fits. */
+  #refusedBytes = 0
   #defragmentations = 0
+  #defragmentAfterMs = Number.NEGATIVE_INFINITY
   /** The measurement of the free disk lags, so it includes a defragmentation's copy until then. */
   #staleUntilMs = Number.NEGATIVE_INFINITY
 
@@ -60,9 +69,9 @@ export class StorageGuard {
     })
     this.#waiting = createWaitingWrites(world, {
       checkFit: (costBytes, done) => done(this.#fit(costBytes)),
-      makeRoom: () => this.#compactor.makeRoom() || storage.engine.dirtyBytes() > MIN_FLUSHED_BYTES,
-      flush: (done) => storage.engine.checkpoint(() => done()),
-      refuse: (_costBytes, done) => done(this.#refuse()),
+      makeRoom: (isFull) => this.#compactor.makeRoom() || this.#awaitsStorage(isFull),
+      flush: (done) => this.#flush(done),
+      refuse: (costBytes, done) => done(this.#refuse(costBytes)),
       busy: failure('disk-full', 'the write does not fit on the disk of this server yet'),
     })
     this.#reserving = tasks.begin({
@@ -91,9 +100,15 @@ export class StorageGuard {
     })
   }
 
-  /** The same for a write that cannot wait. */
-  refusalOf(costBytes: number): Failure | undefined {
-    return this.#fit(costBytes) === 'full' ? this.#refuse() : undefined
+  /** Counts an admitted write until it calls the returned callback, so that a burst cannot overrun the reserve. */
+  track<T>(costBytes: number, done: Done<T>): Done<T> {
+    if (costBytes === 0) return done
+    this.#inFlightBytes += costBytes
+    return (result) => {
+      this.#inFlightBytes -= costBytes
+      this.#lastWriteMs = this.#world.clock.monotonicMs()
+      done(result)
+    }
   }
 
   /** The copy of the database takes room only for a while, which must cost no history. */
@@ -120,13 +135,33 @@ export class StorageGuard {
 
   #fit(costBytes: number): Fit {
     const usage = this.#storage.diskUsage()
-    return usage === undefined ? 'well' : fitOnDisk(usage, costBytes)
+    return usage === undefined ? 'well' : fitOnDisk(usage, costBytes, this.#inFlightBytes)
+  }
+
+  /** Whether earlier writes may still take room that a checkpoint and a truncation of the WAL will give back. */
+  #awaitsStorage(isFull: boolean): boolean {
+    const { engine, log } = this.#storage
+    if (engine.dirtyBytes() > MIN_FLUSHED_BYTES) return true
+    if (!isFull) return false
+    const isSettled = this.#inFlightBytes === 0 && this.#world.clock.monotonicMs() >= this.#lastWriteMs + SETTLE_MS
+    return !isSettled || log.sizeBytes() > log.budgetBytes()
+  }
+
+  #flush(done: () => void): void {
+    // A checkpoint without dirty bytes does neither.
+    this.#storage.trimLog()
+    this.#checkDisk()
+    this.#storage.engine.checkpoint(() => done())
   }
 
   #historyBudgetBytes(): number {
     if (this.#isMeasurementStale()) return Number.POSITIVE_INFINITY
     const usage = this.#storage.diskUsage()
-    const budgetBytes = usage === undefined ? Number.POSITIVE_INFINITY : historyBudgetBytes(usage)
+    if (usage === undefined) return Number.POSITIVE_INFINITY
+    // Even with many free pages, history may be all that keeps a defragmentation's copy from fitting.
+    const rejectingBytes =
+      this.#refusedBytes > 0 ? Math.max(reserveBytes(usage), this.#storage.sizes().inUseBytes) / 2 : Infinity
+    const budgetBytes = Math.min(historyBudgetBytes(usage), rejectingBytes)
     return this.#storage.engine.sizeBytes() < budgetBytes ? Number.POSITIVE_INFINITY : budgetBytes
   }
 
@@ -140,9 +175,14 @@ export class StorageGuard {
   }
 
   #defragmentIfNeeded(): void {
+    const { clock } = this.#world
     const usage = this.#storage.diskUsage()
     if (usage === undefined || usage.reusableBytes === 0 || this.#isMeasurementStale()) return
-    if (wantsDefragmentation(usage, this.#storage.sizes().inUseBytes)) this.defragment('disk', () => undefined)
+    if (clock.monotonicMs() < this.#defragmentAfterMs) return
+    if (!wantsDefragmentation(usage, this.#storage.sizes().inUseBytes)) return
+    this.defragment('disk', (result) => {
+      if (!result.ok) this.#defragmentAfterMs = clock.monotonicMs() + DEFRAGMENT_RETRY_MS
+    })
   }
 
   #isMeasurementStale(): boolean {
@@ -151,6 +191,7 @@ export class StorageGuard {
 
   #checkDisk(): void {
     const usage = this.#storage.diskUsage()
+    if (this.#refusedBytes > 0 && this.#fit(this.#refusedBytes) !== 'full') this.#refusedBytes = 0
     if (usage !== undefined) this.#warnIfFilling(usage)
     if (this.#storage.isFull()) this.#warnOfFullDisk()
     if (this.#wantedReserveBytes() > 0 !== this.#storage.reserve.sizeBytes > 0) this.#reserving.wake()
@@ -178,7 +219,7 @@ export class StorageGuard {
       this.#warnings.raise('disk-filling', `the disk of the data directory is filling: ${left}. ${advice}`)
     } else if (leftBytes > warningBytes(usage) * HYSTERESIS_FACTOR && !this.#storage.isFull()) {
       this.#warnings.clear('disk-filling')
-      this.#warnings.clear('disk-full')
+      if (this.#refusedBytes === 0) this.#warnings.clear('disk-full')
     }
   }
 
@@ -189,7 +230,8 @@ export class StorageGuard {
     )
   }
 
-  #refuse(): Failure {
+  #refuse(costBytes: number): Failure {
+    this.#refusedBytes = costBytes
     this.#checkDisk()
     this.#warnOfFullDisk()
     return failure('disk-full', 'cannot write: the disk of this server is full, but for a reserve for deletes')

@@ -76,6 +76,18 @@ async function deploy({ stage: { cluster, simulation } }: AgeingRun): Promise<vo
   }
 }
 
+async function updateRecord(stage: Stage, client: Client, round: number): Promise<void> {
+  const record = new Uint8Array(Math.floor(diskBytesOf(stage) * RECORD_FRACTION))
+  const put = async (): Promise<unknown> => client.space('records').put('record', record)
+  // The last updates come as a burst that does not fit at once. Only a disk with a reserve has admission control.
+  if (round === ROUNDS - 1 && stage.cluster.servers.length === 1)
+    return void (await Promise.all(Array.from({ length: UPDATES }, put)))
+  for (let update = 0; update < UPDATES; update++) {
+    await put()
+    await stage.simulation.sleep(UPDATE_PAUSE_MS)
+  }
+}
+
 /** Returns the reads of each load's cheapest cycle. The others may include a background task's, or fill a cache. */
 async function playRound(run: AgeingRun, round: number): Promise<ReadonlyMap<string, number>> {
   const { stage, tally } = run
@@ -90,11 +102,7 @@ async function playRound(run: AgeingRun, round: number): Promise<ReadonlyMap<str
       reads.set(name, Math.min(reads.get(name) ?? Infinity, tally.reads - before))
       tally.cycles++
     }
-  const record = new Uint8Array(Math.floor(diskBytesOf(stage) * RECORD_FRACTION))
-  for (let update = 0; update < UPDATES; update++) {
-    await client.space('records').put('record', record)
-    await stage.simulation.sleep(UPDATE_PAUSE_MS)
-  }
+  await updateRecord(stage, client, round)
   // What a backlog at the quota leaves behind. A real one of 2 GiB would take too long.
   const memberId = stage.cluster.servers[round % stage.cluster.servers.length]?.running?.memberId ?? 0n
   await client.maintenance.raise({ alarm: ALARM_TYPE.nospace, memberId })
