@@ -2,7 +2,14 @@
  * Cancellation scopes for waits on locks, jobs and barriers. A scope combines an AbortSignal, a timeout and lease loss
  * into one signal, and remembers the cause.
  */
-import { DEFAULT_TTL_SECONDS, failure, jitteredBackoffMs, refuse, SkeinError } from '../platform/base/index.ts'
+import {
+  DEFAULT_TTL_SECONDS,
+  failure,
+  isStoreFull,
+  jitteredBackoffMs,
+  refuse,
+  SkeinError,
+} from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease-types.ts'
 import { mayRetry } from './retry.ts'
@@ -59,6 +66,8 @@ export interface Scope {
 
 /** Whether a read may succeed if it starts again, which it does at the newest revision. */
 export function isTransient(error: unknown): boolean {
+  // A full store stays full until its callers fall back to deletions.
+  if (isStoreFull(error)) return false
   return mayRetry('idempotent', error) || (error instanceof SkeinError && error.code === 'compacted')
 }
 

@@ -120,6 +120,24 @@ diskTest('bursts into an available space stop at the reserve too', async ({ star
   await until('writes resume', async () => fits(client, 'again'))
 })
 
+/** Not even a lease fits afterwards. */
+async function fillUp(client: Client): Promise<void> {
+  for (const size of [5_000, 100]) await fill(async (i) => client.put(`rest/${size}/${i}`, new Uint8Array(size)), 32)
+  await fill(async () => client.grantLease(600, { keepAlive: false }), 32)
+}
+
+diskTest('a worker that starts on a full disk drains the backlog', async ({ start }) => {
+  const { client } = await start()
+  const queue = client.queue('mails')
+  const pushed = await fill(async () => queue.push('x'.repeat(100_000)), 8)
+  await fillUp(client)
+  const ran = new Set<string>()
+  const worker = queue.work(async ({ id }) => void ran.add(id), { concurrency: 4 })
+  await until('the backlog is drained', async () => (await queue.size()) === 0).finally(async () => worker.stop())
+  assert.equal(ran.size, pushed)
+  await until('writes resume', async () => fits(client, 'again'))
+})
+
 diskTest('large values that find no adjacent free pages can still be deleted', async ({ start, warnings }) => {
   const { client } = await start()
   const [small, large] = [new Uint8Array(60_000), new Uint8Array(1_000_000)]

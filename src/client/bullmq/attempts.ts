@@ -1,8 +1,9 @@
 /** The ways in which an attempt ends. Each checks the lock, and is fenced on the job's record and claim. */
+import { isStoreFull } from '../../platform/base/index.ts'
 import { insertJob } from './add.ts'
 import { releaseDeduplication } from './deduplication.ts'
 import { childKey, hasChild, nameOfParent, reportCompletion, reportFailure } from './flows.ts'
-import { isStoreFull, skipIfFull } from './full-store.ts'
+import { skipIfFull } from './full-store.ts'
 import { changeInGroup } from './group-commit.ts'
 import { changeJob, deleteJob, loadJob, lockOf, makeDelayed, makeFinished, makeParentWait } from './job-store.ts'
 import { makeWaiting, requireJob, type StoredJob } from './job-store.ts'

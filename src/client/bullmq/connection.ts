@@ -1,10 +1,10 @@
 /** A back end's client and life cycle: readiness, its entry in `getWorkers`, its lease, and closing. */
 import type { WorkerOptions } from 'bullmq'
-import { refuse, text, toHex } from '../../platform/base/index.ts'
+import { isStoreFull, refuse, text, toHex } from '../../platform/base/index.ts'
 import type { Client, ClientOptions, Lease } from '../index.ts'
 import { CallOrder } from './call-order.ts'
 import type { BorrowedClient } from './client-pool.ts'
-import { isStoreFull, skipIfFull } from './full-store.ts'
+import { skipIfFull } from './full-store.ts'
 import type { QueueKeys } from './keys.ts'
 import { Reports } from './reports.ts'
 import { sessionOf, type BoundQueue, type Host, type Session } from './session.ts'

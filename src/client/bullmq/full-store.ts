@@ -3,10 +3,8 @@
  * where the claim's lease backs them, and a completed job is removed instead of kept. An attempt whose end needs a write
  * leaves its job active, until a stall check finds room to requeue it.
  */
+import { isStoreFull } from '../../platform/base/index.ts'
 import type { Session } from './session.ts'
-import { hasCode } from './transaction.ts'
-
-export const isStoreFull = (error: unknown): boolean => hasCode(error, 'quota-exceeded')
 
 /** A `catch` handler for a write that the queue can do without. `loss` completes the warning. */
 export function skipIfFull(session: Session, loss: string): (error: unknown) => undefined {

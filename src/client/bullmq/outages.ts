@@ -2,7 +2,7 @@
  * Waits out outages, as ioredis does with its offline queue. A read is repeated. A write gets a deadline that outlasts
  * the outage, so that the RPC layer resends it in its session and it takes effect once.
  */
-import { jitteredBackoffMs, type SkeinError, type Warn } from '../../platform/base/index.ts'
+import { isStoreFull, jitteredBackoffMs, type SkeinError, type Warn } from '../../platform/base/index.ts'
 import { isTransient, retry, type Client, type ClientInternals, type Persist } from '../index.ts'
 
 type OutageHost = {
@@ -46,7 +46,7 @@ export class Outages {
     const limits = isIdempotent ? { signal } : { signal, timeoutMs: WRITE_TIMEOUT_MS }
     return retry(async () => attempt(limits), {
       policy: isIdempotent ? 'idempotent' : 'not-applied',
-      givesUp: () => signal.aborted || this.#session.internals.closed.aborted,
+      givesUp: (_attempt, error) => isStoreFull(error) || signal.aborted || this.#session.internals.closed.aborted,
       pause: async (failures, error) => this.#backOff(failures, error, signal),
     })
   }

@@ -1,7 +1,8 @@
 /** Locks of active jobs, and the stall check, which requeues the jobs whose lock has expired. */
+import { isStoreFull } from '../../platform/base/index.ts'
 import type { BackendOptions } from './connection.ts'
 import { liveKeys } from './from-index.ts'
-import { isStoreFull, skipIfFull } from './full-store.ts'
+import { skipIfFull } from './full-store.ts'
 import { recoverBulks } from './interrupted.ts'
 import { changeJob, loadJob, lockOf, makeWaiting, prefetchJobs, updateJob, type StoredJob } from './job-store.ts'
 import { idAfter } from './keys.ts'

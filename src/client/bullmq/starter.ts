@@ -3,11 +3,10 @@
  * attempt is deferred if it can be (`start-marks.ts`), and any other is written before the job runs.
  */
 import type { JobJson } from 'bullmq'
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, isStoreFull } from '../../platform/base/index.ts'
 import type { TakenJob } from '../../protocol/etcd/index.ts'
 import { createBatcher } from '../index.ts'
 import type { BackendOptions } from './connection.ts'
-import { isStoreFull } from './full-store.ts'
 import { changeInGroup } from './group-commit.ts'
 import { hasLostFirstAttempt, keysOf, loadJob, prefetchJobs, rememberIfActive, updateJob } from './job-store.ts'
 import { withoutDeferredStart, type StoredJob } from './job-store.ts'

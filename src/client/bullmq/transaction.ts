@@ -3,9 +3,10 @@
  * writes. The commit is fenced on the keys that the body relied on, and a conflict runs the body again.
  */
 import {
-  invariant,
   compareBytes,
   EMPTY,
+  invariant,
+  isStoreFull,
   jitteredBackoffMs,
   refuse,
   SkeinError,
@@ -300,7 +301,7 @@ export class Transaction {
     const revision = await this.#send([...changes, ...events]).catch(async (error: unknown) => {
       // A full store accepts deletions, and their events must not keep it full.
       const hasPut = changes.some(({ type }) => type === 'put')
-      if (!hasCode(error, 'quota-exceeded') || hasPut || events.length === 0) throw error
+      if (!isStoreFull(error) || hasPut || events.length === 0) throw error
       return changes.length === 0 ? 0 : this.#send(changes)
     })
     if (revision === undefined) return false

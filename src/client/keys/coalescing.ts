@@ -4,7 +4,7 @@
  *
  * Coalesced calls stay independent: if the transaction is rejected, each call is retried on its own.
  */
-import { SkeinError, type Warn } from '../../platform/base/index.ts'
+import { isStoreFull, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { World, Timer } from '../../platform/world/index.ts'
 import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
@@ -42,7 +42,6 @@ const REJECTION_CODES: readonly string[] = [
   'permission-denied',
   'lease-not-found',
   'request-too-large',
-  'quota-exceeded',
   'folder-full',
   'unimplemented',
 ]
@@ -177,7 +176,7 @@ async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promi
 
 /** Whether a coalesced transaction was rejected without effect, so that its calls can be retried individually. */
 export function isTxnRejection(error: unknown): boolean {
-  return error instanceof SkeinError && REJECTION_CODES.includes(error.code)
+  return isStoreFull(error) || (error instanceof SkeinError && REJECTION_CODES.includes(error.code))
 }
 
 async function commitAlone<T>(

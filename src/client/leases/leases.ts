@@ -1,5 +1,13 @@
 /** The client's lease calls. Granted leases are kept alive by `keep-alive-stream.ts`. */
-import { EMPTY, failure, refuse, SkeinError, type Failure, type FailureCode } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  failure,
+  isStoreFull,
+  refuse,
+  SkeinError,
+  type Failure,
+  type FailureCode,
+} from '../../platform/base/index.ts'
 import {
   LEASE_GRANT_RESPONSE,
   LEASE_LEASES_RESPONSE,
@@ -181,7 +189,7 @@ export function createLeases(
   const pinHistory: PinHistory = async ({ lease: id, revision }, options) =>
     grant(PIN_TTL_SECONDS, pinName(revision), { ...options, id }).catch(async (error: unknown) => {
       // A full space rejects the grant before it looks for the id.
-      if (!(error instanceof SkeinError) || !['lease-exists', 'quota-exceeded'].includes(error.code)) throw error
+      if (!isStoreFull(error) && !(error instanceof SkeinError && error.code === 'lease-exists')) throw error
       if ((await calls.leaseTimeToLive(id, options)) === undefined) throw error
       stream.remove(id)
       return calls.adoptLease(id, options)

@@ -2,7 +2,7 @@
  * What a client's consumers of one queue share, above all the lease of their claims. It is granted for the first job, and
  * lingers briefly after the last.
  */
-import { DEFAULT_TTL_SECONDS, jitteredBackoffMs, SkeinError } from '../../platform/base/index.ts'
+import { DEFAULT_TTL_SECONDS, isStoreFull, jitteredBackoffMs, SkeinError } from '../../platform/base/index.ts'
 import type { BackoffLimits, FailureCode, Warn } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { MAX_PARKED_JOBS } from '../../protocol/wire/index.ts'
@@ -104,7 +104,7 @@ async function grant(session: Session): Promise<HolderLease> {
   const { world, client, options } = session
   const granted = await holderLeaseOf(world, client, options, new AbortController().signal).catch(
     async (error: unknown) => {
-      if (!hasCode(error, 'quota-exceeded')) throw error
+      if (!isStoreFull(error)) throw error
       return leaseInFullStore(session).catch(async () => Promise.reject(error))
     },
   )
@@ -116,7 +116,7 @@ async function grant(session: Session): Promise<HolderLease> {
 }
 
 /**
- * Gets a lease through the job-claiming `take` operation when a store over its quota rejects `grantLease`. Workers must
+ * Gets a lease through the job-claiming `take` operation when a full store rejects `grantLease`. Workers must
  * keep running, because completing jobs frees space.
  */
 async function leaseInFullStore(session: Session): Promise<HolderLease> {

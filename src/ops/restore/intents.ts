@@ -1,6 +1,6 @@
 /** Records and releases restore intents (`protocol/wire/restore-intents.ts`). */
 import type { Client } from '../../client/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
+import { isStoreFull, SkeinError } from '../../platform/base/index.ts'
 import { intentLeaseId, intentName, type RestoreIntent } from '../../protocol/wire/index.ts'
 import { MAX_LEASE_TTL } from '../../storage/mvcc/index.ts'
 import { mayRetry } from '../../client/index.ts'
@@ -16,7 +16,7 @@ export interface Intent {
 /** Whether a request has certainly had no effect, and a prompt retry would have none either. */
 export const isRejection = (error: unknown): error is SkeinError =>
   error instanceof SkeinError &&
-  (error.code === 'quota-exceeded' || (error.code !== 'connection-lost' && !mayRetry('idempotent', error)))
+  (isStoreFull(error) || (error.code !== 'connection-lost' && !mayRetry('idempotent', error)))
 
 /** A `default` that is full, or rejects this user, does not prevent the restore of something else. */
 export function intentOf(

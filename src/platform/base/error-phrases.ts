@@ -16,6 +16,7 @@ export const PHRASE = {
   watchTooLong: 'the watched names have',
   replicaFull: 'the replica on this server has',
   objectQuota: 'object metadata has reached its quota',
+  diskReserve: 'but for a reserve for deletes',
   metadataDiskFull: 'A server’s disk is full',
   blobDiskFull: 'The disk has no space for this',
   noSpacePermission: 'has no permission on the space',

@@ -4,7 +4,7 @@
  */
 import { isTransient, type Client, type Lease, type WaitOptions } from '../../client/index.ts'
 import type { ServerCondition } from '../../cluster/member/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
+import { isStoreFull, SkeinError } from '../../platform/base/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 import type { Runtime } from './runtime.ts'
 import { asRoot, listOf, waitFor, type Obstacle } from './waiting.ts'
@@ -33,8 +33,8 @@ export async function stopKeepingQuorum(host: StopHost, options: WaitOptions): P
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       if (error.code === 'lease-exists' || isTransient(error)) return OTHER_STOPS
-      // A full store grants no lease, and may need a deploy to get a larger quota.
-      if (error.code !== 'quota-exceeded') throw error
+      // A full store grants no lease, and may need a deploy to get a larger quota or disk.
+      if (!isStoreFull(error)) throw error
     }
     try {
       return await stopUnlessNeeded()

@@ -5,10 +5,10 @@
  * Guarantees: (1) the writes of one attempt commit in the order of the calls; (2) completions share a transaction only
  * if the result is that of committing them one after the other; (3) no job fails because of another's operations.
  */
-import { invariant, latin1, utf8 } from '../../../platform/base/index.ts'
+import { invariant, isStoreFull, latin1, utf8 } from '../../../platform/base/index.ts'
 import { footprintOf, WriteSet, type Footprint } from '../../keys/footprint.ts'
 import { claimText, lost, type Claim, type ClaimRequest } from '../claims.ts'
-import { commitFenced, hasCode, type Session } from '../session.ts'
+import { commitFenced, type Session } from '../session.ts'
 import { leaveBatch, rewriteClaim, rewriteValue } from '../state/claimed.ts'
 import { removeRun } from '../state/runs.ts'
 import type { Completion, Ending } from '../worker/attempt.ts'
@@ -101,7 +101,7 @@ export class ClaimWriter {
     try {
       return await commitFenced(this.#session, this.#claim, [put])
     } catch (error) {
-      if (!hasCode(error, 'quota-exceeded')) throw error
+      if (!isStoreFull(error)) throw error
       // Rejecting would fail the jobs whose completion frees the store.
       warnSparingly('quota-exceeded', `the store is full, so the queue ${records.name} shows no progress of its jobs`)
       return commitFenced(this.#session, this.#claim, [])

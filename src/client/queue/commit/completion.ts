@@ -1,5 +1,14 @@
 /** The transaction that completes jobs: it removes them, keeps their records, and commits their handlers' operations. */
-import { EMPTY, fromHex, invariant, PHRASE, refuse, SkeinError, text } from '../../../platform/base/index.ts'
+import {
+  EMPTY,
+  fromHex,
+  invariant,
+  isStoreFull,
+  PHRASE,
+  refuse,
+  SkeinError,
+  text,
+} from '../../../platform/base/index.ts'
 import { FLUSHING } from '../../keys/deferred-writes.ts'
 import type { Operation, Transaction } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
@@ -124,8 +133,9 @@ export async function completeAlone(session: Session, job: FinishedJob): Promise
       return (await writeOne(session, { ...job, kept })).succeeded
     } catch (error) {
       // Without its result, the parent would take the child for cancelled.
-      if (job.claim.about?.value.parent !== undefined && hasCode(error, 'quota-exceeded')) throw error
-      const isRefused = hasCode(error, 'quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied')
+      if (job.claim.about?.value.parent !== undefined && isStoreFull(error)) throw error
+      const isRefused =
+        isStoreFull(error) || hasCode(error, 'request-too-large', 'lease-not-found', 'permission-denied')
       if (!isRefused && !isKeyTooLong(error) && (hasLeases || isTransient(error))) throw error
     }
   }

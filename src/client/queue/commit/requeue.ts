@@ -1,8 +1,9 @@
 /** Returns a claimed job to its queue without counting an attempt. */
+import { isStoreFull } from '../../../platform/base/index.ts'
 import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { continued, delayedUntil, requeued, suspended } from '../job-metadata.ts'
 import { isKeyTooLong } from '../key-layout.ts'
-import { backoffMs, commitFenced, hasCode, type Session } from '../session.ts'
+import { backoffMs, commitFenced, type Session } from '../session.ts'
 import { continueAs, releaseClaim, retryAt, suspend } from '../state/claimed.ts'
 import type { Writes } from '../state/transition.ts'
 import type { Requeue } from '../worker/attempt.ts'
@@ -16,8 +17,8 @@ export async function writeRequeue(session: Session, claim: Claim, requeue: Requ
   try {
     await commitFenced(session, claim, writesOf(session, claim, requeue))
   } catch (error) {
-    if (!hasCode(error, 'quota-exceeded') && !isKeyTooLong(error)) throw error
-    if (nextValue !== undefined && hasCode(error, 'quota-exceeded')) throw error
+    if (!isStoreFull(error) && !isKeyTooLong(error)) throw error
+    if (nextValue !== undefined && isStoreFull(error)) throw error
     // The claim stands in for a delay that cannot be stored. A full store accepts only its deletion afterwards, which
     // leaves the attempt counted.
     if (atMs !== undefined && atMs > world.clock.wallMs()) throw error

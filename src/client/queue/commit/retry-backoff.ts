@@ -1,10 +1,11 @@
 /** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
+import { isStoreFull } from '../../../platform/base/index.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { describeThrown } from '../job-failure.ts'
 import { delayedUntil, failed, freeStallsOf, type JobMetadata } from '../job-metadata.ts'
 import { isKeyTooLong } from '../key-layout.ts'
 import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
-import { commitFenced, hasCode, type Session } from '../session.ts'
+import { commitFenced, type Session } from '../session.ts'
 import { deadLetter, releaseClaim, retryAt } from '../state/claimed.ts'
 import type { JobTransition } from '../state/transition.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
@@ -42,8 +43,8 @@ export async function writeFailure(
     // In a full store the claim stands in for the backoff. Deleting it retries the job, if the claim has counted the
     // attempt. A job that failed for lack of space would only use up its attempts.
     const isCounted = claim.about !== undefined && known.maxStalls === undefined
-    const mayRetry = isCounted && atMs <= world.clock.wallMs() && !hasCode(ending.error, 'quota-exceeded')
-    if (!hasCode(rejection, 'quota-exceeded') || !mayRetry) throw rejection
+    const mayRetry = isCounted && atMs <= world.clock.wallMs() && !isStoreFull(ending.error)
+    if (!isStoreFull(rejection) || !mayRetry) throw rejection
     return commitFenced(session, claim, releaseClaim(records, id))
   }
   const retry = retryAt(records, claim, again, atMs, world.clock.wallMs())

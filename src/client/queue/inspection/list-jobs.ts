@@ -2,7 +2,7 @@
  * Lists a queue's jobs. A source of ids gives the order, and each page of jobs is then read by id, as `get` does. The
  * pages are of different revisions, so a job that changes its state meanwhile may be missed or listed twice.
  */
-import { EMPTY, refuse, text } from '../../../platform/base/index.ts'
+import { EMPTY, isStoreFull, refuse, text } from '../../../platform/base/index.ts'
 import { JOB_LIST, type JobPage } from '../../../protocol/etcd/index.ts'
 import { codecs, type Codec } from '../../codec.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -176,7 +176,7 @@ async function firstPage<T>(listing: Listing<T>, state: IndexedState): Promise<J
   try {
     return await readPage(listing, state, EMPTY)
   } catch (error) {
-    if (!lacksAction(error) && !hasCode(error, 'permission-denied', 'quota-exceeded')) throw error
+    if (!lacksAction(error) && !hasCode(error, 'permission-denied') && !isStoreFull(error)) throw error
     return undefined
   }
 }

@@ -3,7 +3,7 @@
  * its worker. A parent goes before its children, or it could push more, or handle their removal as their failure.
  * Its header stays until they are gone, so a repeated call or the sweep finishes what was interrupted.
  */
-import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { failure, isStoreFull, SkeinError } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import type { Entry } from '../../keys/entry.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -17,7 +17,7 @@ import { recordsOf } from '../key-layout.ts'
 import { commitPlanned, type Plan } from '../producer/read-first.ts'
 import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
-import { hasCode, type Session } from '../session.ts'
+import { type Session } from '../session.ts'
 import { leaveBatch } from '../state/claimed.ts'
 import { dropCollectedResults, markCancelled, removeRun } from '../state/runs.ts'
 import { cancelPacked } from '../state/segments.ts'
@@ -115,7 +115,7 @@ async function remove(host: RemovalHost, id: string, given: CallOptions): Promis
     return await commitPlanned(host, id, async (limits) => plan(true, limits), given)
   } catch (error) {
     // A full store accepts only deletions.
-    if (!hasCode(error, 'quota-exceeded')) throw error
+    if (!isStoreFull(error)) throw error
     return commitPlanned(host, id, async (limits) => plan(false, limits), given)
   }
 }

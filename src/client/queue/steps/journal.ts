@@ -1,5 +1,5 @@
 /** Reads and writes the stored steps of one attempt (`format.ts`). Its writes share the order of the attempt's others. */
-import { equalBytes, utf8 } from '../../../platform/base/index.ts'
+import { equalBytes, isStoreFull, utf8 } from '../../../platform/base/index.ts'
 import { merged } from '../../keys/coalescing.ts'
 import { mayCoalesce, type Proposal } from '../../keys/transact/store.ts'
 import type { Outcome, Transaction } from '../../keys/transaction.ts'
@@ -256,7 +256,7 @@ export class Journal {
       try {
         return await call()
       } catch (error) {
-        const isFull = hasCode(error, 'quota-exceeded')
+        const isFull = isStoreFull(error)
         if (!isFull && !isTransient(error) && !hasCode(error, 'contended')) throw error
         if (attempt.signal().aborted || (isFull && attempt.owner?.stopping.aborted === true)) throw new Interruption()
         attempt.notify({ type: 'completion-delayed', error })

@@ -1,5 +1,5 @@
 /** Drives one attempt: turns timers, the lease and the store's answers into events, and carries out the effects. */
-import { failure, handleRejection, SkeinError } from '../../../platform/base/index.ts'
+import { failure, handleRejection, isStoreFull, SkeinError } from '../../../platform/base/index.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { lost, metadataOf, type Claim } from '../claims.ts'
 import { ClaimWriter, type PendingCompletion } from '../commit/committer.ts'
@@ -239,9 +239,9 @@ export class AttemptDriver {
   #onParked(rejection: unknown): void {
     const { session, claim } = this
     if (session.parked.get(claim)?.isStoreFull === true) return
-    const isStoreFull = hasCode(rejection, 'quota-exceeded')
-    session.parked.set(claim, { isStoreFull })
-    if (isStoreFull) session.onJobFreed()
+    const isFull = isStoreFull(rejection)
+    session.parked.set(claim, { isStoreFull: isFull })
+    if (isFull) session.onJobFreed()
   }
 
   #onEnded(): void {

@@ -2,7 +2,7 @@
  * Keeps a server within its disk without an operator. As the disk fills, it trims the WAL, compacts history, warns,
  * rejects writes that add data, and at last releases the reserve file. Each of these ends by itself once there is room.
  */
-import { failure, ok, type Done, type Failure } from '../../../platform/base/index.ts'
+import { failure, ok, PHRASE, type Done, type Failure } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import {
@@ -234,7 +234,7 @@ export class StorageGuard {
     this.#refusedBytes = costBytes
     this.#checkDisk()
     this.#warnOfFullDisk()
-    return failure('disk-full', 'cannot write: the disk of this server is full, but for a reserve for deletes')
+    return failure('disk-full', `cannot write: the disk of this server is full, ${PHRASE.diskReserve}`)
   }
 
   #onCompacted(name: string, revision: number): void {
