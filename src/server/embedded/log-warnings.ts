@@ -20,7 +20,8 @@ const isReported = (level: LogLevel, event: string): boolean =>
 
 function describe(event: string, fields: LogFields = {}): string {
   const details = Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : `${name}: ${value}`))
-  return `the server reports ${event} (${details.join(', ')}). Run skein doctor on the cluster.`
+  const note = details.length === 0 ? '' : ` (${details.join(', ')})`
+  return `the server reports ${event}${note}. Run skein doctor on the cluster.`
 }
 
 export function withLogWarnings(world: World, onEvent: (event: ServerEvent) => void): World {
