@@ -19,10 +19,10 @@ type SmallDisk = {
   readonly start: (options?: Pick<ServerOptions, 'autoCompaction'>) => Promise<EmbeddedServer>
 }
 
-function diskTest(name: string, body: (disk: SmallDisk) => Promise<void>): void {
+function diskTest(name: string, body: (disk: SmallDisk) => Promise<void>, sizeMib = DISK_MIB): void {
   test(name, { skip: unmountable() }, async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'skein-small-'))
-    assert.ok(mountTmpfs(directory, DISK_MIB))
+    assert.ok(mountTmpfs(directory, sizeMib))
     const servers: EmbeddedServer[] = []
     const warnings: unknown[] = []
     const onWarning = (warning: Error): void => void warnings.push((warning as NodeJS.ErrnoException).code)
@@ -60,8 +60,13 @@ const rowKey = (i: number): string => `rows/${String(i).padStart(5, '0')}`
 
 /** Writes `atOnce` values at a time until one is rejected. Returns how many were stored. */
 async function fill(write: (i: number) => Promise<unknown>, atOnce = 1): Promise<number> {
+  // On a busy machine, the end of a burst may wait longer than the server lets it.
+  const persist = async (i: number): Promise<unknown> =>
+    write(i).catch(async (error: Error) =>
+      /does not fit .* yet/.test(error.message) ? persist(i) : Promise.reject(error),
+    )
   for (let count = 0; ; count += atOnce) {
-    const results = await Promise.all(Array.from({ length: atOnce }, async (_, i) => isAdmitted(write(count + i))))
+    const results = await Promise.all(Array.from({ length: atOnce }, async (_, i) => isAdmitted(persist(count + i))))
     if (results.includes(false)) return count + results.filter(Boolean).length
   }
 }
@@ -102,18 +107,43 @@ diskTest('bursts stop at the reserve, and refill what each partial delete has fr
   for (const round of [1, 2]) {
     await until('writes resume', async () => fits(client, 'again'))
     const count = await fill(async (i) => client.put(`more/${i}`, VALUE), 40)
-    assert.ok(count > 0.4 * kept, `only ${count} values fit in round ${round}, where ${kept >> 1} were deleted`)
+    assert.ok(count > 0.3 * kept, `only ${count} values fit in round ${round}, where ${kept >> 1} were deleted`)
     await client.deleteRange({ prefix: 'more/' })
   }
   assert.equal(warnings.filter((code) => code === 'disk-full').length, 3)
   assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
 })
 
+diskTest(
+  'a delete fits although the file grows with the deleted bytes',
+  async ({ start, warnings }) => {
+    const { client } = await start()
+    const value = new Uint8Array(200_000)
+    const count = await fill(async (i) => client.put(rowKey(i), value), 8)
+    assert.equal((await client.deleteRange({ prefix: 'rows/' }, { timeoutMs: 60_000 })).deleted, count)
+    await until('writes resume', async () => fits(client, 'again'))
+    assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
+  },
+  256,
+)
+
+diskTest('overwrites beside a stalled backup stop in time, and resume after it', async ({ start }) => {
+  const { client, address } = await start()
+  const value = new Uint8Array(60_000)
+  for (let i = 0; i < 400; i++) await client.put(rowKey(i), value)
+  const backup = client.maintenance.snapshot(address)[Symbol.asyncIterator]()
+  await backup.next()
+  await fill(async (i) => client.put(rowKey(i % 8), value), 8)
+  await assert.rejects(client.put('record', VALUE), { code: 'disk-full', message: /a backup or snapshot holds/ })
+  while ((await backup.next()).done !== true);
+  await until('writes resume', async () => fits(client, 'again'))
+})
+
 diskTest('bursts into an available space stop at the reserve too', async ({ start, warnings }) => {
   const { client } = await start()
   await client.spaces.create('carts', { kind: 'available' })
   const carts = client.space('carts', { kind: 'available' })
-  const count = await fill(async (i) => carts.register(rowKey(i)).put('x'.repeat(VALUE.length)), 40)
+  const count = await fill(async (i) => carts.register(rowKey(i)).put('x'.repeat(VALUE.length)), 100)
   assert.ok(count > DISK_MIB, `only ${count} values fit`)
   assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
   for (let i = 0; i < count >> 1; i++) await carts.register(rowKey(i)).delete()
@@ -143,11 +173,15 @@ diskTest('large values that find no adjacent free pages can still be deleted', a
   const [small, large] = [new Uint8Array(60_000), new Uint8Array(1_000_000)]
   const count = await fill(async (i) => client.put(rowKey(i), small), 8)
   for (let i = 0; i < count; i += 2) await client.deleteRange({ key: rowKey(i) })
+  await client.compact((await client.historyBounds()).newestRevision, { physical: true })
   await until('writes resume', async () => fits(client, 'again', small))
   const stored = await fill(async (i) => client.put(`large/${i}`, large))
   assert.ok(stored > 0 && stored < 15, `${stored} large values fit`)
   await client.deleteRange({ prefix: 'large/' })
-  await client.deleteRange({ prefix: 'rows/' })
+  const { revision } = await client.deleteRange({ prefix: 'rows/' })
+  // Until another write is rejected, this history stays for an undo. The server checks at least every five seconds.
+  await sleep(6_000)
+  assert.ok((await client.historyBounds()).oldestRevision < revision)
   await until('large values fit again', async () => fits(client, 'again', large))
   assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
 })

@@ -49,7 +49,7 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
     const full = isRemoval ? undefined : replica.refusalOfSize(bytes.length)
     if (full !== undefined) return rejectCall(call, full)
     return afterOwnWrites(replica, request.value.own, call, (missing) =>
-      writeWithinDisk(replica, operations.value, isRemoval ? 0 : bytes.length, (result) => {
+      writeWithinDisk(replica, call, operations.value, isRemoval ? 0 : bytes.length, (result) => {
         if (!result.ok) return rejectCall(call, result.error)
         const name = result.value
         const respond = (replicas: number): void =>
@@ -101,14 +101,19 @@ function afterOwnWrites(
 }
 
 function writeWithinDisk(
-  { diskGuard, write }: AvailableReplica,
+  { diskGuard, isServing, write }: AvailableReplica,
+  call: Call,
   operations: readonly Operation[],
   costBytes: number,
   done: Done<Dot | undefined>,
 ): void {
-  diskGuard.admit(costBytes, (refusal) =>
-    refusal === undefined ? write(operations, diskGuard.track(costBytes, done)) : done(err(refusal)),
-  )
+  const wasServing = isServing()
+  diskGuard.admitInOrder(costBytes, (refusal) => {
+    if (call.cancelled) return undefined
+    if (refusal !== undefined) return done(err(refusal))
+    if (wasServing && !isServing()) return done(err(failure('stopping', 'cannot write: this replica is being moved')))
+    return write(operations, diskGuard.track(costBytes, done))
+  })
 }
 
 export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {

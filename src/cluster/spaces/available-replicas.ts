@@ -39,7 +39,7 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
     /** Returns the error `quota-exceeded` if a write of `addedBytes` would exceed the space's quota. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
     /** Rejects a write that would use the disk's reserve. */
-    readonly diskGuard: Pick<MemberState['storageGuard'], 'admit' | 'track'>
+    readonly diskGuard: Pick<MemberState['storageGuard'], 'admitInOrder' | 'track'>
     readonly deviceTokens: DeviceTokens
     /** Whether the replica still serves clients. Long-lived streams that write must check it. */
     readonly isServing: () => boolean

@@ -122,6 +122,8 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
   const { applied } = records.value
   const durable = new Map(applied)
   const views = new Set<StoreView>()
+  /** The file's size when the first of these was opened. */
+  let pinnedAtBytes = 0
   const snapshots = new SnapshotLimits()
   let isClosed = false
   let isInBatch = false
@@ -205,6 +207,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       const admitted = snapshots.admit(max)
       if (!admitted.ok) return admitted
       checkBetweenBatches()
+      if (views.size === 0) pinnedAtBytes = store.sizeBytes()
       deferred.flushAll()
       const view = store.pin()
       views.add(view)
@@ -239,6 +242,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
     stats: () => ({
       diskBytes: store.sizeBytes(),
       inUseBytes: store.inUseBytes(),
+      arePagesPinned: views.size > 0 && store.sizeBytes() > pinnedAtBytes,
       overlayBytes: dirtyBytes(),
       checkpoints: checkpoints.count,
       commitSeconds: checkpoints.committer.seconds,

@@ -139,6 +139,8 @@ export interface Engine extends EngineReader {
     readonly diskBytes: number
     /** Bytes of the file that hold live data. The rest is reused, or released by `defragment`. */
     readonly inUseBytes: number
+    /** Whether the file has grown under an open snapshot, which then holds its free pages. */
+    readonly arePagesPinned?: boolean
     readonly overlayBytes: number
     readonly checkpoints: number
     /** Histogram of how long successful commits took to become durable. */

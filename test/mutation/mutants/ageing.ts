@@ -36,8 +36,8 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/storage/storage-guard.ts',
-        text: '    this.#defragmentIfNeeded()\n',
-        replacement: '    void this.#defragmentIfNeeded\n',
+        text: '    this.defragmenter.runIfNeeded()\n',
+        replacement: '',
       },
     ],
     test: {
@@ -110,8 +110,83 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/storage/storage-guard.ts',
-        text: 'Math.min(historyBudgetBytes(usage), rejectingBytes)',
-        replacement: 'Math.min(historyBudgetBytes(usage), rejectingBytes + Infinity)',
+        text: 'if (rejected === undefined || usage.arePagesPinned)',
+        replacement: 'if (rejected === undefined || !usage.arePagesPinned)',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'large values that find no adjacent free pages can still be deleted',
+    },
+  },
+  {
+    name: 'full-disk-cannot-delete',
+    bug: 'writes leave no room for the growth of a large delete',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-budget.ts',
+        text: 'const DELETE_FRACTION = 1 / 8',
+        replacement: 'const DELETE_FRACTION = 0',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'a delete fits although the file grows with the deleted bytes',
+    },
+  },
+  {
+    name: 'pinned-pages-count-as-room',
+    bug: 'writes beside a backup count on free pages that it holds',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-budget.ts',
+        text: 'usage.arePagesPinned ? outsideBytes',
+        replacement: 'false ? outsideBytes',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'overwrites beside a stalled backup stop in time, and resume after it',
+    },
+  },
+  {
+    name: 'removal-overtakes-waiting-put',
+    bug: 'in an available space, a removal overtakes a put that waits for the disk',
+    edits: [
+      {
+        file: 'src/api/etcd/available.ts',
+        text: 'diskGuard.admitInOrder(',
+        replacement: 'diskGuard.admit(',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/unattended.long.test.ts',
+      name: 'a removal does not overtake a put that waits for the disk',
+    },
+  },
+  {
+    name: 'full-disk-starts-no-worker',
+    bug: 'clients fall back to deletions only in a full quota, so a backlog that fills the disk stays',
+    edits: [
+      {
+        file: 'src/platform/base/store-full.ts',
+        text: 'error.message.includes(PHRASE.diskReserve)',
+        replacement: 'false',
+      },
+    ],
+    test: {
+      file: 'test/chaos/small-disk.long.test.ts',
+      name: 'a worker that starts on a full disk drains the backlog',
+    },
+  },
+  {
+    name: 'rejection-costs-later-history',
+    bug: 'one rejected write compacts the history of a later mistake',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/storage-guard.ts',
+        text: 'rejected.supersededBytes + reserveBytes(usage) / 2',
+        replacement: 'Infinity',
       },
     ],
     test: {

@@ -89,7 +89,7 @@ function purgeAndDefragment(member: MemberState, done: Done<Erasure>): void {
 
 function defragmentNow({ storageGuard, isClosed }: MemberState, erasure: Erasure, done: Done<Erasure>): void {
   if (isClosed) return done(err(STOPPING))
-  return storageGuard.defragment('request', (result) => done(result.ok ? ok(erasure) : result))
+  return storageGuard.defragmenter.run('request', (result) => done(result.ok ? ok(erasure) : result))
 }
 
 export function createMaintenanceRequests(

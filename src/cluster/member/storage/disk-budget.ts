@@ -15,6 +15,10 @@ const WAL_ROOM_BYTES = MIN_WAL_BYTES + APPEND_SLACK_BYTES
 const PAGE_BYTES = 4_096
 /** A delete copies each value, and frees its pages a few commits later. So the file grows by this many values. */
 const DELETE_FACTOR = 3
+/** It also adds tombstones, and splits runs of free pages. That adds up to this share of the deleted bytes. */
+const DELETE_FRACTION = 1 / 8
+/** Small enough for the warning to come first. */
+const MAX_DELETE_BYTES = 512 * MIB
 /** A write is stored in the WAL and in the database, and must leave room for its own deletion. */
 const WRITE_FACTOR = 2 + DELETE_FACTOR
 /** Less than what objects leave free, so that they alone never block the writes of keys. */
@@ -35,8 +39,12 @@ const PRESSURE_FACTOR = 5 / 3
 const COPY_FACTOR = 5 / 4
 
 export type DiskUsage = Pick<DiskSpace, 'freeBytes' | 'sizeBytes'> & {
+  /** The database's pages in use. Like the next, 0 on a disk with ample room. */
+  readonly inUseBytes: number
   /** Free pages of the database file, which only the database can use. */
   readonly reusableBytes: number
+  /** Whether an open snapshot keeps the database from reusing them. */
+  readonly arePagesPinned: boolean
   /** What the next checkpoints will write. */
   readonly dirtyBytes: number
   /** The size of the reserve file. */
@@ -55,13 +63,13 @@ export const availableBytes = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsa
 
 /** History may take as much as remains available beside it, and any amount while the disk is far from full. */
 export function historyBudgetBytes(usage: DiskUsage): number {
+  const keptBytes = reserveBytes(usage)
+  const nearlyFullBytes = floorBytes(usage) + Math.max(keptBytes / 2, WRITE_FACTOR * LIMITS.maxRequestBytes)
+  // Otherwise a server would reject writes for ever after a small backlog has drained.
+  if (keptBytes > 0 && writableBytes(usage) < nearlyFullBytes) return keptBytes / 2
   const leftBytes = availableBytes(usage)
   // One mistaken `deleteRange` can turn half of the disk into history, which an undo needs.
   if (leftBytes >= warningBytes(usage) * PRESSURE_FACTOR) return Number.POSITIVE_INFINITY
-  // Otherwise a server would reject writes for ever after a small backlog has drained.
-  const keptBytes = reserveBytes(usage)
-  const nearlyFullBytes = floorBytes(keptBytes) + Math.max(keptBytes / 2, WRITE_FACTOR * LIMITS.maxRequestBytes)
-  if (keptBytes > 0 && leftBytes + usage.reservedBytes < nearlyFullBytes) return keptBytes / 2
   return Math.max(leftBytes, clamp(usage.sizeBytes * LARGE_HISTORY_FRACTION, LARGE_HISTORY_BYTES))
 }
 
@@ -73,8 +81,13 @@ export const warningBytes = ({ sizeBytes }: DiskUsage): number =>
 export const reserveBytes = ({ sizeBytes }: DiskUsage): number =>
   sizeBytes < MIN_RESERVING_DISK_BYTES ? 0 : clamp(sizeBytes * RESERVE_FRACTION, RESERVE_BYTES)
 
-/** Writes that add data leave this much: the reserve, half as much for the growth of a delete, and the WAL's room. */
-const floorBytes = (keptBytes: number): number => 1.5 * keptBytes + WAL_ROOM_BYTES
+/** Only half of the free pages count: some are too scattered, and each refill and delete would grow the file further. */
+const writableBytes = ({ freeBytes, reservedBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
+  freeBytes + reservedBytes + reusableBytes / 2 - dirtyBytes
+
+/** Writes that add data leave this much: the reserve, half as much for the WAL, and what a delete of everything adds. */
+const floorBytes = (usage: DiskUsage): number =>
+  1.5 * reserveBytes(usage) + Math.min(usage.inUseBytes * DELETE_FRACTION, MAX_DELETE_BYTES)
 
 const freeAfterCheckpoint = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
   freeBytes - Math.max(0, dirtyBytes - reusableBytes)
@@ -91,25 +104,27 @@ export function fitOnDisk(usage: DiskUsage, costBytes: number, inFlightBytes: nu
   const { freeBytes, dirtyBytes, reservedBytes } = usage
   const keptBytes = reserveBytes(usage)
   if (keptBytes === 0) return 'well'
-  const leftBytes = availableBytes(usage) + reservedBytes - 2 * inFlightBytes - WRITE_FACTOR * costBytes
-  if (leftBytes < floorBytes(keptBytes)) return 'full'
   // What stays outside the database file, even if no write finds free pages there.
   const outsideBytes = freeBytes + reservedBytes - dirtyBytes - 2 * inFlightBytes
+  const roomBytes = usage.arePagesPinned ? outsideBytes : writableBytes(usage) - 2 * inFlightBytes
+  const spareBytes = roomBytes - WRITE_FACTOR * costBytes - floorBytes(usage)
+  if (spareBytes < 0) return 'full'
+  // The WAL cannot use the reserve file's space before that is released.
   if (outsideBytes - reservedBytes - costBytes < APPEND_SLACK_BYTES) return 'full'
-  const neededBytes = costBytes > PAGE_BYTES ? keptBytes + DELETE_FACTOR * costBytes : keptBytes / 2
-  if (outsideBytes < neededBytes) return 'full'
-  return leftBytes < 4 * keptBytes || outsideBytes - costBytes < 2 * keptBytes ? 'tight' : 'well'
+  const deleteBytes = costBytes > PAGE_BYTES ? APPEND_SLACK_BYTES + DELETE_FACTOR * costBytes : 0
+  if (outsideBytes < keptBytes / 2 + deleteBytes) return 'full'
+  return spareBytes < 2.5 * keptBytes || outsideBytes - costBytes < 2 * keptBytes ? 'tight' : 'well'
 }
 
 /**
  * Whether the database's free pages leave the WAL too little room, and a compact copy fits beside the old file. A large
  * delete on a full disk grows the file, and only a defragmentation shrinks it.
  */
-export function wantsDefragmentation(usage: DiskUsage, inUseBytes: number): boolean {
+export function wantsDefragmentation(usage: DiskUsage): boolean {
   const keptBytes = reserveBytes(usage)
   const isWalShort = freeAfterCheckpoint(usage) + usage.reservedBytes < 4 * keptBytes
   const isWorthwhile = usage.reusableBytes >= 4 * keptBytes
-  return isWalShort && isWorthwhile && inUseBytes * COPY_FACTOR <= usage.freeBytes
+  return isWalShort && isWorthwhile && (usage.inUseBytes + usage.dirtyBytes) * COPY_FACTOR <= usage.freeBytes
 }
 
 /**

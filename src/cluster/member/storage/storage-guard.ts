@@ -5,12 +5,14 @@
 import { failure, ok, PHRASE, type Done, type Failure } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { describePin } from '../../../protocol/wire/index.ts'
+import { oldestPin } from '../../../replication/replica/index.ts'
+import { Defragmenter } from './defragmenter.ts'
 import {
   availableBytes,
   fitOnDisk,
   historyBudgetBytes,
   reserveBytes,
-  wantsDefragmentation,
   wantsReserveFile,
   warningBytes,
   type DiskUsage,
@@ -25,8 +27,8 @@ const POLL_MS = 5_000
 const MIN_FLUSHED_BYTES = 1_048_576
 /** The measurement of the free disk is exact again once it has been sampled this long after the last write. */
 const SETTLE_MS = 1_200
-/** Each attempt copies the database, and pauses checkpoints meanwhile. */
-const DEFRAGMENT_RETRY_MS = 600_000
+/** A rejected write shortens the history for this long. */
+const REJECTING_MS = 2 * POLL_MS
 /** A warning can come again after the available space has been this many times its threshold. */
 const HYSTERESIS_FACTOR = 5 / 4
 
@@ -38,6 +40,7 @@ export type GuardedSpace = {
 }
 
 export class StorageGuard {
+  readonly defragmenter: Defragmenter
   readonly #world: World
   readonly #storage: Storage
   readonly #spaces = new Set<GuardedSpace>()
@@ -49,21 +52,18 @@ export class StorageGuard {
   #waitingCount = 0
   #inFlightBytes = 0
   #lastWriteMs = Number.NEGATIVE_INFINITY
-  /** The cost of the last rejected write, until such a write fits. */
-  #refusedBytes = 0
-  #defragmentations = 0
-  #defragmentAfterMs = Number.NEGATIVE_INFINITY
-  /** The measurement of the free disk lags, so it includes a defragmentation's copy until then. */
-  #staleUntilMs = Number.NEGATIVE_INFINITY
+  /** The last rejected write, until such a write fits. */
+  #rejected: { readonly costBytes: number; readonly atMs: number; readonly supersededBytes: number } | undefined
 
   constructor(host: WarningHost & { readonly storage: Storage }, tasks: Tasks) {
     const { world, storage } = host
     this.#world = world
     this.#storage = storage
     this.#warnings = createWarnings(host)
+    this.defragmenter = new Defragmenter(world, storage)
     this.#compactor = new DiskCompactor(world, {
       engine: storage.engine,
-      spaces: () => Array.from(this.#spaces).flatMap(({ compactable }) => compactable() ?? []),
+      spaces: () => this.#compactableSpaces(),
       budgetBytes: () => this.#historyBudgetBytes(),
       onCompacted: (name, revision) => this.#onCompacted(name, revision),
     })
@@ -92,11 +92,17 @@ export class StorageGuard {
 
   /** Admission check for a write that adds `costBytes`. It may wait for a compaction or a checkpoint. */
   admit(costBytes: number, done: Admitted): void {
-    if (costBytes === 0 || (this.#waitingCount === 0 && this.#fit(costBytes) === 'well')) return done(undefined)
+    if (costBytes === 0) return done(undefined)
+    return this.admitInOrder(costBytes, done)
+  }
+
+  /** The same, but a write that adds nothing does not overtake the waiting ones either. It is never rejected. */
+  admitInOrder(costBytes: number, done: Admitted): void {
+    if (this.#waitingCount === 0 && this.#fit(costBytes) === 'well') return done(undefined)
     this.#waitingCount++
     return this.#waiting.add(costBytes, (refusal) => {
       this.#waitingCount--
-      done(refusal)
+      done(costBytes === 0 ? undefined : refusal)
     })
   }
 
@@ -111,22 +117,6 @@ export class StorageGuard {
     }
   }
 
-  /** The copy of the database takes room only for a while, which must cost no history. */
-  defragment(why: 'request' | 'disk', done: Done<void>): void {
-    const { engine } = this.#storage
-    const before = engine.stats().diskBytes
-    this.#defragmentations++
-    engine.defragment((result) => {
-      this.#defragmentations--
-      this.#staleUntilMs = this.#world.clock.monotonicMs() + 2 * POLL_MS
-      const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
-      const fields = { before, after: engine.stats().diskBytes, why, ...errorFields }
-      // Only a request's failure reaches a caller.
-      this.#world.diagnostics.log(result.ok || why === 'request' ? 'info' : 'warn', 'defragmented', fields)
-      done(result)
-    })
-  }
-
   close(): void {
     this.#stopListening()
     this.#compactor.close()
@@ -134,7 +124,9 @@ export class StorageGuard {
   }
 
   #fit(costBytes: number): Fit {
+    if (costBytes === 0) return 'well'
     const usage = this.#storage.diskUsage()
+    this.defragmenter.onMeasured()
     return usage === undefined ? 'well' : fitOnDisk(usage, costBytes, this.#inFlightBytes)
   }
 
@@ -155,43 +147,35 @@ export class StorageGuard {
   }
 
   #historyBudgetBytes(): number {
-    if (this.#isMeasurementStale()) return Number.POSITIVE_INFINITY
-    const usage = this.#storage.diskUsage()
+    const usage = this.defragmenter.isMeasurementStale() ? undefined : this.#storage.diskUsage()
     if (usage === undefined) return Number.POSITIVE_INFINITY
-    // Even with many free pages, history may be all that keeps a defragmentation's copy from fitting.
-    const rejectingBytes =
-      this.#refusedBytes > 0 ? Math.max(reserveBytes(usage), this.#storage.sizes().inUseBytes) / 2 : Infinity
-    const budgetBytes = Math.min(historyBudgetBytes(usage), rejectingBytes)
+    const budgetBytes = Math.min(historyBudgetBytes(usage), this.#budgetWhileRejecting(usage))
     return this.#storage.engine.sizeBytes() < budgetBytes ? Number.POSITIVE_INFINITY : budgetBytes
+  }
+
+  /** Even beside many free pages, history may be all that keeps a defragmentation's copy from fitting. */
+  #budgetWhileRejecting(usage: DiskUsage): number {
+    const rejected = this.#rejected
+    // Under a snapshot, a compaction frees nothing.
+    if (rejected === undefined || usage.arePagesPinned) return Number.POSITIVE_INFINITY
+    if (this.#world.clock.monotonicMs() >= rejected.atMs + REJECTING_MS) return Number.POSITIVE_INFINITY
+    // The history of a later mistake has rejected no write, and an undo needs it.
+    if (this.#supersededBytes() > rejected.supersededBytes + reserveBytes(usage) / 2) return Number.POSITIVE_INFINITY
+    return Math.max(reserveBytes(usage), usage.inUseBytes) / 2
   }
 
   #poll(ended: StepDone): void {
     // Without writes there is no checkpoint, while other programs may still fill the disk.
     this.#storage.trimLog()
     this.#checkDisk()
-    this.#defragmentIfNeeded()
+    this.defragmenter.runIfNeeded()
     for (const { checkQuota } of this.#spaces) checkQuota()
     ended()
   }
 
-  #defragmentIfNeeded(): void {
-    const { clock } = this.#world
-    const usage = this.#storage.diskUsage()
-    if (usage === undefined || usage.reusableBytes === 0 || this.#isMeasurementStale()) return
-    if (clock.monotonicMs() < this.#defragmentAfterMs) return
-    if (!wantsDefragmentation(usage, this.#storage.sizes().inUseBytes)) return
-    this.defragment('disk', (result) => {
-      if (!result.ok) this.#defragmentAfterMs = clock.monotonicMs() + DEFRAGMENT_RETRY_MS
-    })
-  }
-
-  #isMeasurementStale(): boolean {
-    return this.#defragmentations > 0 || this.#world.clock.monotonicMs() < this.#staleUntilMs
-  }
-
   #checkDisk(): void {
     const usage = this.#storage.diskUsage()
-    if (this.#refusedBytes > 0 && this.#fit(this.#refusedBytes) !== 'full') this.#refusedBytes = 0
+    if (this.#rejected !== undefined && this.#fit(this.#rejected.costBytes) !== 'full') this.#rejected = undefined
     if (usage !== undefined) this.#warnIfFilling(usage)
     if (this.#storage.isFull()) this.#warnOfFullDisk()
     if (this.#wantedReserveBytes() > 0 !== this.#storage.reserve.sizeBytes > 0) this.#reserving.wake()
@@ -219,7 +203,7 @@ export class StorageGuard {
       this.#warnings.raise('disk-filling', `the disk of the data directory is filling: ${left}. ${advice}`)
     } else if (leftBytes > warningBytes(usage) * HYSTERESIS_FACTOR && !this.#storage.isFull()) {
       this.#warnings.clear('disk-filling')
-      if (this.#refusedBytes === 0) this.#warnings.clear('disk-full')
+      if (this.#rejected === undefined) this.#warnings.clear('disk-full')
     }
   }
 
@@ -231,10 +215,24 @@ export class StorageGuard {
   }
 
   #refuse(costBytes: number): Failure {
-    this.#refusedBytes = costBytes
+    this.#rejected = { costBytes, atMs: this.#world.clock.monotonicMs(), supersededBytes: this.#supersededBytes() }
     this.#checkDisk()
     this.#warnOfFullDisk()
-    return failure('disk-full', `cannot write: the disk of this server is full, ${PHRASE.diskReserve}`)
+    const [pin] = this.#compactableSpaces().flatMap(({ replica }) => oldestPin(replica.store) ?? [])
+    const reasons = [
+      `cannot write: the disk of this server is full, ${PHRASE.diskReserve}`,
+      ...(pin === undefined ? [] : [describePin(pin)]),
+      ...(this.#storage.diskUsage()?.arePagesPinned === true ? ['a backup or snapshot holds its free pages'] : []),
+    ]
+    return failure('disk-full', reasons.join('; '))
+  }
+
+  #compactableSpaces(): CompactableSpace[] {
+    return Array.from(this.#spaces).flatMap(({ compactable }) => compactable() ?? [])
+  }
+
+  #supersededBytes(): number {
+    return this.#compactableSpaces().reduce((sum, { replica }) => sum + replica.store.supersededBytes(), 0)
   }
 
   #onCompacted(name: string, revision: number): void {

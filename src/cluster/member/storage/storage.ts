@@ -121,7 +121,8 @@ const fileBytesOf = ({ log, engine, reserve }: Files): number =>
 function usageOf({ engine, reserve }: Files, { freeBytes, sizeBytes }: DiskSpace): DiskUsage {
   const stats = freeBytes > AMPLE_FREE_BYTES + engine.sizeBytes() ? undefined : engine.stats()
   const reusableBytes = stats === undefined ? 0 : Math.max(0, stats.diskBytes - stats.inUseBytes)
-  return { freeBytes, sizeBytes, reusableBytes, dirtyBytes: engine.dirtyBytes(), reservedBytes: reserve.sizeBytes }
+  const pages = { inUseBytes: stats?.inUseBytes ?? 0, reusableBytes, arePagesPinned: stats?.arePagesPinned === true }
+  return { freeBytes, sizeBytes, ...pages, dirtyBytes: engine.dirtyBytes(), reservedBytes: reserve.sizeBytes }
 }
 
 function storageOf(

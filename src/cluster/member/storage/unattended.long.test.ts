@@ -116,6 +116,26 @@ clusterTest('the small disk of a learner compacts no history until it votes', { 
   assert.ok((await oldestOnFillingDisk()) > revision)
 })
 
+clusterTest('a removal does not overtake a put that waits for the disk', { servers: 1 }, async (it) => {
+  const client = connect(it)
+  const { disk } = (await it.leader()).process
+  await it.simulation.sleep(3_000)
+  await client.spaces.create('carts', { kind: 'available' })
+  const register = client.space('carts', { kind: 'available' }).register('theme')
+  disk.countStoreAs(() => 54 * 2 ** 20)
+  disk.capacityBytes = 64 * 2 ** 20
+  await it.simulation.sleep(20_000)
+  await register.put('old')
+  const after = async (ms: number, write: () => Promise<unknown>): Promise<unknown> =>
+    it.simulation.sleep(ms).then(write)
+  await Promise.all([
+    assert.rejects(client.put('large', new Uint8Array(1_000_000)), { code: 'disk-full' }),
+    after(300, async () => register.put('new')),
+    after(400, async () => register.delete()),
+  ])
+  assert.equal(await register.get(), undefined)
+})
+
 async function reportedQueues({ simulation, cluster }: Scene): Promise<readonly unknown[]> {
   await simulation.sleep(10_000)
   const { world } = simulation.process('monitoring')
