@@ -163,7 +163,11 @@ diskTest('a worker that starts on a full disk drains the backlog', async ({ star
   await fillUp(client)
   const ran = new Set<string>()
   const worker = queue.work(async ({ id }) => void ran.add(id), { concurrency: 4 })
-  await until('the backlog is drained', async () => (await queue.size()) === 0).finally(async () => worker.stop())
+  try {
+    await until('the backlog is drained', async () => (await queue.size()) === 0)
+  } finally {
+    await worker.stop()
+  }
   assert.equal(ran.size, pushed)
   await until('writes resume', async () => fits(client, 'again'))
 })
