@@ -134,6 +134,13 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: it writes nothing.'
           action: 'Free disk space; the server resumes automatically. What happened: `skein status --since 15m`.'
+      - alert: SkeinSnapshotTooLarge
+        expr: skein_snapshot_too_large == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot catch up: a Raft snapshot does not fit on its disk.'
+          action: 'Make the disk larger, or delete data and compact; the server resumes automatically. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesLost
         expr: max by (namespace, job) (skein_files_lost_parts) > 0
         labels: { severity: critical }

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Skein, SkeinError, type Client, type EmbeddedServer, type ServerOptions } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { mountTmpfs, run, unmountable } from './tmpfs.testkit.ts'
+import { mountTmpfs, run, unmountable, until } from './tmpfs.testkit.ts'
 
 const DISK_MIB = 96
 const VALUE = new Uint8Array(500_000)
@@ -69,11 +69,6 @@ async function fill(write: (i: number) => Promise<unknown>, atOnce = 1): Promise
     const results = await Promise.all(Array.from({ length: atOnce }, async (_, i) => isAdmitted(persist(count + i))))
     if (results.includes(false)) return count + results.filter(Boolean).length
   }
-}
-
-async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = performance.now() + 60_000; !(await condition()); await sleep(100))
-    assert.ok(performance.now() < endMs, what)
 }
 
 diskTest(

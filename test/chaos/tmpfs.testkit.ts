@@ -1,8 +1,10 @@
 /** Small real disks. Mounting a tmpfs needs privileges. */
+import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 export const run = (command: string, args: readonly string[]): boolean => spawnSync(command, args).status === 0
 
@@ -15,4 +17,9 @@ export function unmountable(): string | false {
   if (can) run('umount', [directory])
   rmSync(directory, { recursive: true, force: true })
   return can ? false : 'a file system cannot be mounted here'
+}
+
+export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  for (const endMs = performance.now() + 60_000; !(await condition()); await sleep(100))
+    assert.ok(performance.now() < endMs, what)
 }

@@ -25,6 +25,7 @@ import { MIXED_MUTANTS } from './mutants/mixed.ts'
 import { MANY_OBJECTS_MUTANTS } from './mutants/objects-many.ts'
 import { OBJECT_MUTANTS } from './mutants/objects.ts'
 import { MAINTENANCE_MUTANTS } from './mutants/maintenance.ts'
+import { OVERSIZED_SNAPSHOT_MUTANTS } from './mutants/oversized-snapshots.ts'
 import { PACK_MUTANTS } from './mutants/packs.ts'
 import { LOAD_MUTANTS } from './mutants/load.ts'
 import { IDENTITY_MUTANTS } from './mutants/identity.ts'
@@ -128,6 +129,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PACK_MUTANTS,
   ...MAINTENANCE_MUTANTS,
   ...AGEING_MUTANTS,
+  ...OVERSIZED_SNAPSHOT_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
   ...BUCKET_CLIENT_MUTANTS,

@@ -139,6 +139,7 @@ test('reports problems in one server’s metrics', () => {
   assert.deepEqual(withMetrics('skein_log_full 1\nskein_disk_free_bytes 0\nskein_disk_size_bytes 100\n'), [
     'disk-full S1',
   ])
+  assert.deepEqual(withMetrics('skein_snapshot_too_large 1\n'), ['disk-full S1'])
   assert.deepEqual(withMetrics('skein_files_parts 3\nskein_files_room_bytes 0\n'), ['no-room-for-files S1'])
   assert.deepEqual(withMetrics('skein_files_parts 3\nskein_files_room_bytes 9\n'), [])
   assert.deepEqual(withMetrics('skein_files_parts 0\nskein_files_room_bytes 0\n'), [])

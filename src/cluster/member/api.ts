@@ -36,6 +36,7 @@ import { createSessionCheck } from './requests/session-check.ts'
 import { Traffic } from './requests/traffic.ts'
 import type { ServedSpace } from './served-space.ts'
 import { startGarbageCompactor } from './storage/shard-garbage.ts'
+import { SnapshotCompactor } from './storage/snapshot-compactor.ts'
 import { type SpaceSize, trackSpaceSize } from './storage/space-size.ts'
 import { startSweeper } from './storage/sweeper.ts'
 import { countStored, withoutInterval } from './storage/stored-bytes.ts'
@@ -292,9 +293,20 @@ function withStorageGuard(
     },
   })
   const compactable = compactor && { name, space, replica, compact }
+  const snapshotCompactor = new SnapshotCompactor(member, {
+    name,
+    engine: member.storage.engine,
+    replica,
+    compactable,
+    serverNameOf: (id) => member.directory.nameOf(served.serverOf(id) ?? id),
+    onCompacted: (revision) => storageGuard.onCompacted(name, revision),
+  })
   const stopGuarding = storageGuard.add({
-    compactable: () => (statusOf(member, served).isLearner ? undefined : compactable),
-    checkQuota: () => monitor.check(),
+    compactable: () => (statusOf(member, served).isLearner || replica.lacksRoomForSnapshot() ? undefined : compactable),
+    check() {
+      monitor.check()
+      snapshotCompactor.check()
+    },
   })
   return {
     limitBytes,
@@ -308,6 +320,7 @@ function withStorageGuard(
     },
     close() {
       stopGuarding()
+      snapshotCompactor.close()
       quota.close()
     },
   }

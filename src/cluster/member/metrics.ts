@@ -28,6 +28,7 @@ export type Measurements = {
   readonly quotaBytes: number
   readonly log: ReturnType<WriteAheadLog['stats']>
   readonly engine: ReturnType<Engine['stats']>
+  readonly lacksRoomForSnapshot: boolean
   readonly links: ReturnType<Links['stats']>
   readonly tasks: readonly TaskStatus[]
   readonly acceptedKeyUses: Readonly<Record<string, number>>
@@ -51,6 +52,7 @@ export function measureServer(member: MemberState, server: ServerStatus, { chang
     quotaBytes: quotaOf(options.quotaBytes),
     log: storage.log.stats(),
     engine: storage.engine.stats(),
+    lacksRoomForSnapshot: member.groups.lackRoomForSnapshot(),
     links: links.stats().filter(({ peer, up }) => up || !directory.isOptional(peer)),
     tasks: tasks.status(),
     acceptedKeyUses: member.keys.acceptedUses,
@@ -168,7 +170,8 @@ function addConsensus(metrics: Metrics, measured: Measurements): void {
   )
 }
 
-function addDisk(metrics: Metrics, { server, log, engine, quotaBytes }: ServerMeasurements): void {
+function addDisk(metrics: Metrics, measured: ServerMeasurements): void {
+  const { server, log, engine, quotaBytes, lacksRoomForSnapshot } = measured
   metrics.gauge('etcd_server_quota_backend_bytes', 'Storage quota, above which writes are rejected.', quotaBytes)
   metrics.histogram(
     'etcd_disk_wal_fsync_duration_seconds',
@@ -195,6 +198,11 @@ function addDisk(metrics: Metrics, { server, log, engine, quotaBytes }: ServerMe
   metrics.gauge('skein_log_size_bytes', 'Size of the write-ahead log (WAL) on disk.', log.sizeBytes)
   metrics.gauge('skein_log_segments', 'WAL segment files.', log.segments)
   metrics.gauge('skein_log_full', 'Whether WAL writes are blocked by a full disk.', log.full ? 1 : 0)
+  metrics.gauge(
+    'skein_snapshot_too_large',
+    'Whether a replica cannot catch up, because its Raft snapshot does not fit on this server’s disk.',
+    lacksRoomForSnapshot ? 1 : 0,
+  )
   metrics.gauge('skein_log_waiting_bytes', 'WAL bytes that are not yet durable.', log.waitingBytes)
   metrics.counter('skein_log_batches_total', 'Batches appended to the WAL.', log.batches)
   metrics.counter('skein_log_syncs_total', 'WAL fsyncs.', log.syncs)

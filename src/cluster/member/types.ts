@@ -303,6 +303,7 @@ export type ServerEvent =
         | 'disk-filling'
         | 'disk-full'
         | 'history-shortened'
+        | 'snapshot-too-large'
         | 'quota-filling'
         | 'quota-exceeded'
         | 'data-corrupt'

@@ -67,6 +67,12 @@ function diskOf(server: string, metrics: Scrape): Finding[] {
     const what = `The disk of ${server} is full: it writes nothing.`
     return [{ code: 'disk-full', severity: 'error', server, what, evidence, fix }]
   }
+  if (singleSample(metrics, 'skein_snapshot_too_large') === 1) {
+    const evidence = ['skein_snapshot_too_large 1', ...(space === '' ? [] : [space])]
+    const what = `${server} cannot catch up: its disk has no room for a Raft snapshot beside its old data.`
+    const advice = 'Make the disk larger, or delete data and run skein compact. The server then resumes automatically.'
+    return [{ code: 'disk-full', severity: 'error', server, what, evidence, fix: advice }]
+  }
   if (free === undefined || size === undefined || size === 0 || free / size >= DISK_LOW) return []
   const severity = free / size < DISK_VERY_LOW ? 'error' : 'warning'
   const what = `The disk of ${server} is nearly full: ${percent(free / size)} is free.`

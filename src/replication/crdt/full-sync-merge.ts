@@ -17,6 +17,7 @@ export type CellsMessage = Extract<CrdtMessage, { type: 'cells' }>
 export type Merge = {
   readonly from: MemberId
   readonly stream: number
+  readonly startedMs: number
   /** Local snapshot from the start of the merge, with its version vector and applied index. */
   readonly own: EngineSnapshot
   readonly ownVector: VersionVector
@@ -59,6 +60,7 @@ export function beginMerge(
   const merge: Merge = {
     from,
     stream,
+    startedMs: environment.world.clock.monotonicMs(),
     own,
     ownVector,
     index: own.appliedIndex(options.group),

@@ -6,8 +6,9 @@
  * The replica keeps serving during the merge. Writes pause only while the result is installed and the log entries since
  * the snapshot are replayed onto it.
  */
-import { workSlice, type MemberId } from '../../platform/base/index.ts'
+import { workSlice, type Failure, type MemberId } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
+import { stagingBackoffMs } from '../../storage/engine/index.ts'
 import { encodeTime } from './ttl.ts'
 import { beginMerge, endMerge, floorWith, mergeOne, type CellsMessage, type Merge } from './full-sync-merge.ts'
 import { replay } from './recovery.ts'
@@ -40,6 +41,13 @@ export type FullSyncReceiverContext = {
   readonly onEnd: (isMerged: boolean) => void
 }
 
+/** Reports a merge that does not fit on the disk, and returns when the next may start. */
+function backOff({ options, environment: { world } }: CrdtState, merge: Merge, { code, message }: Failure): number {
+  const nowMs = world.clock.monotonicMs()
+  world.diagnostics.log(code === 'disk-full' ? 'error' : 'warn', 'full-sync-refused', { group: options.group, message })
+  return nowMs + stagingBackoffMs(nowMs - merge.startedMs, world.random.fraction())
+}
+
 export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceiverContext): FullSyncReceiver {
   const { options, environment } = state
   const { world, send } = environment
@@ -48,6 +56,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
   let reads: (() => void)[] = []
   let idleTimer: Timer | undefined
   let idleTimeoutMs = IDLE_TIMEOUT_MS
+  let backoffUntilMs = Number.NEGATIVE_INFINITY
 
   const runWaitingReads = (): void => {
     const waitingReads = reads
@@ -95,6 +104,11 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
       return outcome !== 'on'
     }
     workSlice(() => world.clock.monotonicMs(), SLICE, mergeNext)
+    const shortage = merge.restore.checkRoom()
+    if (shortage !== undefined) {
+      backoffUntilMs = backOff(state, merge, shortage)
+      return giveUp()
+    }
     const resume = (): void => {
       merge.isRunning = false
       continueMerge(merge)
@@ -147,6 +161,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
       if (message.sequence === 0) {
         if (current !== undefined && current.from !== from) return
         abort()
+        if (world.clock.monotonicMs() < backoffUntilMs) return onEnd(false)
         if (state.environment.acceptsDataFrom?.(from) === false) return onEnd(false)
         current = beginMerge(state, from, message)
         if (current === undefined) return onEnd(false)

@@ -84,6 +84,7 @@ function limited(restore: EngineRestore, strain: Strain): EngineRestore {
       return restore.add(key, value) && strain.drains === undefined
     },
     onDrain: (callback) => (strain.drains === undefined ? restore.onDrain(callback) : strain.drains.push(callback)),
+    checkRoom: () => restore.checkRoom(),
     commit(index, done) {
       assert.ok(strain.open.delete(restore), 'a restore that is not open is committed')
       if (strain.failsCommits) restore.onDrain(() => done(err(failure('disk-full', 'the disk is full'))))

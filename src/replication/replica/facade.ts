@@ -4,7 +4,7 @@ import { err, invariant } from '../../platform/base/index.ts'
 import { countDeadJobs, countWorkers, readQueueMetrics } from '../../storage/mvcc/index.ts'
 import { checkClientsAllowed } from './etcd-mirror.ts'
 import { neededByFollowers, onRaft, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
-import { confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
+import { confirmRead, propose, checkReadable, lacksRoomForSnapshot, STOPPING, transferLeadership } from './requests.ts'
 import { closeReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
 import { closeSender, mostSentBytes, resumeSending } from './snapshots/snapshot-sender.ts'
 import { step, type ReplicaState } from './state.ts'
@@ -92,6 +92,8 @@ export function replicaInterface(replica: ReplicaState): Replica {
     onBulkDrain: (peer) => resumeSending(snapshotSender, peer),
     onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),
     onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
+    oversizedSnapshots: () => Array.from(snapshotSender.oversized.values()),
+    lacksRoomForSnapshot: () => lacksRoomForSnapshot(replica),
     releaseLog: () => applier.releaseLog(),
     onEngineDurable() {
       if (replica.isClosed) return

@@ -72,6 +72,7 @@ export type {
   DecodedBody,
   GroupLevels,
   MetadataUpdate,
+  OversizedSnapshot,
   Replica,
   ReplicaEnvironment,
   ReplicaOptions,

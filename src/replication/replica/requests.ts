@@ -33,6 +33,10 @@ export function noLeader({ raft, options: { name = 'default' } }: ReplicaState):
   return failure('no-leader', `the space ${name} has no leader: it needs ${quorum}`)
 }
 
+/** Whether the replica has rejected a Raft snapshot for lack of disk space, and has not caught up since. */
+export const lacksRoomForSnapshot = ({ snapshotReceiver, applier, role }: ReplicaState): boolean =>
+  role !== 'leader' && snapshotReceiver.oversizedIndex > applier.appliedIndex
+
 /**
  * Whether to reject writes because the disk is full. A leader with no WAL write pending still accepts one, which
  * reveals a voter that can store it and take over. Otherwise an idle leader with a full disk would reject all writes
@@ -59,7 +63,7 @@ export function checkForwardedWrite({ isLogFull, role, logWrites, raft }: Replic
 function checkWritable(replica: ReplicaState, nowMs: number): Failure | undefined {
   const { enginePressureSinceMs } = replica
   if (replica.isClosed) return STOPPING
-  if (isDiskFull(replica)) {
+  if (isDiskFull(replica) || lacksRoomForSnapshot(replica)) {
     return failure('disk-full', 'this server has no space left on its disk: writes are refused until there is')
   }
   if (enginePressureSinceMs !== undefined && nowMs - enginePressureSinceMs >= ENGINE_PRESSURE_GRACE_MS) {

@@ -6,7 +6,7 @@
 import { failure, type MemberId } from '../../platform/base/index.ts'
 import { successor } from './peers.ts'
 import { processReady } from './ready.ts'
-import { isLeaderless, noLeader } from './requests.ts'
+import { isLeaderless, lacksRoomForSnapshot, noLeader } from './requests.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { WriteBlockReason } from './maintenance/write-availability.ts'
 import { step, type ReplicaState } from './state.ts'
@@ -37,7 +37,8 @@ export function runTurn(replica: ReplicaState): void {
   for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) processReady(replica, ready)
   if (replica.role === 'leader') leaveLeadershipIfBlocked(replica)
   applier.slice()
-  if (replica.isLogFull) replica.reads.rejectAfter(raft.basicStatus().persisted, BEHIND_ON_FULL_DISK)
+  if (replica.isLogFull || lacksRoomForSnapshot(replica))
+    replica.reads.rejectAfter(raft.basicStatus().persisted, BEHIND_ON_FULL_DISK)
   applier.notifyWatchers()
   // Clients get their answers before commit notices are sent, because a notice only saves a follower some milliseconds.
   replica.commitNotices.flush()

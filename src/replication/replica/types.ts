@@ -177,6 +177,9 @@ export type ReplicaEnvironment = {
   readonly beforeStart?: (start: () => void) => void
 }
 
+/** `roomBytes` of a Raft snapshot's keys and values fitted on the disk of the follower `to`, and the rest did not. */
+export type OversizedSnapshot = { readonly to: MemberId; readonly roomBytes: number }
+
 /** Links a group's feature level (platform/base/feature-levels.ts) to the server's peer connections. */
 export type GroupLevels = {
   /** The highest feature level that the member supports. Undefined if it has not been heard from. */
@@ -404,6 +407,10 @@ export interface Replica {
   onEnginePressure(underPressure: boolean): void
   /** Call when the WAL's disk becomes full or has space again. */
   onLogFull(full: boolean): void
+  /** On the leader: the last Raft snapshot of each follower whose disk could not take it. */
+  oversizedSnapshots(): readonly OversizedSnapshot[]
+  /** On such a follower: true until it has caught up. */
+  lacksRoomForSnapshot(): boolean
   status(): ReplicaStatus
   term(): Term
   stats(): ReplicaStats

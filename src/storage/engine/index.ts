@@ -23,3 +23,4 @@ export type {
   EngineWriter,
   ScanOptions,
 } from './types.ts'
+export { stagingBackoffMs } from './staging-backoff.ts'

@@ -161,6 +161,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
   })
 
   const restores = createRestores(world, store, checkpoints.committer, records.value.routes, {
+    hasRoom: options.hasRoomToStage ?? (() => true),
     flush: (then) => checkpoints.flush(then),
     swapped(group, index) {
       for (const indexes of [applied, durable]) {
@@ -243,6 +244,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       diskBytes: store.sizeBytes(),
       inUseBytes: store.inUseBytes(),
       arePagesPinned: views.size > 0 && store.sizeBytes() > pinnedAtBytes,
+      hasGarbage: restores.hasGarbage(),
       overlayBytes: dirtyBytes(),
       checkpoints: checkpoints.count,
       commitSeconds: checkpoints.committer.seconds,

@@ -147,6 +147,7 @@ function engineOver(memory: Memory): Engine {
           return true
         },
         onDrain: (callback) => world.endOfTurn(callback),
+        checkRoom: () => undefined,
         commit(index, done) {
           memory.unswapped.push({ group, index, start, end, pairs: staged, done })
           staged = new OrderedMap()

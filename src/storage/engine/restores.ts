@@ -3,7 +3,8 @@
  * (`staging.ts`). One small commit then routes the range to that slot and sets the applied index; a crash before it
  * keeps the old state. `cleaner.ts` deletes the old data afterwards.
  */
-import { compareBytes, err, invariant, ok, type GroupId, type LogIndex } from '../../platform/base/index.ts'
+import type { Failure, GroupId, LogIndex } from '../../platform/base/index.ts'
+import { compareBytes, err, failure, invariant, ok } from '../../platform/base/index.ts'
 import type { Store, World } from '../../platform/world/index.ts'
 import { type Cleaner, createCleaner } from './cleaner.ts'
 import type { Committer } from './committer.ts'
@@ -14,7 +15,11 @@ import { reroute, type Routes } from './routes.ts'
 import { abandon, beginStaging, flushChunk, whenWritable, stage, type Staging } from './staging.ts'
 import type { EngineRestore } from './types.ts'
 
+const NO_ROOM = failure('disk-full', 'the disk has no room for a second copy of the replica')
+const NO_ROOM_YET = failure('too-many-requests', 'the disk has no room beside other snapshots that it is staging')
+
 export type RestoreHooks = {
+  readonly hasRoom: (pendingBytes: number) => boolean
   /** Calls back once all write batches applied so far are durable. */
   readonly flush: (then: () => void) => void
   /**
@@ -31,6 +36,8 @@ export interface Restores {
   /** Whether a restore of this group is being swapped in, or the group is being erased. */
   isSwapping(group: GroupId): boolean
   isSwappingAny(): boolean
+  /** Whether replaced or abandoned data awaits the cleaner. */
+  hasGarbage(): boolean
   close(): void
 }
 
@@ -73,6 +80,7 @@ export function createRestores(
     erase: (group, start, end, done) => erase(state, group, { start, end }, done),
     isSwapping: (group) => state.swapping.has(group),
     isSwappingAny: () => state.swapping.size > 0,
+    hasGarbage: () => changes.routes.garbage.some((part) => !changes.staged.has(part)),
     close: () => cleaner.close(),
   }
 }
@@ -89,6 +97,7 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
       return stage(store, staging, key, value)
     },
     onDrain: (callback) => whenWritable(world, staging, callback),
+    checkRoom: () => checkRoom(state, staging),
     commit(index, done) {
       invariant(isOpen, 'restore-open')
       isOpen = false
@@ -101,6 +110,12 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
       isOpen = false
     },
   }
+}
+
+function checkRoom({ hooks, changes }: State, staging: Staging): Failure | undefined {
+  if (hooks.hasRoom(staging.pendingBytes)) return undefined
+  const isAlone = [...changes.routes.garbage, ...changes.staged].every((part) => part === staging.part)
+  return isAlone ? NO_ROOM : NO_ROOM_YET
 }
 
 /** Atomically makes a restore's staged data the live data of its key range. */

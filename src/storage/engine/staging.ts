@@ -28,6 +28,8 @@ export type Staging = {
   unmarked: (readonly Pair[])[]
   /** Number of the restore's commits that are not durable yet. */
   chunks: number
+  /** Bytes that are added, and not durable yet. */
+  pendingBytes: number
   last: Uint8Array
   drained: (() => void) | undefined
 }
@@ -64,6 +66,7 @@ export function beginStaging(
     chunkBytes: 0,
     unmarked: [],
     chunks: 0,
+    pendingBytes: 0,
     last: EMPTY,
     drained: undefined,
   }
@@ -89,6 +92,7 @@ export function stage(store: Store, staging: Staging, key: Uint8Array, value: Ui
   staging.last = key
   staging.chunk.push({ key, value })
   staging.chunkBytes += key.length + value.length
+  staging.pendingBytes += key.length + value.length
   if (staging.chunkBytes > CHUNK_BYTES || staging.chunk.length >= CHUNK_PAIRS) flushChunk(staging)
   return staging.chunks < MAX_CHUNKS
 }
@@ -107,6 +111,7 @@ export function flushChunk(staging: Staging): void {
 function commitChunk(staging: Staging, pairs: readonly Pair[]): void {
   staging.commit(pairs, () => {
     staging.chunks--
+    for (const { key, value } of pairs) staging.pendingBytes -= key.length + value.length
     const call = staging.drained
     if (call === undefined || staging.chunks >= MAX_CHUNKS) return
     staging.drained = undefined

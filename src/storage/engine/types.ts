@@ -85,6 +85,11 @@ export interface EngineRestore {
   /** Stages a key-value pair; keys must be strictly ascending. Returns false for backpressure: wait for `onDrain`. */
   add(key: Uint8Array, value: Uint8Array): boolean
   onDrain(callback: () => void): void
+  /**
+   * Whether the disk has room for the pairs added so far. If not, abort in this turn: on a full disk, not even the abort
+   * could be committed. Failures: disk-full; too-many-requests while other restores or their garbage take some room.
+   */
+  checkRoom(): Failure | undefined
   /** Replaces the key range with the added pairs and sets the group's applied index. Visible only once durable. */
   commit(appliedIndex: LogIndex, done: (result: Result<void>) => void): void
   abort(): void
@@ -141,6 +146,8 @@ export interface Engine extends EngineReader {
     readonly inUseBytes: number
     /** Whether the file has grown under an open snapshot, which then holds its free pages. */
     readonly arePagesPinned?: boolean
+    /** Whether `inUseBytes` includes data that a restore has replaced or abandoned, and that is being deleted. */
+    readonly hasGarbage?: boolean
     readonly overlayBytes: number
     readonly checkpoints: number
     /** Histogram of how long successful commits took to become durable. */
@@ -159,6 +166,8 @@ export type EngineOptions = {
   readonly maxOverlayBytes: number
   /** A lower limit of the layered engine that follows the free disk. */
   readonly dirtyBudgetBytes?: () => number
+  /** Whether the layered engine's restores may commit this many more bytes. Default: yes. */
+  readonly hasRoomToStage?: (pendingBytes: number) => boolean
   readonly onPressure: (underPressure: boolean) => void
   /** Called after each successful checkpoint, when durable indexes may have changed. */
   readonly onDurable: () => void

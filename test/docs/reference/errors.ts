@@ -36,6 +36,10 @@ const WARNINGS = [
   ['`quota-filling`', 'A space of an embedded server uses four fifths of its quota.'],
   ['`history-shortened`', 'An embedded server has compacted history early, to fit its disk.'],
   [
+    '`snapshot-too-large`',
+    'A follower of this embedded server cannot catch up: its disk has no room for a Raft snapshot.',
+  ],
+  [
     '`server-log`',
     'An embedded server reports what a server process logs as an error, such as `checkpoint-failed` or `files-lost`, or a `deletion-unconfirmed`.',
   ],

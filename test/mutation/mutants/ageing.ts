@@ -331,8 +331,8 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/api.ts',
-        text: 'statusOf(member, served).isLearner ? undefined : compactable',
-        replacement: 'compactable',
+        text: 'statusOf(member, served).isLearner || ',
+        replacement: '',
       },
     ],
     test: {

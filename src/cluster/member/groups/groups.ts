@@ -53,6 +53,8 @@ export interface Groups {
   all(): readonly ServingReplica[]
   /** This server's replica of a Raft group, or undefined if it has none or the replica is not serving yet. */
   get(group: GroupId): Replica | undefined
+  /** Whether any replica cannot catch up, because a Raft snapshot does not fit on the disk. */
+  lackRoomForSnapshot(): boolean
   /** Whether the WAL has records of this group. */
   has(group: GroupId): boolean
   /** The group's state as recovered from the WAL. */
@@ -133,6 +135,7 @@ export function createGroups(
         replicaAt: addresses === undefined ? (server) => server : addresses.replicaAt,
       })),
     get: (group) => serving.get(group)?.replica,
+    lackRoomForSnapshot: () => Array.from(serving.values()).some(({ replica }) => replica.lacksRoomForSnapshot()),
     has: (group) => opened.has(group) || recovered.has(group),
     recovered: (group) => recovered.get(group),
     open(options, { addresses, ...environment }, done) {

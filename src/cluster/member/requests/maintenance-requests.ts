@@ -51,7 +51,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
   const { world, storage, levels, keys, identity } = member
   return {
     storage: () => storage.sizes(),
-    isDiskFull: () => storage.isFull(),
+    isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
     commonLevel: () => levels.common,
     hasFeature: (name) => levels.current >= LEVELS[name],
     confirmFeature: levels.confirm,

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dirtyBudgetBytes, fitOnDisk, historyBudgetBytes, wantsDefragmentation, type DiskUsage } from './disk-budget.ts'
+import {
+  dirtyBudgetBytes,
+  fitOnDisk,
+  hasRoomToStage,
+  historyBudgetBytes,
+  wantsDefragmentation,
+  type DiskUsage,
+} from './disk-budget.ts'
 
 const MIB = 2 ** 20
 
@@ -55,4 +62,12 @@ test('free pages admit small writes for longer than large ones, which may grow t
 
 test('the steps of a delete count neither on free pages nor on the room of the WAL', () => {
   assert.deepEqual([disk({ free: 40 }), disk({ free: 10, reusable: 60 })].map(dirtyBudgetBytes), [4 * MIB, MIB / 4])
+})
+
+test('a snapshot may take free pages, but not the reserve, nor the last free bytes', () => {
+  assert.equal(hasRoomToStage(disk({ free: 6, reserved: 4 }), MIB), true)
+  assert.equal(hasRoomToStage(disk({ free: 6, reserved: 4 }), 2 * MIB), false)
+  assert.equal(hasRoomToStage(disk({ free: 3, reusable: 30 }), 16 * MIB), true)
+  assert.equal(hasRoomToStage({ ...disk({ free: 3, reusable: 30 }), arePagesPinned: true }, 0), false)
+  assert.equal(hasRoomToStage(disk({ free: 1, reusable: 30 }), 0), false)
 })

@@ -35,7 +35,7 @@ const WARNING_FRACTION = 1 / 5
 const MAX_WARNING_BYTES = 1_024 * MIB
 /** Compactions begin before the warning, which they usually avert. */
 const PRESSURE_FACTOR = 5 / 3
-/** The room for a defragmentation's copy, as a multiple of the pages in use. */
+/** The room for the copy that a defragmentation or a snapshot writes, as a multiple of its data. */
 const COPY_FACTOR = 5 / 4
 
 export type DiskUsage = Pick<DiskSpace, 'freeBytes' | 'sizeBytes'> & {
@@ -114,6 +114,21 @@ export function fitOnDisk(usage: DiskUsage, costBytes: number, inFlightBytes: nu
   const deleteBytes = costBytes > PAGE_BYTES ? APPEND_SLACK_BYTES + DELETE_FACTOR * costBytes : 0
   if (outsideBytes < keptBytes / 2 + deleteBytes) return 'full'
   return spareBytes < 2.5 * keptBytes || outsideBytes - costBytes < 2 * keptBytes ? 'tight' : 'well'
+}
+
+/**
+ * Whether a snapshot may be staged further, beside the state that it replaces. This is more lenient than `fitOnDisk`, so
+ * that an empty disk takes all that a disk of its size has admitted.
+ */
+export function hasRoomToStage(usage: DiskUsage | undefined, pendingBytes: number): boolean {
+  if (usage === undefined || reserveBytes(usage) === 0) return true
+  const { freeBytes, reservedBytes, dirtyBytes } = usage
+  const keptBytes = reserveBytes(usage)
+  // The free pages may be too scattered for the values, which then grow the file.
+  if (freeBytes < Math.max(keptBytes / 4, APPEND_SLACK_BYTES)) return false
+  const reusableBytes = usage.arePagesPinned ? 0 : usage.reusableBytes
+  const roomBytes = freeBytes + reservedBytes + reusableBytes - dirtyBytes
+  return roomBytes - pendingBytes * COPY_FACTOR >= keptBytes + WAL_ROOM_BYTES
 }
 
 /**

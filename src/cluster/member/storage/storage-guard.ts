@@ -33,10 +33,10 @@ const REJECTING_MS = 2 * POLL_MS
 const HYSTERESIS_FACTOR = 5 / 4
 
 export type GuardedSpace = {
-  /** Undefined if the user has set a retention, and on a learner, whose deploy may yet be undone. */
+  /** Undefined if the user has set a retention, on a learner, whose deploy may yet be undone, and on a stuck follower. */
   readonly compactable: () => CompactableSpace | undefined
   /** Called every few seconds. */
-  readonly checkQuota: () => void
+  readonly check: () => void
 }
 
 export class StorageGuard {
@@ -65,7 +65,7 @@ export class StorageGuard {
       engine: storage.engine,
       spaces: () => this.#compactableSpaces(),
       budgetBytes: () => this.#historyBudgetBytes(),
-      onCompacted: (name, revision) => this.#onCompacted(name, revision),
+      onCompacted: (name, revision) => this.onCompacted(name, revision),
     })
     this.#waiting = createWaitingWrites(world, {
       checkFit: (costBytes, done) => done(this.#fit(costBytes)),
@@ -117,6 +117,13 @@ export class StorageGuard {
     }
   }
 
+  /** Reports a compaction that a disk has forced. */
+  onCompacted(name: string, revision: number): void {
+    this.#world.diagnostics.log('info', 'history-cleared', { space: name, to: revision, why: 'disk' })
+    const what = `history is compacted early to fit the disk, first in the space ${name} up to revision ${revision}`
+    this.#warnings.raise('history-shortened', `${what}. Undo and watches reach less far back than with a larger disk.`)
+  }
+
   close(): void {
     this.#stopListening()
     this.#compactor.close()
@@ -150,7 +157,9 @@ export class StorageGuard {
     const usage = this.defragmenter.isMeasurementStale() ? undefined : this.#storage.diskUsage()
     if (usage === undefined) return Number.POSITIVE_INFINITY
     const budgetBytes = Math.min(historyBudgetBytes(usage), this.#budgetWhileRejecting(usage))
-    return this.#storage.engine.sizeBytes() < budgetBytes ? Number.POSITIVE_INFINITY : budgetBytes
+    if (this.#storage.engine.sizeBytes() < budgetBytes) return Number.POSITIVE_INFINITY
+    // The state that a snapshot has just replaced must cost no history.
+    return this.#storage.engine.stats().hasGarbage === true ? Number.POSITIVE_INFINITY : budgetBytes
   }
 
   /** Even beside many free pages, history may be all that keeps a defragmentation's copy from fitting. */
@@ -169,7 +178,7 @@ export class StorageGuard {
     this.#storage.trimLog()
     this.#checkDisk()
     this.defragmenter.runIfNeeded()
-    for (const { checkQuota } of this.#spaces) checkQuota()
+    for (const { check } of this.#spaces) check()
     ended()
   }
 
@@ -233,11 +242,5 @@ export class StorageGuard {
 
   #supersededBytes(): number {
     return this.#compactableSpaces().reduce((sum, { replica }) => sum + replica.store.supersededBytes(), 0)
-  }
-
-  #onCompacted(name: string, revision: number): void {
-    this.#world.diagnostics.log('info', 'history-cleared', { space: name, to: revision, why: 'disk' })
-    const what = `history is compacted early to fit the disk, first in the space ${name} up to revision ${revision}`
-    this.#warnings.raise('history-shortened', `${what}. Undo and watches reach less far back than with a larger disk.`)
   }
 }

@@ -8,7 +8,7 @@ import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
 import type { DiskSpace, World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
-import { dirtyBudgetBytes, walBudgetBytes, type DiskUsage } from './disk-budget.ts'
+import { dirtyBudgetBytes, hasRoomToStage, walBudgetBytes, type DiskUsage } from './disk-budget.ts'
 import { createDiskMeter } from './disk-meter.ts'
 import { ReserveFile } from './reserve-file.ts'
 import type { ServerOptions } from '../types.ts'
@@ -24,6 +24,8 @@ export type StorageListener = {
   onEnginePressure(isUnderPressure: boolean): void
   /** The engine has checkpointed, so the WAL may be truncated. */
   onEngineDurable(): void
+  /** A snapshot or a full-state merge has found no room on the disk. */
+  onStagingRefused?(): void
   /** The WAL is about to be purged, so no applied entry should be retained. */
   releaseLog?(): void
 }
@@ -71,6 +73,11 @@ export function openStorage(
     checkpointDelayMs: tuning?.checkpointDelayMs ?? LIMITS.checkpointDelayMs,
     maxOverlayBytes: tuning?.maxOverlayBytes ?? memory.maxOverlayBytes,
     dirtyBudgetBytes: () => dirtyBudgetBytes(opened?.diskUsage()),
+    hasRoomToStage(pendingBytes: number) {
+      const hasRoom = hasRoomToStage(opened?.diskUsage(), pendingBytes)
+      if (!hasRoom) for (const listener of listeners) listener.onStagingRefused?.()
+      return hasRoom
+    },
     onPressure(isUnderPressure: boolean) {
       if (listeners.size > 0)
         world.diagnostics.log(isUnderPressure ? 'warn' : 'info', 'engine-pressure', { under: isUnderPressure })

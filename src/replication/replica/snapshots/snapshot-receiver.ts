@@ -4,7 +4,7 @@
  * Guarantees: (1) one stream at a time: a newer one replaces an older one, and none starts during an install; (2) a
  * snapshot is offered only if all pairs arrived in order and belong to this space; (3) under engine backpressure no
  * progress is reported, so the sender stops at its window; (4) a snapshot is dropped if the core declines it or it
- * stalls for `snapshotTimeoutMs`.
+ * stalls for `snapshotTimeoutMs`, and rejected before it takes the disk's reserve.
  */
 import type { Failure, LogIndex, MemberId } from '../../../platform/base/index.ts'
 import { compareBytes, failure, invariant } from '../../../platform/base/index.ts'
@@ -43,6 +43,8 @@ export type SnapshotReceiver = {
   staged: readonly Incoming[]
   /** Whether an accepted snapshot is being installed. */
   isInstalling: boolean
+  /** The index of the last snapshot that did not fit on the disk; 0 if there was none. */
+  oversizedIndex: number
   /** Numbers of snapshots installed and of failed snapshot transfers since startup, for metrics. */
   done: number
   failed: number
@@ -62,6 +64,7 @@ export function createSnapshotReceiver(
     incoming: undefined,
     staged: [],
     isInstalling: false,
+    oversizedIndex: 0,
     done: 0,
     failed: 0,
   }
@@ -95,6 +98,7 @@ export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): Engin
 
 export function onInstalled(receiver: SnapshotReceiver): void {
   receiver.isInstalling = false
+  receiver.oversizedIndex = 0
   receiver.done++
 }
 
@@ -199,6 +203,13 @@ function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
   let hasRoom = true
   for (const pair of frame.pairs) hasRoom = stream.restore.add(pair.key, pair.value) && hasRoom
   stream.pairs += frame.pairs.length
+  const shortage = stream.restore.checkRoom()
+  if (shortage !== undefined) {
+    if (shortage.code === 'disk-full') receiver.oversizedIndex = stream.meta.index
+    // This tells the leader how much did fit.
+    sendProgress(receiver, { ...stream, ackedChunks: frame.sequence })
+    return reject(receiver, from, frame.stream, shortage)
+  }
   if (hasRoom) return progressed(receiver, stream)
   // Backpressure: withhold the progress report until the engine drains, so the sender stops at its window. Keep
   // reading, because other groups share the connection.

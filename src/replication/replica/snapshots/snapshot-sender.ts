@@ -4,16 +4,18 @@
  * Guarantees: (1) one stream per follower; (2) a stream is one consistent state with its index, term and configuration;
  * (3) at most `WINDOW_CHUNKS` chunks are in flight, so a slow follower slows only itself; (4) every stream ends and
  * releases its engine snapshot: acknowledged, rejected, replaced, on loss of connection or leadership, or after
- * stalling for `snapshotTimeoutMs`; (5) a turn spends at most one time slice on chunks.
+ * stalling for `snapshotTimeoutMs`; (5) a turn spends at most one time slice on chunks; (6) a follower that had no
+ * room on its disk gets the next stream after a backoff, or once it reconnects.
  */
-import { equalBytes, invariant, workSlice, type LogIndex, type MemberId } from '../../../platform/base/index.ts'
-import type { EngineCursor, EngineSnapshot } from '../../../storage/engine/index.ts'
+import type { LogIndex, MemberId } from '../../../platform/base/index.ts'
+import { equalBytes, invariant, workSlice } from '../../../platform/base/index.ts'
+import { stagingBackoffMs, type EngineCursor, type EngineSnapshot } from '../../../storage/engine/index.ts'
 import { spaceInterval } from '../../../storage/mvcc/index.ts'
 import { encodeConfig, type RaftMessage } from '../../../raft/index.ts'
 import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import { decodePosition, encodePosition, positionKey } from '../metadata-records.ts'
-import type { Replica, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+import type { OversizedSnapshot, Replica, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 
 const CHUNK_BYTES = 64 * 1024
 /** Maximum key-value pairs per chunk: many small pairs cost more than a few large ones. */
@@ -29,6 +31,7 @@ type Stream = {
   readonly to: MemberId
   readonly id: number
   readonly index: LogIndex
+  readonly startedMs: number
   readonly snapshot: EngineSnapshot
   readonly cursor: EngineCursor
   nextSequence: number
@@ -36,6 +39,8 @@ type Stream = {
   received: number
   pairs: number
   sentBytes: number
+  /** The sizes of the chunks that are not acknowledged yet. */
+  readonly unackedBytes: number[]
   /** A frame that did not fit in the connection's buffer; sent first once it drains. */
   unsentFrame: PeerFrame | undefined
   isSent: boolean
@@ -46,6 +51,7 @@ type Stream = {
 type SnapshotMessage = Extract<RaftMessage, { type: 'snapshot' }>
 type Progress = Extract<PeerFrame, { type: 'snapshotProgress' }>
 type Ack = Extract<PeerFrame, { type: 'snapshotAck' }>
+type Rejection = NonNullable<Ack['failure']>
 
 export type SnapshotSender = {
   readonly world: World
@@ -57,6 +63,10 @@ export type SnapshotSender = {
     readonly ifWhole: Replica['ifWhole']
   }
   readonly streams: Map<MemberId, Stream>
+  /** The Raft core learns of these failures when their timers fire, and until then sends no other snapshot. */
+  readonly backoffs: Map<MemberId, { readonly index: LogIndex; readonly timer: Timer }>
+  /** By follower, until it accepts a snapshot or disconnects. */
+  readonly oversized: Map<MemberId, OversizedSnapshot>
   nextId: number
   done: number
   failed: number
@@ -75,6 +85,8 @@ export function createSnapshotSender(
     environment,
     handlers,
     streams: new Map(),
+    backoffs: new Map(),
+    oversized: new Map(),
     nextId: 1,
     done: 0,
     failed: 0,
@@ -89,6 +101,7 @@ export function sendSnapshot(sender: SnapshotSender, message: SnapshotMessage): 
   // matters.
   const earlier = streams.get(message.to)
   if (earlier !== undefined) end(sender, earlier, 'replaced by a newer one')
+  cancelBackoff(sender, message.to)
   const opened = handlers.ifWhole()?.openSnapshot()
   if (opened?.ok !== true) return reportFailureLater(sender, message)
   const stream = streamOf(sender, message, opened.value)
@@ -100,6 +113,7 @@ export function onSnapshotProgress(sender: SnapshotSender, from: MemberId, frame
   const stream = sender.streams.get(from)
   if (stream === undefined || stream.id !== frame.stream || frame.received > stream.nextSequence) return
   if (frame.received <= stream.received) return
+  stream.unackedBytes.splice(0, frame.received - stream.received)
   stream.received = frame.received
   stream.timer.cancel()
   stream.timer = startTimer(sender, () => stream)
@@ -109,8 +123,36 @@ export function onSnapshotProgress(sender: SnapshotSender, from: MemberId, frame
 export function onSnapshotAck(sender: SnapshotSender, from: MemberId, frame: Ack): void {
   const stream = sender.streams.get(from)
   if (stream === undefined || stream.id !== frame.stream) return
+  const { failure } = frame
+  if (failure !== undefined && lacksRoom(stream, failure)) return backOff(sender, stream, failure)
   const isInstalled = frame.accepted && stream.isSent
-  finish(sender, stream, isInstalled ? '' : (frame.failure?.message ?? 'refused'))
+  if (isInstalled) sender.oversized.delete(from)
+  return finish(sender, stream, isInstalled ? '' : (failure?.message ?? 'refused'))
+}
+
+/** A follower that is busy for another reason rejects a stream at its start. */
+const lacksRoom = ({ received }: Stream, { code }: Rejection): boolean =>
+  code === 'disk-full' || (code === 'too-many-requests' && received > 0)
+
+function backOff(sender: SnapshotSender, stream: Stream, failure: Rejection): void {
+  const { clock, random } = sender.world
+  const { to, index } = stream
+  end(sender, stream, failure.message)
+  const roomBytes = stream.unackedBytes.reduce((rest, bytes) => rest - bytes, stream.sentBytes)
+  if (failure.code === 'disk-full') sender.oversized.set(to, { to, roomBytes })
+  const backoffMs = stagingBackoffMs(clock.monotonicMs() - stream.startedMs, random.fraction())
+  sender.backoffs.set(to, { index, timer: clock.setTimer(backoffMs, () => endBackoff(sender, to)) })
+}
+
+function endBackoff(sender: SnapshotSender, to: MemberId): void {
+  const index = sender.backoffs.get(to)?.index
+  cancelBackoff(sender, to)
+  if (index !== undefined) sender.handlers.onDone(to, index, false)
+}
+
+function cancelBackoff({ backoffs }: SnapshotSender, to: MemberId): void {
+  backoffs.get(to)?.timer.cancel()
+  backoffs.delete(to)
 }
 
 /** Resumes a snapshot stream once the bulk connection has drained. */
@@ -120,6 +162,9 @@ export function resumeSending(sender: SnapshotSender, peer: MemberId): void {
 }
 
 export function receiverDown(sender: SnapshotSender, peer: MemberId, lane: 'control' | 'bulk'): void {
+  // The follower may return with a larger disk.
+  sender.oversized.delete(peer)
+  endBackoff(sender, peer)
   const stream = sender.streams.get(peer)
   // The follower's final snapshot ack arrives on the control connection, so losing that after the last frame may lose
   // the ack.
@@ -140,6 +185,8 @@ export const mostSentBytes = ({ streams }: SnapshotSender): number =>
 /** Aborts all snapshot streams without notifying the Raft core. */
 export function stopSending(sender: SnapshotSender, why: string): void {
   for (const stream of sender.streams.values()) end(sender, stream, why)
+  for (const to of sender.backoffs.keys()) cancelBackoff(sender, to)
+  sender.oversized.clear()
 }
 
 export function closeSender(sender: SnapshotSender): void {
@@ -160,12 +207,14 @@ function streamOf(sender: SnapshotSender, message: SnapshotMessage, snapshot: En
     to,
     id,
     index,
+    startedMs: sender.world.clock.monotonicMs(),
     snapshot,
     cursor: snapshot.reader.scan(interval.start, interval.end),
     nextSequence: 0,
     received: 0,
     pairs: 0,
     sentBytes: 0,
+    unackedBytes: [],
     unsentFrame: {
       type: 'snapshotStart',
       group: options.group,
@@ -258,6 +307,7 @@ function nextFrame({ group, space }: ReplicaOptions, stream: Stream): PeerFrame 
   if (pairs.length === 0) return { type: 'snapshotEnd', group, stream: stream.id, pairs: stream.pairs }
   stream.pairs += pairs.length
   stream.sentBytes += sizeBytes
+  stream.unackedBytes.push(sizeBytes)
   return { type: 'snapshotChunk', group, stream: stream.id, sequence: stream.nextSequence++, pairs }
 }
 
