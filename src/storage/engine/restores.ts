@@ -36,7 +36,7 @@ export interface Restores {
   /** Whether a restore of this group is being swapped in, or the group is being erased. */
   isSwapping(group: GroupId): boolean
   isSwappingAny(): boolean
-  /** Whether replaced or abandoned data awaits the cleaner. */
+  /** Whether data is being replaced or erased, or awaits the cleaner. */
   hasGarbage(): boolean
   close(): void
 }
@@ -80,7 +80,7 @@ export function createRestores(
     erase: (group, start, end, done) => erase(state, group, { start, end }, done),
     isSwapping: (group) => state.swapping.has(group),
     isSwappingAny: () => state.swapping.size > 0,
-    hasGarbage: () => changes.routes.garbage.some((part) => !changes.staged.has(part)),
+    hasGarbage: () => state.swapping.size > 0 || changes.routes.garbage.some((part) => !changes.staged.has(part)),
     close: () => cleaner.close(),
   }
 }

@@ -146,7 +146,7 @@ export interface Engine extends EngineReader {
     readonly inUseBytes: number
     /** Whether the file has grown under an open snapshot, which then holds its free pages. */
     readonly arePagesPinned?: boolean
-    /** Whether `inUseBytes` includes data that a restore has replaced or abandoned, and that is being deleted. */
+    /** Whether `inUseBytes` includes data that a restore is replacing or has abandoned, which will soon be deleted. */
     readonly hasGarbage?: boolean
     readonly overlayBytes: number
     readonly checkpoints: number

@@ -165,9 +165,9 @@ outageTest('snapshots that fit only one after the other raise no warning', {}, a
 })
 
 outageTest('the state that a snapshot has replaced costs no history', { fits: true }, async (it) => {
-  await write(it.client, 10, () => 'record')
+  await write(it.client, 20, () => 'record')
   await it.client.maintenance.defragment(it.small.address)
-  await it.during(async () => write(it.client, 2, () => 'record'), 36 * MIB)
+  await it.during(async () => write(it.client, 2, () => 'record'), 55 * MIB)
   await it.simulation.sleep(MINUTE_MS)
   assert.deepEqual([it.count('snapshot-sent', { success: true }), it.count('history-cleared')], [1, 0])
 })
