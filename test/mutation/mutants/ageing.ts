@@ -154,9 +154,9 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     bug: 'in an available space, a removal overtakes a put that waits for the disk',
     edits: [
       {
-        file: 'src/api/etcd/available.ts',
-        text: 'diskGuard.admitInOrder(',
-        replacement: 'diskGuard.admit(',
+        file: 'src/cluster/member/storage/storage-guard.ts',
+        text: "if (this.#waitingCount === 0 && this.#fit(costBytes) === 'well')",
+        replacement: "if (costBytes === 0 || (this.#waitingCount === 0 && this.#fit(costBytes) === 'well'))",
       },
     ],
     test: {
