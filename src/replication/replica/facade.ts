@@ -6,7 +6,7 @@ import { checkClientsAllowed } from './etcd-mirror.ts'
 import { neededByFollowers, onRaft, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
 import { confirmRead, propose, checkReadable, lacksRoomForSnapshot, STOPPING, transferLeadership } from './requests.ts'
 import { closeReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
-import { closeSender, mostSentBytes, resumeSending } from './snapshots/snapshot-sender.ts'
+import { closeSender, mostSentBytes, oversizedSnapshots, resumeSending } from './snapshots/snapshot-sender.ts'
 import { step, type ReplicaState } from './state.ts'
 import { restoreRefusal } from './spaces/restoring.ts'
 import type { Replica, ReplicaStats, ReplicaStatus, SnapshotStats } from './types.ts'
@@ -92,7 +92,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     onBulkDrain: (peer) => resumeSending(snapshotSender, peer),
     onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),
     onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
-    oversizedSnapshots: () => Array.from(snapshotSender.oversized.values()),
+    oversizedSnapshots: () => oversizedSnapshots(snapshotSender, replica.raft.basicStatus().config),
     lacksRoomForSnapshot: () => lacksRoomForSnapshot(replica),
     releaseLog: () => applier.releaseLog(),
     onEngineDurable() {

@@ -178,7 +178,12 @@ export type ReplicaEnvironment = {
 }
 
 /** `roomBytes` of a Raft snapshot's keys and values fitted on the disk of the follower `to`, and the rest did not. */
-export type OversizedSnapshot = { readonly to: MemberId; readonly roomBytes: number }
+export type OversizedSnapshot = {
+  readonly to: MemberId
+  readonly roomBytes: number
+  /** Whether the follower has rejected the snapshot before this one too. */
+  readonly isRepeated: boolean
+}
 
 /** Links a group's feature level (platform/base/feature-levels.ts) to the server's peer connections. */
 export type GroupLevels = {

@@ -244,7 +244,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       diskBytes: store.sizeBytes(),
       inUseBytes: store.inUseBytes(),
       arePagesPinned: views.size > 0 && store.sizeBytes() > pinnedAtBytes,
-      hasGarbage: restores.hasGarbage(),
+      hasTransientData: restores.hasTransientData(),
       overlayBytes: dirtyBytes(),
       checkpoints: checkpoints.count,
       commitSeconds: checkpoints.committer.seconds,

@@ -19,7 +19,7 @@ const NO_ROOM = failure('disk-full', 'the disk has no room for a second copy of 
 const NO_ROOM_YET = failure('too-many-requests', 'the disk has no room beside other snapshots that it is staging')
 
 export type RestoreHooks = {
-  readonly hasRoom: (pendingBytes: number) => boolean
+  readonly hasRoom: (pendingBytes: number, totalBytes: number) => boolean
   /** Calls back once all write batches applied so far are durable. */
   readonly flush: (then: () => void) => void
   /**
@@ -36,8 +36,8 @@ export interface Restores {
   /** Whether a restore of this group is being swapped in, or the group is being erased. */
   isSwapping(group: GroupId): boolean
   isSwappingAny(): boolean
-  /** Whether data is being replaced or erased, or awaits the cleaner. */
-  hasGarbage(): boolean
+  /** Whether data is being staged, replaced or erased, or awaits the cleaner. */
+  hasTransientData(): boolean
   close(): void
 }
 
@@ -80,7 +80,7 @@ export function createRestores(
     erase: (group, start, end, done) => erase(state, group, { start, end }, done),
     isSwapping: (group) => state.swapping.has(group),
     isSwappingAny: () => state.swapping.size > 0,
-    hasGarbage: () => state.swapping.size > 0 || changes.routes.garbage.some((part) => !changes.staged.has(part)),
+    hasTransientData: () => state.swapping.size + changes.staged.size + changes.routes.garbage.length > 0,
     close: () => cleaner.close(),
   }
 }
@@ -113,7 +113,7 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
 }
 
 function checkRoom({ hooks, changes }: State, staging: Staging): Failure | undefined {
-  if (hooks.hasRoom(staging.pendingBytes)) return undefined
+  if (hooks.hasRoom(staging.pendingBytes, staging.totalBytes)) return undefined
   const isAlone = [...changes.routes.garbage, ...changes.staged].every((part) => part === staging.part)
   return isAlone ? NO_ROOM : NO_ROOM_YET
 }

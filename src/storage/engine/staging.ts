@@ -30,6 +30,7 @@ export type Staging = {
   chunks: number
   /** Bytes that are added, and not durable yet. */
   pendingBytes: number
+  totalBytes: number
   last: Uint8Array
   drained: (() => void) | undefined
 }
@@ -67,6 +68,7 @@ export function beginStaging(
     unmarked: [],
     chunks: 0,
     pendingBytes: 0,
+    totalBytes: 0,
     last: EMPTY,
     drained: undefined,
   }
@@ -93,6 +95,7 @@ export function stage(store: Store, staging: Staging, key: Uint8Array, value: Ui
   staging.chunk.push({ key, value })
   staging.chunkBytes += key.length + value.length
   staging.pendingBytes += key.length + value.length
+  staging.totalBytes += key.length + value.length
   if (staging.chunkBytes > CHUNK_BYTES || staging.chunk.length >= CHUNK_PAIRS) flushChunk(staging)
   return staging.chunks < MAX_CHUNKS
 }

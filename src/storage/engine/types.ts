@@ -146,8 +146,8 @@ export interface Engine extends EngineReader {
     readonly inUseBytes: number
     /** Whether the file has grown under an open snapshot, which then holds its free pages. */
     readonly arePagesPinned?: boolean
-    /** Whether `inUseBytes` includes data that a restore is replacing or has abandoned, which will soon be deleted. */
-    readonly hasGarbage?: boolean
+    /** Whether `inUseBytes` includes a second copy: what a restore stages, has replaced or has abandoned. */
+    readonly hasTransientData?: boolean
     readonly overlayBytes: number
     readonly checkpoints: number
     /** Histogram of how long successful commits took to become durable. */
@@ -166,8 +166,8 @@ export type EngineOptions = {
   readonly maxOverlayBytes: number
   /** A lower limit of the layered engine that follows the free disk. */
   readonly dirtyBudgetBytes?: () => number
-  /** Whether the layered engine's restores may commit this many more bytes. Default: yes. */
-  readonly hasRoomToStage?: (pendingBytes: number) => boolean
+  /** Whether a layered engine's restore of `totalBytes` so far may commit its `pendingBytes`. Default: yes. */
+  readonly hasRoomToStage?: (pendingBytes: number, totalBytes: number) => boolean
   readonly onPressure: (underPressure: boolean) => void
   /** Called after each successful checkpoint, when durable indexes may have changed. */
   readonly onDurable: () => void

@@ -101,7 +101,7 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
     test: { file, name: 'a learner costs no history' },
   },
   {
-    name: 'concurrent-snapshots-cost-history',
+    name: 'concurrent-snapshot-too-large',
     bug: 'a snapshot that competes with another counts as too large',
     edits: [
       {
@@ -142,10 +142,40 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/engine/layered.ts',
-        text: 'hasGarbage: restores.hasGarbage()',
-        replacement: 'hasGarbage: false',
+        text: 'hasTransientData: restores.hasTransientData()',
+        replacement: 'hasTransientData: false',
       },
     ],
     test: { file, name: 'the state that a snapshot has replaced costs no history' },
+  },
+  {
+    name: 'staged-snapshot-costs-history',
+    bug: 'a snapshot that is being staged counts as a filling disk',
+    edits: [
+      {
+        file: 'src/storage/engine/restores.ts',
+        text: 'changes.staged.size + changes.routes.garbage.length',
+        replacement: 'changes.routes.garbage.length - changes.staged.size',
+      },
+    ],
+    test: { file, name: 'a snapshot that is being staged costs other spaces no history' },
+  },
+  {
+    name: 'small-snapshot-spares-reserve',
+    bug: 'a follower inside its reserve rejects the snapshot that would free its disk',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/disk-budget.ts',
+        text: 'totalBytes <= keptBytes / 2 &&',
+        replacement: 'totalBytes < 0 &&',
+      },
+    ],
+    test: { file, name: 'a small snapshot may use the reserve' },
+  },
+  {
+    name: 'first-rejection-costs-history',
+    bug: 'the leader compacts history after the first rejection',
+    edits: [{ file: 'src/cluster/member/storage/snapshot-compactor.ts', text: 'each.isRepeated && ', replacement: '' }],
+    test: { file, name: 'a single rejection costs no history' },
   },
 ]

@@ -64,10 +64,11 @@ test('the steps of a delete count neither on free pages nor on the room of the W
   assert.deepEqual([disk({ free: 40 }), disk({ free: 10, reusable: 60 })].map(dirtyBudgetBytes), [4 * MIB, MIB / 4])
 })
 
-test('a snapshot may take free pages, but not the reserve, nor the last free bytes', () => {
-  assert.equal(hasRoomToStage(disk({ free: 6, reserved: 4 }), MIB), true)
-  assert.equal(hasRoomToStage(disk({ free: 6, reserved: 4 }), 2 * MIB), false)
-  assert.equal(hasRoomToStage(disk({ free: 3, reusable: 30 }), 16 * MIB), true)
-  assert.equal(hasRoomToStage({ ...disk({ free: 3, reusable: 30 }), arePagesPinned: true }, 0), false)
-  assert.equal(hasRoomToStage(disk({ free: 1, reusable: 30 }), 0), false)
+test('a large snapshot may take free pages, but not the reserve, nor the last free bytes', () => {
+  const fits = (usage: DiskUsage, pending: number): boolean => hasRoomToStage(usage, pending * MIB, 20 * MIB)
+  assert.equal(fits(disk({ free: 6, reserved: 4 }), 1), true)
+  assert.equal(fits(disk({ free: 6, reserved: 4 }), 2), false)
+  assert.equal(fits(disk({ free: 3, reusable: 30 }), 16), true)
+  assert.equal(fits({ ...disk({ free: 3, reusable: 30 }), arePagesPinned: true }, 0), false)
+  assert.equal(fits(disk({ free: 1, reusable: 30 }), 0), false)
 })

@@ -120,15 +120,17 @@ export function fitOnDisk(usage: DiskUsage, costBytes: number, inFlightBytes: nu
  * Whether a snapshot may be staged further, beside the state that it replaces. This is more lenient than `fitOnDisk`, so
  * that an empty disk takes all that a disk of its size has admitted.
  */
-export function hasRoomToStage(usage: DiskUsage | undefined, pendingBytes: number): boolean {
+export function hasRoomToStage(usage: DiskUsage | undefined, pendingBytes: number, totalBytes: number): boolean {
   if (usage === undefined || reserveBytes(usage) === 0) return true
   const { freeBytes, reservedBytes, dirtyBytes } = usage
   const keptBytes = reserveBytes(usage)
   // The free pages may be too scattered for the values, which then grow the file.
   if (freeBytes < Math.max(keptBytes / 4, APPEND_SLACK_BYTES)) return false
   const reusableBytes = usage.arePagesPinned ? 0 : usage.reusableBytes
-  const roomBytes = freeBytes + reservedBytes + reusableBytes - dirtyBytes
-  return roomBytes - pendingBytes * COPY_FACTOR >= keptBytes + WAL_ROOM_BYTES
+  const leftBytes = freeBytes + reusableBytes - dirtyBytes - pendingBytes * COPY_FACTOR
+  // After a delete, a small snapshot is what frees the disk, so it may use the reserve.
+  if (totalBytes <= keptBytes / 2 && leftBytes >= APPEND_SLACK_BYTES) return true
+  return leftBytes + reservedBytes >= keptBytes + WAL_ROOM_BYTES
 }
 
 /**

@@ -80,6 +80,13 @@ async function write(client: Client, mebibytes: number, keyOf: (i: number) => st
   for (let i = 0; i < 4 * mebibytes; i++) await client.put(keyOf(i), VALUE)
 }
 
+function setLinkSpeed({ simulation, cluster, small }: Outage, bytesPerMs: number): void {
+  for (const { name } of cluster.servers.filter((other) => other !== small)) {
+    const link = simulation.link(name, small.name)
+    link.profile = { ...link.profile, bytesPerMs }
+  }
+}
+
 const oldestOf = async (client: Client): Promise<number> => (await client.historyBounds()).oldestRevision
 
 async function metricsOf({ simulation }: ClusterTest, { address }: SimServer): Promise<string> {
@@ -155,13 +162,11 @@ outageTest('snapshots that fit only one after the other raise no warning', {}, a
   await it.during(async () => {
     await writeBoth(1)
     // The transfers overlap.
-    for (const { name } of it.cluster.servers.filter((other) => other !== it.small)) {
-      const link = it.simulation.link(name, it.small.name)
-      link.profile = { ...link.profile, bytesPerMs: 2_000 }
-    }
+    setLinkSpeed(it, 2_000)
   }, 26 * MIB)
   await it.until('both snapshots arrive', () => it.count('snapshot-sent', { success: true }) === 2, 2 * MINUTE_MS)
   assert.equal(it.warnings('snapshot-too-large'), 0)
+  assert.equal(it.count('snapshot-refused', { why: 'the disk has no room for a second copy of the replica' }), 0)
 })
 
 outageTest('the state that a snapshot has replaced costs no history', { fits: true }, async (it) => {
@@ -170,6 +175,38 @@ outageTest('the state that a snapshot has replaced costs no history', { fits: tr
   await it.during(async () => write(it.client, 2, () => 'record'), 55 * MIB)
   await it.simulation.sleep(MINUTE_MS)
   assert.deepEqual([it.count('snapshot-sent', { success: true }), it.count('history-cleared')], [1, 0])
+})
+
+outageTest('a snapshot that is being staged costs other spaces no history', {}, async (it) => {
+  await it.client.spaces.create('orders')
+  await write(it.client.space('orders'), 8, () => 'record')
+  await it.client.maintenance.defragment(it.small.address)
+  await it.during(async () => {
+    await write(it.client, 24, (i) => `rows/${i}`)
+    setLinkSpeed(it, 1_000)
+  }, 36 * MIB)
+  await it.until('a rejection', () => it.count('snapshot-refused') > 0, MINUTE_MS)
+  assert.equal(it.count('history-cleared'), 0)
+  // The final check reads all values, which the follower forwards.
+  setLinkSpeed(it, 100_000)
+})
+
+outageTest('a small snapshot may use the reserve', { fits: true }, async (it) => {
+  await write(it.client, 10, (i) => `rows/${i}`)
+  await it.client.maintenance.defragment(it.small.address)
+  await it.during(async () => {
+    const { revision } = await it.client.deleteRange({ prefix: 'rows/' })
+    await it.client.compact(revision, { physical: true })
+  }, 16 * MIB)
+  await it.until('the follower catches up', it.hasCaughtUp)
+})
+
+outageTest('a single rejection costs no history', {}, async (it) => {
+  await it.during(async () => write(it.client, 12, () => 'record'))
+  await it.until('a rejection', () => it.count('snapshot-refused') > 0)
+  it.small.process.disk.capacityBytes *= 2
+  await it.until('the follower catches up', it.hasCaughtUp)
+  assert.equal(it.count('history-cleared'), 0)
 })
 
 outageTest('the full state of an available space waits for room, and reads are forwarded', {}, async (it) => {

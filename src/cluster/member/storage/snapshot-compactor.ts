@@ -62,7 +62,8 @@ export class SnapshotCompactor {
     const { replica, compactable } = this.#host
     const rejected = replica.oversizedSnapshots()
     if (rejected.length === 0) return this.#warnings.clear('snapshot-too-large')
-    const snapshot = rejected.find((each) => !this.#handled.has(each))
+    // The first attempt may meet a follower that has just started, and has yet to truncate its WAL.
+    const snapshot = rejected.find((each) => each.isRepeated && !this.#handled.has(each))
     if (snapshot === undefined || this.#cancelScan !== undefined) return undefined
     // A learner's deploy may yet be undone, and a compaction cannot.
     const isVoter = replica.status().config.voters.includes(snapshot.to)

@@ -158,8 +158,8 @@ export class StorageGuard {
     if (usage === undefined) return Number.POSITIVE_INFINITY
     const budgetBytes = Math.min(historyBudgetBytes(usage), this.#budgetWhileRejecting(usage))
     if (this.#storage.engine.sizeBytes() < budgetBytes) return Number.POSITIVE_INFINITY
-    // The state that a snapshot has just replaced must cost no history.
-    return this.#storage.engine.stats().hasGarbage === true ? Number.POSITIVE_INFINITY : budgetBytes
+    // A snapshot's second copy goes soon, and must cost no history.
+    return this.#storage.engine.stats().hasTransientData === true ? Number.POSITIVE_INFINITY : budgetBytes
   }
 
   /** Even beside many free pages, history may be all that keeps a defragmentation's copy from fitting. */

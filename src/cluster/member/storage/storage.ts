@@ -73,8 +73,8 @@ export function openStorage(
     checkpointDelayMs: tuning?.checkpointDelayMs ?? LIMITS.checkpointDelayMs,
     maxOverlayBytes: tuning?.maxOverlayBytes ?? memory.maxOverlayBytes,
     dirtyBudgetBytes: () => dirtyBudgetBytes(opened?.diskUsage()),
-    hasRoomToStage(pendingBytes: number) {
-      const hasRoom = hasRoomToStage(opened?.diskUsage(), pendingBytes)
+    hasRoomToStage(pendingBytes: number, totalBytes: number) {
+      const hasRoom = hasRoomToStage(opened?.diskUsage(), pendingBytes, totalBytes)
       if (!hasRoom) for (const listener of listeners) listener.onStagingRefused?.()
       return hasRoom
     },

@@ -11,7 +11,7 @@ import type { LogIndex, MemberId } from '../../../platform/base/index.ts'
 import { equalBytes, invariant, workSlice } from '../../../platform/base/index.ts'
 import { stagingBackoffMs, type EngineCursor, type EngineSnapshot } from '../../../storage/engine/index.ts'
 import { spaceInterval } from '../../../storage/mvcc/index.ts'
-import { encodeConfig, type RaftMessage } from '../../../raft/index.ts'
+import { encodeConfig, type Config, type RaftMessage } from '../../../raft/index.ts'
 import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import { decodePosition, encodePosition, positionKey } from '../metadata-records.ts'
@@ -65,7 +65,7 @@ export type SnapshotSender = {
   readonly streams: Map<MemberId, Stream>
   /** The Raft core learns of these failures when their timers fire, and until then sends no other snapshot. */
   readonly backoffs: Map<MemberId, { readonly index: LogIndex; readonly timer: Timer }>
-  /** By follower, until it accepts a snapshot or disconnects. */
+  /** By follower, until it accepts a snapshot, disconnects or is removed. */
   readonly oversized: Map<MemberId, OversizedSnapshot>
   nextId: number
   done: number
@@ -139,7 +139,7 @@ function backOff(sender: SnapshotSender, stream: Stream, failure: Rejection): vo
   const { to, index } = stream
   end(sender, stream, failure.message)
   const roomBytes = stream.unackedBytes.reduce((rest, bytes) => rest - bytes, stream.sentBytes)
-  if (failure.code === 'disk-full') sender.oversized.set(to, { to, roomBytes })
+  if (failure.code === 'disk-full') sender.oversized.set(to, { to, roomBytes, isRepeated: sender.oversized.has(to) })
   const backoffMs = stagingBackoffMs(clock.monotonicMs() - stream.startedMs, random.fraction())
   sender.backoffs.set(to, { index, timer: clock.setTimer(backoffMs, () => endBackoff(sender, to)) })
 }
@@ -153,6 +153,13 @@ function endBackoff(sender: SnapshotSender, to: MemberId): void {
 function cancelBackoff({ backoffs }: SnapshotSender, to: MemberId): void {
   backoffs.get(to)?.timer.cancel()
   backoffs.delete(to)
+}
+
+export function oversizedSnapshots({ oversized }: SnapshotSender, config: Config): readonly OversizedSnapshot[] {
+  const isMember = (id: MemberId): boolean =>
+    [config.voters, config.votersOutgoing, config.learners].some((ids) => ids.includes(id))
+  for (const id of oversized.keys()) if (!isMember(id)) oversized.delete(id)
+  return Array.from(oversized.values())
 }
 
 /** Resumes a snapshot stream once the bulk connection has drained. */
