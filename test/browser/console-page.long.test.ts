@@ -191,7 +191,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     const tab = await opened('#data/default/shop%2F/shop%2F1')
     const { page } = tab
     await page.locator('.value').getByRole('link', { name: 'History' }).click()
-    await shows(page, 'created')
+    await page.locator('summary', { hasText: 'created' }).first().waitFor()
     assert.deepEqual(await page.locator('summary .key').allInnerTexts(), ['shop/1'])
     await shows(page, 'skein log shop/1')
     await isSound(tab)
