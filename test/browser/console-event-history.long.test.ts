@@ -105,6 +105,8 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     const moment = page.getByRole('slider', { name: 'Moment' })
     await moment.focus()
     const said = async (): Promise<string | null> => moment.getAttribute('aria-valuetext')
+    // The slider starts on the newest step without selecting it, and a short outage may lie within that step.
+    for (const key of ['ArrowLeft', 'ArrowRight']) await page.keyboard.press(key)
     // The arrow keys go back in time until the outage is reached.
     const reached = new RegExp(`outage ${number},.*S2 is down`)
     for (let i = 0; i < 360 && !reached.test((await said()) ?? ''); i++) await page.keyboard.press('ArrowLeft')
@@ -112,7 +114,7 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     // A moment without a sample has a dash.
     assert.match(
       (await said()) ?? '',
-      /^\d\d:\d\d:\d\d: outage \d+, Writes (?:–|\S+\sper second), .*S2 is down, S3 is down$/,
+      /^\d\d:\d\d:\d\d: (?:outage \d+, )+Writes (?:–|\S+\sper second), .*S2 is down, S3 is down$/,
     )
     // Each plot has a text alternative.
     await page.getByRole('img', { name: /^Writes: max \S+\/s at \d\d:\d\d:\d\d\. Reads: / }).waitFor()
