@@ -91,8 +91,10 @@ export class SnapshotCompactor {
       const revision = revisionThatFits(space.replica, sizes, storedBytes, snapshot.roomBytes)
       if (revision === undefined) return this.#warn(snapshot)
       return space.compact(revision, (problem) => {
-        if (problem === undefined) this.#host.onCompacted(revision)
-        else this.#handled.delete(snapshot)
+        if (problem === undefined) return this.#host.onCompacted(revision)
+        this.#handled.delete(snapshot)
+        const { code, message } = problem
+        return this.#world.diagnostics.log('warn', 'history-not-cleared', { to: revision, code, message })
       })
     }
     this.#cancelScan = countStored(this.#world, this.#host.engine, space.space, onScanned, (key, value) =>
