@@ -9,7 +9,7 @@ import { Skein } from '../index.ts'
 import { readLinkKey } from '../ops/node/sites/index.ts'
 import { toHex, type SkeinError } from '../platform/base/index.ts'
 import { secretVariable, variable } from '../platform/world/node/index.ts'
-import { settingsOf } from './backup/s3-settings.ts'
+import { s3SettingsOf } from '../ops/node/targets/index.ts'
 import { freePortRange, temporaryDirectory } from './cli.testkit.ts'
 import { readPemFile } from './option-files.ts'
 import { readSettings } from './server/etcd-settings.ts'
@@ -52,19 +52,19 @@ test('a data directory that an earlier release named with a line end stays in us
   assert.equal(readSettings([], { ETCD_DATA_DIR: path }).values.get('data-dir'), path)
 })
 
-const NO_OPTIONS = { text: () => undefined }
+const settingsOf = (variables: Record<string, string>) => s3SettingsOf('s3://b', { variables })
 const KEY = { id: 'ID', secret: 'a#b;c/d=', region: 'eu-west-1' }
 
 test('AWS variables may end in a line end, and one that cannot be sent is named', () => {
   const variables = { AWS_ACCESS_KEY_ID: 'ID\n', AWS_SECRET_ACCESS_KEY: `${KEY.secret}\r`, AWS_REGION: 'eu-west-1\r' }
-  assert.deepEqual(settingsOf('s3://b', NO_OPTIONS, variables).signer, KEY)
+  assert.deepEqual(settingsOf(variables).signer, KEY)
   for (const name of ['AWS_ACCESS_KEY_ID', 'AWS_SESSION_TOKEN', 'AWS_REGION', 'AWS_ENDPOINT_URL', 'AWS_CA_BUNDLE'])
-    assert.throws(() => settingsOf('s3://b', NO_OPTIONS, { ...variables, [name]: 'a–b' }), new RegExp(name))
+    assert.throws(() => settingsOf({ ...variables, [name]: 'a–b' }), new RegExp(name))
 })
 
 test('the credentials file may have comments, quotes and colons', () => {
   const signerOf = (content: string | Uint8Array, AWS_PROFILE = '', AWS_DEFAULT_PROFILE = ''): unknown =>
-    settingsOf('s3://b', NO_OPTIONS, {
+    settingsOf({
       AWS_REGION: KEY.region,
       AWS_PROFILE,
       AWS_DEFAULT_PROFILE,

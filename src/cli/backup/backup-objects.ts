@@ -11,6 +11,7 @@ import {
   type SaveReport,
 } from '../../ops/backup/index.ts'
 import { openTemporarySorter } from '../../ops/node/backup/index.ts'
+import { s3SettingsOf } from '../../ops/node/targets/index.ts'
 import { connectObjectBackup, type ObjectBackupCalls } from '../../client/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { withAdoptCommand } from './adopt.ts'
@@ -25,7 +26,7 @@ import { lockHolder, targetAt } from './targets.ts'
 
 export async function saveWithObjects(parsed: Parsed, output: Output, location: string): Promise<number> {
   const openTarget = await targetAt(location, parsed, output)
-  const s3 = isBucket(location) ? settingsOf(location, parsed) : undefined
+  const s3 = isBucket(location) ? s3SettingsOf(location, settingsOf(parsed)) : undefined
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
   const readOptions = sourceOptions(parsed, output)
   /** `cluster` records the time of a complete backup. */

@@ -1,5 +1,5 @@
 /** The option `--encryption-key-file` of `skein backup` and `skein restore`. */
-import type { FileCipher } from '../../ops/node/backup/index.ts'
+import type { FileCipher } from '../../ops/node/targets/index.ts'
 import { readOptionBytes } from '../option-files.ts'
 import { option, type OptionSpecs, type Parsed } from '../options.ts'
 
@@ -10,6 +10,6 @@ export const ENCRYPTION_OPTION: OptionSpecs = {
 export async function cipherOf(parsed: Parsed): Promise<FileCipher | undefined> {
   const path = parsed.text('encryption-key-file')
   if (path === undefined) return undefined
-  const { createCipher, parseKeyFile } = await import('../../ops/node/backup/index.ts')
+  const { createCipher, parseKeyFile } = await import('../../ops/node/targets/index.ts')
   return createCipher(parseKeyFile(path, readOptionBytes(path, '--encryption-key-file')))
 }

@@ -3,8 +3,9 @@ import { existsSync, realpathSync, statSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { isInvalidKey, withDeadlines, type Target } from '../../ops/backup/index.ts'
-import { openDirectory } from '../../ops/node/backup/index.ts'
+import { isInvalidKey, type Target } from '../../ops/backup/index.ts'
+import { temporaryAt } from '../../ops/node/index.ts'
+import { openTarget } from '../../ops/node/targets/index.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 import { createLinkCipher, linkIdOf, markerOf, peerOf, readLink } from '../../ops/node/sites/index.ts'
 import { MAX_BUNDLE_BYTES, openAgent, type Agent } from '../../ops/sites/index.ts'
@@ -45,7 +46,7 @@ export async function sync(parsed: Parsed, output: Output): Promise<number> {
     output.json ? output.object({ event: 'notice', message: line }) : output.progress(`skein site: ${printable(line)}`)
   return withClient(parsed, (client, { world }) =>
     withLock(world, directory, async () => {
-      const store = withDeadlines(world, openDirectory(directory))
+      const store = openTarget(world, directory, { temporaryAt })
       await store.removeUnfinished?.((name) => ['./ledger', './writer', `./${STATUS_FILE}`].includes(name), ['.'])
       const agent = await openAgent({
         world,

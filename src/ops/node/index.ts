@@ -2,7 +2,8 @@
  * Process-level helpers of the operational tools: temporary files, stop signals, child programs and command hints.
  * Start with `temporary.ts`.
  *
- * Guarantees: (1) temporary files are removed on exit and on stop signals. Never: is loaded by the library.
+ * Guarantees: (1) temporary files are removed on exit and on stop signals. Never: handles a signal
+ * on import, because a server's backup targets load this module too.
  */
 export { commandLine, commandName, DEFAULT_DATA, EXIT_REMOVED } from './command.ts'
 export { ignoreSecret, ignoreSecretInWorkTree } from './ignore-secret.ts'

@@ -1,10 +1,10 @@
 /** Mutants of encrypted backups. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const CIPHER = 'src/ops/node/backup/cipher.ts'
+const CIPHER = 'src/ops/node/targets/cipher.ts'
 const TARGET = 'src/ops/backup/encrypted-target.ts'
 const cipherTest = (name: string): { file: string; name: string } => ({
-  file: 'src/ops/node/backup/cipher.test.ts',
+  file: 'src/ops/node/targets/cipher.test.ts',
   name,
 })
 const COMMANDS = { file: 'src/cli/backup/backup-encrypted.long.test.ts', name: 'encrypted backups' }

@@ -2,7 +2,7 @@
 import { closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs'
 import { requireKey } from '../../backup/index.ts'
 import { readManifest } from '../backup-files/index.ts'
-import { HEADER_BYTES, keyIdIn, type FileCipher } from './cipher.ts'
+import { HEADER_BYTES, keyIdIn, type FileCipher } from '../targets/index.ts'
 
 /** A file's key, and the label that binds it to its directory. A file that is named by itself may have any label. */
 export type FileKey = { readonly cipher: FileCipher | undefined; readonly label?: string }

@@ -1,20 +1,14 @@
 /**
- * The I/O of backup and restore: files, data directories, etcd's files and backup targets. Start with `save-file.ts`.
+ * The I/O of backup and restore: files, data directories and etcd's files. Start with `save-file.ts`.
  *
  * Guarantees: (1) a backup file appears only once it is complete and verified. Never: is imported statically by a
  * command, because it loads the server.
  */
-export { createCipher } from './cipher.ts'
-export type { FileCipher } from './cipher.ts'
-export type { StorageOptions } from './directory-target.ts'
 export { blameOriginal, withDirectoryCopies, type DirectoryCopy } from './directory-copies.ts'
-export { openDirectory } from './directory-target.ts'
 export { openTemporarySorter } from './disk-sorter.ts'
 export { keysOfDirectory } from './encrypted-files.ts'
 export type { FileKey } from './encrypted-files.ts'
-export { parseKeyFile } from './key-file.ts'
 export { checkDataDirectory, checkLocalCluster, restoreDataDirectory, restoreLocalCluster } from './new-cluster.ts'
-export { s3Sender } from './s3-sender.ts'
 export { rejectExisting, saveDirectory, saveFile, verifyFile } from './save-file.ts'
 export type { VerifiedFile } from './save-file.ts'
 export { spacesInFiles, withScratchFile } from './saved-spaces.ts'

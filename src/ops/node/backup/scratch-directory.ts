@@ -5,7 +5,7 @@ import { lstatSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Processes } from '../../backup/index.ts'
-import { processesAt } from './local-processes.ts'
+import { processesAt } from '../targets/index.ts'
 
 const OWNED = /^skein-restore-([\w-]+)-\w{6}$/
 

@@ -2,11 +2,9 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import type { Signer } from '../../objects/s3/index.ts'
-import { plainText, unquoted } from '../../platform/base/index.ts'
-import { variable, type Variables } from '../../platform/world/node/index.ts'
-import { refuse } from '../exit.ts'
-import { readOptionFile } from '../option-files.ts'
+import type { Signer } from '../../../objects/s3/index.ts'
+import { plainText, refuse, unquoted } from '../../../platform/base/index.ts'
+import { readOptionFile, variable, type Variables } from '../../../platform/world/node/index.ts'
 
 const [ID_VARIABLE, SECRET_VARIABLE, TOKEN_VARIABLE] = [
   'AWS_ACCESS_KEY_ID',
@@ -14,8 +12,8 @@ const [ID_VARIABLE, SECRET_VARIABLE, TOKEN_VARIABLE] = [
   'AWS_SESSION_TOKEN',
 ] as const
 
-/** `file` is the value of `--access-key-file`, which takes precedence over the variables. */
-export function accessKeyOf(file: string | undefined, variables: Variables): Signer {
+/** `file` takes precedence over the variables. `advice` names the alternative to them, for the error of a missing key. */
+export function accessKeyOf(file: string | undefined, variables: Variables, advice: string): Signer {
   const inEnvironment = (name: string): string | undefined => variable(name, variables)
   const environmentKey = file === undefined ? keyFrom(inEnvironment, (name) => name) : undefined
   if (environmentKey !== undefined) return environmentKey
@@ -41,7 +39,7 @@ export function accessKeyOf(file: string | undefined, variables: Variables): Sig
   return refuse(
     'not-found',
     `there is no access key for the bucket${causes.length === 0 ? '' : `: ${causes.join(', and ')}`}`,
-    'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with --access-key-file.',
+    `Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or ${advice}.`,
   )
 }
 

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { Backend, Stored } from '../../backup/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
-import { makeDirectoryDurably, syncDirectory, temporaryAt, unwritable } from '../index.ts'
+import { makeDirectoryDurably, syncDirectory, unwritable, type Temporary } from '../index.ts'
 import { processesAt } from './local-processes.ts'
 
 /** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
@@ -18,11 +18,13 @@ export type StorageOptions = {
   readonly maxFileBytes?: number
   /** The mode of new files, before the umask. Default: 600. */
   readonly fileMode?: number
+  /** Registers each unfinished file for removal on a stop signal. Only a command may handle those. */
+  readonly temporaryAt?: (path: string) => Temporary
 }
 
 /** Tests replace `hardLink` to simulate file systems without hard links. */
 export function openDirectory(root: string, hardLink: typeof link = link, options: StorageOptions = {}): Backend {
-  const { maxFileBytes, fileMode = 0o600 } = options
+  const { maxFileBytes, fileMode = 0o600, temporaryAt } = options
   const read = (path: string): Promise<Uint8Array> =>
     maxFileBytes === undefined ? readFile(path) : readAtMost(path, maxFileBytes)
   const pathOf = (name: string): string => join(root, ...name.split('/'))
@@ -31,7 +33,8 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
     get: (name) => read(pathOf(name)).catch((error: unknown) => unreadable(pathOf(name), error)),
     async put(name, bytes, only, limit) {
       const path = pathOf(name)
-      const { path: unfinished, remove } = temporaryAt(`${path}.${randomBytes(8).toString('hex')}.new`)
+      const unfinished = `${path}.${randomBytes(8).toString('hex')}.new`
+      const registered = temporaryAt?.(unfinished)
       try {
         await makeDirectoryDurably(dirname(path))
         await writeDurably(unfinished, bytes, fileMode)
@@ -43,7 +46,8 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
       } catch (error) {
         return unwritable(path, error)
       } finally {
-        remove()
+        if (registered === undefined) await rm(unfinished, { force: true }).catch(unlessMissing)
+        else registered.remove()
       }
     },
     async list(prefix) {
