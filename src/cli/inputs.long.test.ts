@@ -9,6 +9,7 @@ import { Skein } from '../index.ts'
 import { readLinkKey } from '../ops/node/sites/index.ts'
 import { toHex, type SkeinError } from '../platform/base/index.ts'
 import { secretVariable, variable } from '../platform/world/node/index.ts'
+import { accessKeyOf } from '../ops/node/targets/aws-credentials.ts'
 import { s3SettingsOf } from '../ops/node/targets/index.ts'
 import { freePortRange, temporaryDirectory } from './cli.testkit.ts'
 import { readPemFile } from './option-files.ts'
@@ -52,7 +53,9 @@ test('a data directory that an earlier release named with a line end stays in us
   assert.equal(readSettings([], { ETCD_DATA_DIR: path }).values.get('data-dir'), path)
 })
 
-const settingsOf = (variables: Record<string, string>) => s3SettingsOf('s3://b', { variables })
+const settingsOf = (variables: Record<string, string>) => ({
+  signer: { region: s3SettingsOf('s3://b', { variables }).region, ...accessKeyOf(undefined, variables, '') },
+})
 const KEY = { id: 'ID', secret: 'a#b;c/d=', region: 'eu-west-1' }
 
 test('AWS variables may end in a line end, and one that cannot be sent is named', () => {

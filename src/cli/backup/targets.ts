@@ -2,12 +2,15 @@
 import { hostname } from 'node:os'
 import { withEncryption, type Target } from '../../ops/backup/index.ts'
 import { temporaryAt } from '../../ops/node/index.ts'
-import { prepareTarget, type StorageOptions } from '../../ops/node/targets/index.ts'
+import { prepareTarget, type TargetSettings } from '../../ops/node/targets/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { cipherOf } from './encryption-key.ts'
 import { settingsOf } from './s3-settings.ts'
+
+/** Parallel requests fail together, and need only one notice. */
+const RETRY_NOTICE_MS = 60_000
 
 type OpenTarget = (world: World) => Promise<Target>
 
@@ -16,7 +19,13 @@ type OpenTarget = (world: World) => Promise<Target>
  * or the key file is unusable.
  */
 export async function targetAt(location: string, parsed: Parsed, output: Output): Promise<OpenTarget> {
-  const openStorage = storageAt(location, parsed, output)
+  let lastNoticeMs = Number.NEGATIVE_INFINITY
+  const onRetry = ({ message }: Error): void => {
+    if (performance.now() - lastNoticeMs < RETRY_NOTICE_MS) return
+    lastNoticeMs = performance.now()
+    output.progress(`${message}. Retrying for up to two minutes.`)
+  }
+  const openStorage = storageAt(location, parsed, output, { onRetry })
   const cipher = await cipherOf(parsed)
   return async (world) => withEncryption(location, openStorage(world), cipher)
 }
@@ -32,7 +41,7 @@ export function storageAt(
   location: string,
   parsed: Parsed,
   output: Output,
-  options: StorageOptions = {},
+  options: TargetSettings = {},
 ): (world: World) => Target {
   const onEmulation = (host: string): void =>
     output.progress(
@@ -46,5 +55,11 @@ export function storageAt(
       `warning: the bucket ${bucket} keeps versions, so pruning frees space only when a lifecycle rule expires the noncurrent ones`,
     )
   }
-  return prepareTarget(location, { ...settingsOf(parsed), ...options, temporaryAt, onEmulation, onDeleteMarker })
+  return prepareTarget(location, {
+    ...settingsOf(parsed),
+    ...options,
+    temporaryAt,
+    onEmulation,
+    onDeleteMarker,
+  })
 }

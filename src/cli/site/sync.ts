@@ -26,6 +26,8 @@ import { printStatus, STATUS_FILE, type SavedStatus } from './status.ts'
 import { DEFAULT_EVERY } from './defaults.ts'
 
 const STATUS_REFRESH_MS = 10_000
+/** The agent reports a failed visit to the carrier, and tries again at the next. */
+const RETRY_FOR_MS = 30_000
 const MIN_EVERY_MS = 100
 const MAX_EVERY_MS = 7 * 86_400_000
 
@@ -108,7 +110,11 @@ function everyMsOf(text: string): number {
 
 function carrierAt(location: string, parsed: Parsed, output: Output): (world: World) => Target {
   // Bundles are encrypted, and the program that carries them may run as another user.
-  const open = storageAt(location, parsed, output, { maxFileBytes: MAX_BUNDLE_BYTES, fileMode: 0o666 })
+  const open = storageAt(location, parsed, output, {
+    maxFileBytes: MAX_BUNDLE_BYTES,
+    fileMode: 0o666,
+    retryForMs: RETRY_FOR_MS,
+  })
   if (isBucket(location)) return open
   // Creating the directory would put the bundles where an unplugged medium was mounted.
   const requireDirectory = (): void => {
@@ -119,9 +125,9 @@ function carrierAt(location: string, parsed: Parsed, output: Output): (world: Wo
     const target = open(world)
     return {
       ...target,
-      async list(prefix) {
+      async list(prefix, range) {
         requireDirectory()
-        return target.list(prefix)
+        return target.list(prefix, range)
       },
       async put(name, bytes) {
         requireDirectory()

@@ -2,7 +2,7 @@
  * An in-memory backup target shared by callers that can be killed or paused between any two steps. A killed caller's
  * requests never execute; a paused one's execute late or time out.
  */
-import { withDeadlines, type Target } from '../../ops/backup/index.ts'
+import { inRange, withDeadlines, type Target } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
@@ -59,11 +59,14 @@ export class BackupStore {
           return true
         })
       },
-      list: (prefix, { check }) =>
+      list: (prefix, { check }, range) =>
         after(check, () =>
-          Array.from(files)
-            .filter(([name]) => name.startsWith(prefix))
-            .map(([name, { length }]) => ({ name, sizeBytes: length })),
+          inRange(
+            Array.from(files)
+              .filter(([name]) => name.startsWith(prefix))
+              .map(([name, { length }]) => ({ name, sizeBytes: length })),
+            range,
+          ),
         ),
       delete: (name, { check }) => after(check, () => void files.delete(name)),
     })

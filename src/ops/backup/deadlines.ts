@@ -2,10 +2,10 @@
  * Adds a deadline to every call on a backup storage backend (directory or S3), as the interface in `target.ts`
  * requires.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { stopwatch } from './context.ts'
-import { MAX_EFFECT_DELAY_MS, type Stored, type Target } from './target.ts'
+import { MAX_EFFECT_DELAY_MS, type ListRange, type Stored, type Target } from './target.ts'
 
 /** The deadline after which a backend call must not take effect. */
 export type Deadline = {
@@ -21,28 +21,40 @@ export type Deadline = {
 export interface Backend extends Pick<Target, 'removeUnfinished' | 'processes'> {
   get(name: string, deadline: Deadline): Promise<Uint8Array | undefined>
   put(name: string, bytes: Uint8Array, only: 'new' | undefined, deadline: Deadline): Promise<boolean>
-  list(prefix: string, deadline: Deadline): Promise<readonly Stored[]>
+  list(prefix: string, deadline: Deadline, range?: ListRange): Promise<readonly Stored[]>
   delete(name: string, deadline: Deadline): Promise<void>
+  /** Absent if create-if-absent is always atomic. */
+  readonly hasConditionalWrites?: (deadline: Deadline) => Promise<boolean>
 }
 
 /** The timeout for reads, listings and plain puts: a slow link may need this long for a few megabytes. */
 const MAX_TRANSFER_MS = 900_000
 
-export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend): Target {
+/** Once `closed` aborts, all calls reject with `cancelled`, and their requests and timers end. */
+export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend, closed?: AbortSignal): Target {
+  const running = new Set<(reason: Failure) => void>()
+  closed?.addEventListener('abort', () => running.forEach((abort) => abort(CLOSED)), { once: true })
   const within = async <T>(ms: number, action: (deadline: Deadline) => Promise<T>): Promise<T> => {
+    if (closed?.aborted === true) throw new SkeinError(CLOSED)
     const passedMs = stopwatch({ clock })
     const timeout = new AbortController()
     const check = (): void => {
       if (timeout.signal.aborted || passedMs() > ms) throw new SkeinError(TIMED_OUT(ms))
     }
     return new Promise<T>((resolve, reject) => {
-      const timer = clock.setTimer(ms, () => {
+      const abort = (reason: Failure): void => {
+        timer.cancel()
         timeout.abort()
-        reject(new SkeinError(TIMED_OUT(ms)))
-      })
+        reject(new SkeinError(reason))
+      }
+      const timer = clock.setTimer(ms, () => abort(TIMED_OUT(ms)))
+      running.add(abort)
       action({ check, signal: timeout.signal })
         .then(resolve, (error: unknown) => reject(error instanceof SkeinError ? asTargetError(error) : error))
-        .finally(() => timer.cancel())
+        .finally(() => {
+          timer.cancel()
+          running.delete(abort)
+        })
     })
   }
   return {
@@ -53,7 +65,9 @@ export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend)
       within(only === 'new' ? MAX_EFFECT_DELAY_MS : MAX_TRANSFER_MS, (deadline) =>
         backend.put(name, bytes, only, deadline),
       ),
-    list: (prefix) => within(MAX_TRANSFER_MS, (deadline) => backend.list(prefix, deadline)),
+    list: (prefix, range) => within(MAX_TRANSFER_MS, (deadline) => backend.list(prefix, deadline, range)),
+    hasConditionalWrites: () =>
+      within(MAX_TRANSFER_MS, async (deadline) => backend.hasConditionalWrites?.(deadline) ?? true),
     delete: (name) => within(MAX_EFFECT_DELAY_MS, (deadline) => backend.delete(name, deadline)),
   }
 }
@@ -65,6 +79,8 @@ const TARGET_PARTY = 'storage'
 
 const asTargetError = ({ code, message, retryable, hint, details }: SkeinError): SkeinError =>
   new SkeinError({ code, message, retryable, hint, details: { ...details, party: TARGET_PARTY } })
+
+const CLOSED: Failure = failure('cancelled', 'the backup target is closed', { party: TARGET_PARTY })
 
 const TIMED_OUT = (ms: number): ConstructorParameters<typeof SkeinError>[0] => ({
   ...failure('timed-out', `the backup target did not complete a request within ${ms / 1_000} seconds`, {

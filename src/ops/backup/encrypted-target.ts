@@ -103,8 +103,8 @@ function encrypted(target: Target, cipher: Cipher): Target {
       const bytes = await target.get(name)
       return bytes && decode(name, bytes)
     },
-    list: async (prefix) =>
-      (await target.list(prefix)).map(({ name, sizeBytes }) => ({
+    list: async (prefix, range) =>
+      (await target.list(prefix, range)).map(({ name, sizeBytes }) => ({
         name,
         sizeBytes: isContentName(name) ? cipher.plaintextBytes(sizeBytes) : sizeBytes,
       })),

@@ -3,11 +3,13 @@ import { concatBytes, EMPTY, failure, SkeinError, text, utf8, latin1 } from '../
 import { percentDecoded, percentEncoded } from '../../objects/s3/index.ts'
 import { xmlOf } from '../../objects/s3/xml.ts'
 import type { S3Response } from './s3-errors.ts'
-import type { S3Bucket, S3Request } from './s3-backend.ts'
+import type { S3Bucket, S3Request } from './s3-requests.ts'
 
 export type Quirks = {
   /** What the server does with `If-None-Match: *`. */
   readonly conditions?: 'known' | 'ignored' | 'refused'
+  /** The only host that the server accepts, which names the bucket. Without it, the server ignores the host. */
+  readonly virtualHost?: string
   readonly pageSize?: number
   /** A fault hook: if it returns a response, the request is not processed. */
   readonly before?: (request: S3Request, count: number) => S3Response | undefined
@@ -48,10 +50,14 @@ export class MemoryS3 {
   }
 
   #answer({ method, path, fields, body }: S3Request): S3Response {
-    const { conditions = 'known' } = this.quirks
+    const { conditions = 'known', virtualHost } = this.quirks
     const [location = '', query] = path.split('?')
+    const isVirtual = virtualHost !== undefined && fields.get('host') === virtualHost
+    if (virtualHost !== undefined && !isVirtual) return errorOf(403, 'AccessDenied')
+    if (query !== undefined && isVirtual !== (location === '/'))
+      return isVirtual ? errorOf(404, 'NoSuchKey') : { status: 200, body: xmlOf('ListAllMyBucketsResult', []) }
     if (query !== undefined) return this.#list(new URLSearchParams(query))
-    const name = text(percentDecoded(location)).replace(/^\/[^/]*\//, '')
+    const name = text(percentDecoded(location)).replace(isVirtual ? /^\// : /^\/[^/]*\//, '')
     if (method === 'GET') {
       const found = this.files.get(name)
       return found === undefined ? errorOf(404, 'NoSuchKey') : { status: 200, body: found.slice(), fields: WITH_ETAG }
@@ -68,11 +74,11 @@ export class MemoryS3 {
   }
 
   #list(query: URLSearchParams): S3Response {
-    const after = query.get('continuation-token') ?? ''
+    const after = query.get('continuation-token') ?? query.get('start-after') ?? ''
     const names = Array.from(this.files.keys())
       .filter((name) => name.startsWith(query.get('prefix') ?? '') && name > after)
       .toSorted((a, b) => (a < b ? -1 : 1))
-    const page = names.slice(0, this.quirks.pageSize ?? 1_000)
+    const page = names.slice(0, Math.min(this.quirks.pageSize ?? 1_000, Number(query.get('max-keys') ?? 1_000)))
     const isEncoded = query.get('encoding-type') === 'url'
     const written = (name: string): string =>
       isEncoded ? percentEncoded(utf8(name)).replaceAll('%20', '+') : latin1(utf8(name))

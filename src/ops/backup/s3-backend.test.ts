@@ -7,7 +7,7 @@ import { createSimulation, type Simulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { openBucket, withDeadlines, type Target } from './index.ts'
 import { errorOf, type Quirks, MemoryS3 } from './memory-s3.testkit.ts'
-import type { S3Request } from './s3-backend.ts'
+import type { S3Request } from './s3-requests.ts'
 
 type Stage = {
   readonly simulation: Simulation

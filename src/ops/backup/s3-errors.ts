@@ -82,6 +82,8 @@ const REPLACE_KEY = 'The key is wrong, revoked or expired. See which key is used
 /** Whether an error of `errorFor` is about the access key itself, and not about a permission that it lacks. */
 export const isInvalidKey = ({ hint }: SkeinError): boolean => hint === REPLACE_KEY
 
+export const isTokenExpired = (response: S3Response): boolean => BAD_CREDENTIALS.has(parseError(response).code)
+
 /** Whether the server refuses the access key, or its permissions. */
 export const refusesKey = (response: S3Response): boolean =>
   response.status === 401 ||
@@ -132,7 +134,7 @@ export function errorFor(
   }
   const isMisdirected = region !== '' && (status < 400 || code === 'AuthorizationHeaderMalformed')
   const hint = isMisdirected
-    ? `The bucket is in another region: give --region ${region}.`
+    ? `The bucket is in another region: give --region ${region}, or the option \`region\`.`
     : 'Check the bucket, the region and the address.'
   return withHint('invalid-request', `${bucketText} refuses the request`, hint)
 }

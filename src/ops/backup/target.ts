@@ -12,8 +12,8 @@ export interface Target {
    * false if the name exists, and exactly one of several concurrent calls succeeds.
    */
   put(name: string, bytes: Uint8Array, only?: 'new'): Promise<boolean>
-  /** Lists all names under a prefix, in any order. */
-  list(prefix: string): Promise<readonly Stored[]>
+  /** Lists the names under a prefix that ends with a slash: in lexicographic order with a `range`, else in any. */
+  list(prefix: string, range?: ListRange): Promise<readonly Stored[]>
   /** Deletes a stored file. It is not an error if there is none of that name. */
   delete(name: string): Promise<void>
   /**
@@ -22,6 +22,8 @@ export interface Target {
    */
   readonly removeUnfinished?: (isOwn: (name: string) => boolean, directories?: readonly string[]) => Promise<void>
   readonly processes?: Processes
+  /** Whether the storage itself has an atomic create-if-absent. It finds out with a file that it then deletes. */
+  readonly hasConditionalWrites?: () => Promise<boolean>
   /** Names a piece by its content, in 64 hex digits. The default is its SHA-256. */
   readonly pieceId?: (bytes: Uint8Array) => string
 }
@@ -36,4 +38,18 @@ export interface Processes {
 
 export const MAX_EFFECT_DELAY_MS = 60_000
 
+/** For how long commands outlast a storage service that is overloaded or restarting. */
+export const RETRY_FOR_MS = 120_000
+
 export type Stored = { readonly name: string; readonly sizeBytes: number }
+
+/** The first `limit` names that sort after the whole name `after`. */
+export type ListRange = { readonly after?: string | undefined; readonly limit?: number | undefined }
+
+/** Applies a range to a complete listing. */
+export function inRange(files: readonly Stored[], range: ListRange | undefined): readonly Stored[] {
+  if (range === undefined) return files
+  const { after = '', limit } = range
+  const later = files.filter(({ name }) => name > after)
+  return later.toSorted((a, b) => (a.name < b.name ? -1 : 1)).slice(0, limit)
+}

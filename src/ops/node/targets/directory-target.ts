@@ -12,6 +12,8 @@ import { processesAt } from './local-processes.ts'
 /** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
 const UNFINISHED = /\.[0-9a-f]{16}\.new$/
 const MANIFEST_DIRECTORY = 'moments'
+/** Has the manifests of a continuous backup. */
+const IMAGE_DIRECTORY = 'images'
 
 export type StorageOptions = {
   /** Reading a larger file fails with `request-too-large`, whatever size its listing claimed. */
@@ -50,9 +52,10 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
         else registered.remove()
       }
     },
-    async list(prefix) {
+    async list(prefix, _deadline, { after, limit = Number.POSITIVE_INFINITY } = {}) {
       const found: Stored[] = []
-      for await (const name of namesBelow(root, prefix.replace(/\/$/, ''))) {
+      for await (const name of namesBelow(root, prefix.replace(/\/$/, ''), after)) {
+        if (found.length >= limit) break
         // Skip a file that a concurrent backup or prune has deleted since the directory was read.
         const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
         if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
@@ -69,7 +72,8 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
       limit.check()
       await rm(pathOf(name), { force: true })
       // A prune deletes the snapshot's content next, so its manifest must not return after a power loss.
-      if (dirname(name) === MANIFEST_DIRECTORY) await syncDirectory(pathOf(MANIFEST_DIRECTORY)).catch(unlessMissing)
+      if ([MANIFEST_DIRECTORY, IMAGE_DIRECTORY].includes(dirname(name)))
+        await syncDirectory(pathOf(dirname(name))).catch(unlessMissing)
     },
   }
 }
@@ -131,9 +135,10 @@ async function claim(unfinished: string, path: string, hardLink: typeof link): P
 }
 
 /**
- * Matches the two-hex-digit subdirectories that Skein creates. Others, such as `lost+found`, may be unreadable or huge.
+ * Matches the subdirectories that Skein creates: two hex digits, or a number. Others,
+ * such as `lost+found`, may be unreadable or huge.
  */
-const SUBDIRECTORY = /^[0-9a-f]{2}$/
+const SUBDIRECTORY = /^(?:[0-9a-f]{2}|\d+)$/
 
 /**
  * Backups and prunes rely on the listed files of a killed command, which may not have reached its directory fsync.
@@ -148,11 +153,17 @@ async function syncListed(root: string, files: readonly Stored[]): Promise<void>
   }
 }
 
-async function* namesBelow(root: string, name: string): AsyncGenerator<string> {
+/** Yields names in lexicographic order, and reads no directory whose names all precede `after`. */
+async function* namesBelow(root: string, directory: string, after = ''): AsyncGenerator<string> {
   const entries: readonly Dirent[] =
-    (await readdir(join(root, name), { withFileTypes: true }).catch(unlessMissing)) ?? []
-  for (const entry of entries) {
-    if (!entry.isDirectory()) yield `${name}/${entry.name}`
-    else if (SUBDIRECTORY.test(entry.name)) yield* namesBelow(root, `${name}/${entry.name}`)
+    (await readdir(join(root, directory), { withFileTypes: true }).catch(unlessMissing)) ?? []
+  const start = directory === '' ? '' : `${directory}/`
+  const names = entries
+    .filter((entry) => !entry.isDirectory() || SUBDIRECTORY.test(entry.name))
+    .map((entry) => `${start}${entry.name}${entry.isDirectory() ? '/' : ''}`)
+  for (const name of names.toSorted()) {
+    if (!name.endsWith('/')) {
+      if (name > after) yield name
+    } else if (name > after || after.startsWith(name)) yield* namesBelow(root, name.slice(0, -1), after)
   }
 }

@@ -6,7 +6,10 @@ import { commandLine } from '../index.ts'
 const KEY_BYTES = 32
 const BASE64 = /^[\w+/-]{43}=?$/
 
-/** Accepts hex or base64, in any text encoding and with any white space, or the raw bytes. Rejects a passphrase. */
+/**
+ * Accepts hex or base64, in any text encoding and with any white space, or the raw bytes. Rejects a passphrase, with an
+ * error that names `path`, which may also be an option.
+ */
 export function parseKeyFile(path: string, bytes: Uint8Array): Uint8Array {
   const hex = hexKeyOfFile(bytes)
   if (hex !== undefined) return Buffer.from(hex)

@@ -8,9 +8,15 @@ const IDLE_TIMEOUT_MS = 60_000
 
 const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(?:GET|VERIFY)|CERT_UNTRUSTED/
 
-function connectionError({ host }: URL, { code = '', message }: NodeJS.ErrnoException): SkeinError {
+const RESETS: ReadonlySet<string> = new Set(['ECONNRESET', 'EPIPE', 'ECONNABORTED'])
+
+function connectionError(host: string, { code = '', message }: NodeJS.ErrnoException): SkeinError {
   // Connecting to several addresses fails with an AggregateError, which has a code but no message.
-  const reason = failure('unreachable', `the S3 endpoint ${host} does not answer: ${message.trim() || code}`)
+  const reason = failure(
+    'unreachable',
+    `the S3 endpoint ${host} does not answer: ${message.trim() || code}`,
+    RESETS.has(code) ? { isReset: true } : {},
+  )
   if (UNTRUSTED.test(code) || code.includes('CERT')) {
     const hint = UNTRUSTED.test(code)
       ? 'If it has a private CA, name that CA’s certificate in AWS_CA_BUNDLE.'
@@ -24,7 +30,7 @@ function connectionError({ host }: URL, { code = '', message }: NodeJS.ErrnoExce
   const hint =
     code === 'EPROTO'
       ? 'It may not use TLS: try http:// in its URL.'
-      : 'Check that it runs, and its URL in --endpoint-url, AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL.'
+      : 'Check that it runs, and its URL in --endpoint-url, AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, or the option `endpoint`.'
   return new SkeinError({ ...reason, hint })
 }
 
@@ -36,9 +42,10 @@ export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number 
     : new PlainAgent({ keepAlive: true })
   return ({ method, path, fields, body }, signal) =>
     new Promise<S3Response>((resolve, reject) => {
-      const fail = (error: Error): void => reject(connectionError(url, error))
+      const host = fields.get('host') ?? url.host
+      const fail = (error: Error): void => reject(connectionError(host, error))
       const options = { method, path, headers: Object.fromEntries(fields), agent, timeout: IDLE_TIMEOUT_MS, signal }
-      const request = sendRequest(url, options, (response) => {
+      const request = sendRequest(`${url.protocol}//${host}`, options, (response) => {
         const chunks: Buffer[] = []
         let sizeBytes = 0
         response.on('data', (chunk: Buffer) => {

@@ -1,8 +1,8 @@
-/** Resolves the endpoint, region and credentials of an S3 target, from its settings and AWS's environment variables. */
-import type { Signer } from '../../../objects/s3/index.ts'
+/** Resolves the endpoint and region of an S3 target, from its settings and AWS's environment variables. */
 import { refuse } from '../../../platform/base/index.ts'
 import { readPemFile, variable } from '../../../platform/world/node/index.ts'
-import { accessKeyOf, headerText } from './aws-credentials.ts'
+import { fitsInHost } from '../../backup/index.ts'
+import { headerText } from './aws-credentials.ts'
 import { OPTION_NAMES, type TargetSettings } from './settings.ts'
 
 const usage = (message: string): never => refuse('usage', message)
@@ -11,7 +11,7 @@ export type S3Settings = {
   readonly url: URL
   readonly bucket: string
   readonly prefix: string
-  readonly signer: Signer
+  readonly region: string
   /** A CA bundle that replaces the default trust store. */
   readonly ca: string | undefined
 }
@@ -38,17 +38,22 @@ export function s3SettingsOf(location: string, settings: TargetSettings): S3Sett
       `the bucket’s endpoint is unknown. Give ${names.endpoint.replace(/^--.*/, '$& URL')} or AWS_ENDPOINT_URL, or for AWS ${names.region} or AWS_REGION`,
     )
   const bundle = variable('AWS_CA_BUNDLE', variables)
+  const url = urlOf(
+    address ?? `https://s3.${region}.amazonaws.com${region?.startsWith('cn-') === true ? '.cn' : ''}`,
+    address === undefined ? regionSource : addressSource,
+  )
+  const { addressing, credentials } = settings
+  if (![undefined, 'path', 'virtual'].includes(addressing))
+    usage(`${names.addressing} takes path or virtual, not ${JSON.stringify(addressing)}`)
+  if (addressing === 'virtual' && !fitsInHost(bucket, url.host))
+    usage(`${names.addressing} cannot be virtual, because ${bucket}.${url.hostname} is not a host name`)
+  if (credentials !== undefined && typeof credentials !== 'function')
+    usage('the option `credentials` must be a function, such as async () => ({ accessKeyId, secretAccessKey })')
   return {
-    url: urlOf(
-      address ?? `https://s3.${region}.amazonaws.com${region?.startsWith('cn-') === true ? '.cn' : ''}`,
-      address === undefined ? regionSource : addressSource,
-    ),
+    url,
     bucket,
     prefix: prefix === '' ? '' : `${prefix}/`,
-    signer: {
-      ...accessKeyOf(settings.credentialsFile, variables, names.credentialsAdvice),
-      region: region ?? 'us-east-1',
-    },
+    region: region ?? 'us-east-1',
     ca: bundle === undefined ? undefined : readPemFile('ca', bundle, 'AWS_CA_BUNDLE'),
   }
 }

@@ -1,5 +1,7 @@
 /** The settings of a backup target, and how the errors about them name them. */
+import type { SkeinError } from '../../../platform/base/index.ts'
 import type { Variables } from '../../../platform/world/node/index.ts'
+import type { Addressing, CredentialsProvider } from '../../backup/index.ts'
 import type { StorageOptions } from './directory-target.ts'
 
 /** All are optional. A directory ignores those of S3. */
@@ -8,12 +10,24 @@ export type TargetSettings = StorageOptions & {
   readonly endpoint?: string | undefined
   /** Default: `AWS_REGION` or `AWS_DEFAULT_REGION`, else us-east-1 for endpoints other than AWS. */
   readonly region?: string | undefined
+  /** Where requests name the bucket: in the path, or in the host. Default: the path, unless only the host works. */
+  readonly addressing?: Addressing | undefined
+  /** Default: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, else AWS's credentials file. */
+  readonly credentials?: CredentialsProvider | undefined
+  /** `native` sends `If-None-Match` without a probe. Default: `emulate`, which falls back to a slow emulation. */
+  readonly createIfAbsent?: 'emulate' | 'native' | undefined
+  /** For how long a request is retried after its first failure. Default: two minutes. */
+  readonly retryForMs?: number | undefined
+  /** Closes the target: its calls reject with `cancelled`, and its requests are aborted. */
+  readonly signal?: AbortSignal | undefined
   /** A file like `~/.aws/credentials`, from `--access-key-file`. */
   readonly credentialsFile?: string | undefined
   /** Default: `process.env`. */
   readonly variables?: Variables
   /** Default: the names of the library's options. */
   readonly names?: SettingNames
+  /** Called once for each request that keeps failing, and is still retried. */
+  readonly onRetry?: (error: SkeinError) => void
   /** Called once if create-if-absent is emulated, with the endpoint's host. */
   readonly onEmulation?: (host: string) => void
   /** Called when a delete only added a delete marker, because the bucket is versioned. */
@@ -24,6 +38,7 @@ export type TargetSettings = StorageOptions & {
 export type SettingNames = {
   readonly endpoint: string
   readonly region: string
+  readonly addressing: string
   /** Completes "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or …". */
   readonly credentialsAdvice: string
 }
@@ -31,5 +46,6 @@ export type SettingNames = {
 export const OPTION_NAMES: SettingNames = {
   endpoint: 'the option `endpoint`',
   region: 'the option `region`',
+  addressing: 'the option `addressing`',
   credentialsAdvice: 'pass the option `credentials`',
 }
