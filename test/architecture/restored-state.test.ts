@@ -30,6 +30,7 @@ const METADATA: Readonly<Record<RecordKind, string>> = {
   time: 'the new leader keeps its own time',
   uptime: 'the waiting periods of maintenance start again',
   timer: 'the waiting periods of maintenance start again',
+  compactionReason: 'it describes a limit of the old servers',
   alarm: OF_OLD_SERVERS,
   member: OF_OLD_SERVERS,
   memberRemoved: OF_OLD_SERVERS,

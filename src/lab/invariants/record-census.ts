@@ -67,6 +67,7 @@ const REPLICA: Table<typeof kindOfRecord> = {
   time: SMALL,
   uptime: SMALL,
   timer: { maxBytes: 65_536 },
+  compactionReason: SMALL,
   alarm: ownedBy('server', 2),
   member: ownedBy('server'),
   memberRemoved: ownedBy('server'),

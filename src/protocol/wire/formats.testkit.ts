@@ -44,6 +44,7 @@ import {
   decodeLeaseExpiry,
   encodeLeaseCheckpoints,
   encodeLeaseExpiry,
+  PARTIAL_EXPIRY,
 } from './lease-command.ts'
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
 import { decodeMemberChange, decodeMemberRecord, encodeMemberChange, encodeMemberRecord } from './member-change.ts'
@@ -454,6 +455,9 @@ export const SAMPLES: readonly Sample[] = [
   }),
   ...samplesOf('old responses', DROP_RESPONSES.encode, DROP_RESPONSES.decode, {
     one: { beforeRevision: 7, sessions: [Uint8Array.of(1, 2)] },
+  }),
+  ...samplesOf('partial expiry', PARTIAL_EXPIRY.encode, PARTIAL_EXPIRY.decode, {
+    one: { term: term(3), id: 7n, maxKeys: 400 },
   }),
   ...samplesOf('index command', INDEX_COMMAND.encode, INDEX_COMMAND.decode, INDEX_COMMANDS),
   ...samplesOf('index compare', INDEX_COMPARE.encode, INDEX_COMPARE.decode, INDEX_COMPARES),

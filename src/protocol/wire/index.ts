@@ -67,6 +67,7 @@ export {
   pinnedRevision,
 } from './history-pins.ts'
 export * from './key-history-service.ts'
+export { AUTO_COMPACTION, COMPACTION_REASONS, type CompactionReason } from './compaction-command.ts'
 export * from './store-service.ts'
 export * from './erasure.ts'
 export * from './log-tails.ts'
@@ -76,12 +77,13 @@ export type { ClientSession, Command, CommandKind, CommandUser } from './command
 export { TIMER_RECORD, UPTIME_COMMAND, type UptimeCommand } from './uptime-command.ts'
 export type { ClockNote } from './clock-command.ts'
 export { decodeClockNote, encodeClockNote } from './clock-command.ts'
-export type { LeaseCheckpoint, LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
+export type { LeaseCheckpoint, LeaseCheckpoints, LeaseExpiry, PartialExpiry } from './lease-command.ts'
 export {
   decodeLeaseCheckpoints,
   decodeLeaseExpiry,
   encodeLeaseCheckpoints,
   encodeLeaseExpiry,
+  PARTIAL_EXPIRY,
 } from './lease-command.ts'
 export {
   COMMAND_LEVELS,

@@ -6,9 +6,14 @@
  * full TTL). The format is persisted and frozen.
  */
 import type { Result, Term } from '../../platform/base/index.ts'
-import { count, format, i64, list, record, term } from './codec.ts'
+import { count, format, i64, list, record, term, type Format } from './codec.ts'
 
 export type LeaseExpiry = { readonly term: Term; readonly ids: readonly bigint[] }
+/**
+ * An expiry that deletes at most `maxKeys` keys, for a nearly full disk. The lease stays until its last key has gone.
+ * It names one lease, so that it is one write: a replay after a crash would delete further keys of a finished one.
+ */
+export type PartialExpiry = { readonly term: Term; readonly id: bigint; readonly maxKeys: number }
 export type LeaseCheckpoint = { readonly id: bigint; readonly remaining: number }
 export type LeaseCheckpoints = { readonly term: Term; readonly checkpoints: readonly LeaseCheckpoint[] }
 
@@ -17,6 +22,12 @@ const CHECKPOINTS = format(
   'a checkpoint of leases',
   undefined,
   record<LeaseCheckpoints>({ term, checkpoints: list(record<LeaseCheckpoint>({ id: i64, remaining: count })) }),
+)
+
+export const PARTIAL_EXPIRY: Format<PartialExpiry> = format(
+  'a partial expiry of a lease',
+  1,
+  record<PartialExpiry>({ term, id: i64, maxKeys: count }),
 )
 
 export const encodeLeaseExpiry = (expiry: LeaseExpiry): Uint8Array => EXPIRY.encode(expiry)

@@ -21,6 +21,7 @@ export { encodePosition, kindOfRecord, positionKey, readTime } from './metadata-
 export { openCatalogue } from './spaces/catalogue.ts'
 export { type SplitStep, MAX_PIPELINED_ENTRIES, nextSplitSteps } from './spaces/split-steps.ts'
 export { holdsOldVersions, loadSplits } from './spaces/splits.ts'
+export { readCompactionReason } from './maintenance/compaction-reason.ts'
 export { countSessions, findOldResponses, MAX_SESSIONS } from './proposals/sessions.ts'
 export {
   findFinishedQueues,

@@ -32,6 +32,7 @@ const KIND = {
   uptime: 9,
   timer: 10,
   alarm: 16,
+  compactionReason: 17,
   member: 32,
   memberRemoved: 33,
   voters: 34,

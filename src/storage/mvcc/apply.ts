@@ -12,7 +12,14 @@ import type {
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
 import { LEASE_GRANT_RESPONSE } from '../../protocol/etcd/index.ts'
-import type { ClockNote, FollowEntry, IndexCommand, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
+import type {
+  ClockNote,
+  FollowEntry,
+  IndexCommand,
+  LeaseCheckpoints,
+  LeaseExpiry,
+  PartialExpiry,
+} from '../../protocol/wire/index.ts'
 import { describePin, leaseName } from '../../protocol/wire/index.ts'
 import { readCompaction, writeCompaction, type CompactionState } from './compaction.ts'
 import { applyMirroredRevision } from './etcd-mirror.ts'
@@ -62,13 +69,18 @@ export type MvccOperation =
       /** Whether the leader has proposed it by itself, so that it has no user. */
       readonly isAutomatic?: boolean
     }
-  | { readonly type: 'compact'; readonly request: CompactionRequest; readonly isAutomatic?: boolean }
+  | {
+      readonly type: 'compact'
+      readonly request: CompactionRequest
+      readonly isAutomatic?: boolean
+      readonly reason?: string | undefined
+    }
   | { readonly type: 'dropQueue'; readonly request: { readonly name: Uint8Array } }
   | { readonly type: 'index'; readonly request: IndexCommand }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
   | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
   /** Revokes expired leases. The caller must have checked that the entry's term is that of the proposing leader. */
-  | { readonly type: 'leaseExpiry'; readonly request: LeaseExpiry }
+  | { readonly type: 'leaseExpiry'; readonly request: LeaseExpiry | PartialExpiry }
   | { readonly type: 'leaseCheckpoints'; readonly request: LeaseCheckpoints }
   /** Records which revision is current at `timeMs`, the cluster time (0 if not yet known). */
   | { readonly type: 'clock'; readonly request: ClockNote; readonly timeMs: number }
@@ -298,19 +310,25 @@ function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Re
   return ok({ body: LEASE_GRANT_RESPONSE.encode({ id, ttl: granted.value.ttl, error: '' }), revision: state.revision })
 }
 
-/** Deletes the keys of a lease and then the lease itself. */
-function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
+/** Deletes the keys of a lease and then the lease itself. If it has more than `keyLimit`, it stays with the rest. */
+function* revoke(
+  state: StoreState,
+  id: bigint,
+  keyLimit: number = Number.POSITIVE_INFINITY,
+): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
   if (!leases.has(id)) return err(failure('lease-not-found', `there is no lease ${id}`, { etcd: 'ErrLeaseNotFound' }))
   const write = begin(state)
   let last: Uint8Array | undefined
   const claims: Uint8Array[] = []
   const worked: IndexedQueue[] = []
-  for (;;) {
+  let keysLeft = keyLimit
+  while (keysLeft > 0) {
     const keys: Uint8Array[] = []
-    const maxKeys = Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS))
+    const maxKeys = Math.min(keysLeft, Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS)))
     const mayBeMore = leases.visitKeys(id, last, maxKeys, (key) => keys.push(key))
     const deleted = write.deleteKeys(keys)
+    keysLeft -= deleted
     for (const key of keys.slice(0, deleted)) {
       if (queues.claimedBy(key).length > 0) claims.push(key)
       const queue = queues.workedBy(key, id)
@@ -329,19 +347,26 @@ function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
     while (unpackBatchesOf({ write, queues, queue }, leaseName(id)) > 0)
       if (sliceOf(state).left <= 0) yield* write.pause()
   finish(state, write)
+  if (keysLeft === 0 && hasKeys(leases, id)) return ok({ body: EMPTY, revision: state.revision })
   // A key that stays attached would never expire.
-  if (labChecksEnabled())
-    leases.visitKeys(id, undefined, 1, () => invariant(false, 'revoked-lease-has-no-keys', `${id}`))
+  if (labChecksEnabled()) invariant(!hasKeys(leases, id), 'revoked-lease-has-no-keys', `${id}`)
   leases.remove(id, sliceOf(state).writer)
   state.options.onLease?.({ type: 'revoked', id })
   return ok({ body: EMPTY, revision: state.revision })
 }
 
-function* expire(state: StoreState, { ids }: LeaseExpiry): Work<Result<ApplyResponse>> {
+function hasKeys(leases: StoredLeases, id: bigint): boolean {
+  let isFound = false
+  leases.visitKeys(id, undefined, 1, () => (isFound = true))
+  return isFound
+}
+
+function* expire(state: StoreState, expiry: LeaseExpiry | PartialExpiry): Work<Result<ApplyResponse>> {
+  const { ids, maxKeys } = 'ids' in expiry ? { ids: expiry.ids, maxKeys: undefined } : { ...expiry, ids: [expiry.id] }
   for (const id of ids) {
     if (sliceOf(state).left <= 0) yield
     // A missing lease is not an error: it was revoked meanwhile, or this expiry is being replayed.
-    yield* revoke(state, id)
+    yield* revoke(state, id, maxKeys)
   }
   return ok({ body: EMPTY, revision: state.revision })
 }

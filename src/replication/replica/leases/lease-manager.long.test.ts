@@ -110,7 +110,7 @@ const secondsOf = (answers: readonly Result<LeaseTimes | undefined>[]): unknown 
 /** Returns the leases that the first proposal ends. */
 function expiring(proposals: readonly Proposal[]): readonly bigint[] {
   const operation = proposals[0]?.operation
-  assert.ok(operation?.type === 'leaseExpiry')
+  assert.ok(operation?.type === 'leaseExpiry' && 'ids' in operation.request)
   return operation.request.ids
 }
 

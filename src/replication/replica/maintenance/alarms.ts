@@ -21,9 +21,9 @@ export interface Alarms {
   apply(request: AlarmRequest, writer: EngineWriter): Uint8Array
   /**
    * Says why the present alarms forbid an operation, with the failure quota-exceeded or data-corrupt. Returns undefined
-   * if none does.
+   * if none does. NOSPACE spares an operation that `isExempt`.
    */
-  refusal(operation: Operation): Failure | undefined
+  refusal(operation: Operation, isExempt?: boolean): Failure | undefined
 }
 
 /** Loads the alarms from the engine. A record has the type (u8) and the member (u64) in its key, and an empty value. */
@@ -56,7 +56,7 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
           return ALARM_RESPONSE.encode({ alarms: [] })
       }
     },
-    refusal(operation) {
+    refusal(operation, isExempt = false) {
       if (alarms.length === 0 || isAlwaysAllowed(operation)) return undefined
       const [corrupt] = ofType(ALARM_TYPE.corrupt)
       if (corrupt !== undefined) {
@@ -64,7 +64,7 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
         return failure('data-corrupt', `member ${member} was found to differ from the others: writes are refused`)
       }
       const [full] = ofType(ALARM_TYPE.nospace)
-      if (full === undefined || !grows(operation)) return undefined
+      if (full === undefined || isExempt || !grows(operation)) return undefined
       const member = full.memberId.toString(16)
       return failure(
         'quota-exceeded',
