@@ -101,8 +101,9 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'ops/scale': ['client', ...PROTOCOL],
   'ops/follow': ['client', ...PROTOCOL],
   'ops/sites': ['client', 'ops/backup', 'replication/crdt', ...PROTOCOL],
-  // Only `cli` imports these. They are separate modules so that a command loads only what it uses.
   'ops/node': [],
+  'ops/node/targets': [NODE_WORLD, 'ops/node', 'ops/backup', 'objects/s3'],
+  // Only `cli` imports these. They are separate modules so that a command loads only what it uses.
   'ops/node/supervisor': [...ON_NODE, 'ops/health'],
   'ops/node/doctor': [...ON_NODE, 'ops/health'],
   'ops/node/scale': ['ops/node', 'ops/scale'],
@@ -114,6 +115,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'ops/backup',
     'ops/restore',
     'ops/node/backup-files',
+    'ops/node/targets',
     'ops/node/supervisor',
     'cluster/member',
     'replication/replica',
