@@ -151,6 +151,11 @@ const FEATURES = {
   sweeps: 46,
   /** Secondary indexes, and compares of a range's count: `index` and `doCounted`. No call raises the cluster to this level. */
   indexes: 47,
+  /**
+   * Writes that NOSPACE spares, `partialExpiry`, and the reason of a compaction. No call raises the cluster to this
+   * level.
+   */
+  fullStores: 49,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

@@ -35,6 +35,7 @@ const VERSION = 1
 const WITH_SESSION = 1
 const WITH_USER = 2
 const WITH_TIME = 4
+const IS_EXEMPT = 8
 const HEADER_BYTES = 37
 const TIME_BYTES = 8
 
@@ -73,6 +74,7 @@ const KIND = {
   index: 21,
   /** A `doPacked` whose compares may count a range. Older commands must skip that field. */
   doCounted: 22,
+  partialExpiry: 24,
   member: 32,
   space: 33,
   bounds: 34,
@@ -103,7 +105,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
 
 const DATED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind | undefined>([
   ...TIMED,
-  ...(['put', 'deleteRange', 'txn', 'leaseRevoke', 'leaseExpiry', 'crossShard', 'dropQueue'] as const),
+  ...(['put', 'deleteRange', 'txn', 'leaseRevoke', 'leaseExpiry', 'partialExpiry', 'crossShard', 'dropQueue'] as const),
 ])
 
 /** The cluster feature level (platform/base/feature-levels.ts) required to propose each kind. Unlisted kinds need none. */
@@ -123,6 +125,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   dropResponses: LEVELS.sweeps,
   index: LEVELS.indexes,
   doCounted: LEVELS.indexes,
+  partialExpiry: LEVELS.fullStores,
   bounds: LEVELS.sharding,
   cut: LEVELS.shardSplits,
   follow: LEVELS.follow,
@@ -149,6 +152,8 @@ export type Command = {
   readonly completedBelow: number
   readonly session: ClientSession | undefined
   readonly user?: CommandUser | undefined
+  /** Whether it runs despite a NOSPACE alarm. Needs the feature `fullStores`. */
+  readonly isExempt?: boolean | undefined
   /**
    * Cluster time (Unix milliseconds) at which the leader appended a command of a `TIMED` kind. 0 until the
    * leader sets it, or if the leader has no cluster time.
@@ -178,7 +183,7 @@ export function encodeCommand(command: Command): Uint8Array {
   putU8(writer, KIND[command.kind])
   putU16(writer, command.space)
   const flags = (session === undefined ? 0 : WITH_SESSION) + (user === undefined ? 0 : WITH_USER)
-  putU8(writer, flags + (isTimed ? WITH_TIME : 0))
+  putU8(writer, flags + (isTimed ? WITH_TIME : 0) + (command.isExempt === true ? IS_EXEMPT : 0))
   putU64(writer, command.server)
   putU64(writer, command.incarnation)
   putCount(writer, command.sequence)
@@ -248,7 +253,7 @@ export function decodeCommand(bytes: Uint8Array): Result<Command> {
   const space = getU16(reader) as SpaceId
   const flags = getU8(reader)
   const isTimed = TIMED.has(kind)
-  if (flags > WITH_SESSION + WITH_USER + WITH_TIME || ((flags & WITH_TIME) !== 0) !== isTimed)
+  if (flags > WITH_SESSION + WITH_USER + WITH_TIME + IS_EXEMPT || ((flags & WITH_TIME) !== 0) !== isTimed)
     fault(reader, `flags ${flags}`)
   const server = getMember(reader)
   const incarnation = getU64(reader)
@@ -269,6 +274,7 @@ export function decodeCommand(bytes: Uint8Array): Result<Command> {
     session,
     user,
     ...(isTimed && { timeMs }),
+    ...((flags & IS_EXEMPT) !== 0 && { isExempt: true }),
     body,
   })
 }

@@ -7,14 +7,7 @@ import type { EngineWriter } from '../../../storage/engine/index.ts'
 import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
 import { stepAfterDeniedTake } from '../../../storage/mvcc/index.ts'
 import { decodeConfigEntry, type Config, type Entry } from '../../../raft/index.ts'
-import type {
-  Command,
-  CommandUser,
-  FollowRecord,
-  ShardBounds,
-  ShardSplits,
-  RestoreRecord,
-} from '../../../protocol/wire/index.ts'
+import type { Command, FollowRecord, ShardBounds, ShardSplits, RestoreRecord } from '../../../protocol/wire/index.ts'
 import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { authorizeWrite } from '../auth/authorization.ts'
@@ -37,6 +30,7 @@ import type { WriteHolds } from '../spaces/write-holds.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import type { Answer, DecodedBody, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
+import { writeCompactionReason } from '../maintenance/compaction-reason.ts'
 import type { UptimeRecords } from '../maintenance/uptime-records.ts'
 
 /** The replicated state that is read from the engine at startup, and replaced as a whole by a snapshot install. */
@@ -222,8 +216,8 @@ function applyRequest(state: AppliedState, command: Command, entry: Entry, slice
     return ok({ body: EMPTY, revision: state.store.revision })
   const result =
     'timeMs' in operation.value
-      ? applyTimed(state, operation.value, command.user, slice)
-      : applyOperation(state, operation.value, command.user, slice)
+      ? applyTimed(state, operation.value, command, slice)
+      : applyOperation(state, operation.value, command, slice)
   if (result !== undefined && (operation.value.type === 'txn' || operation.value.type === 'do')) state.transactions++
   return result
 }
@@ -235,13 +229,18 @@ function applyRequest(state: AppliedState, command: Command, entry: Entry, slice
 function applyTimed(
   state: AppliedState,
   operation: Extract<Operation, { type: 'do' | 'clock' | 'follow' }>,
-  user: CommandUser | undefined,
+  sender: Pick<Command, 'user' | 'isExempt'>,
   slice: Slice,
 ): Result<Answer> | undefined {
   const { bookkeeping, time, world } = state
   const beforeMs = bookkeeping.timeMs
   const timeMs = Math.max(beforeMs, operation.timeMs)
-  const result = applyOperation(state, timeMs === operation.timeMs ? operation : { ...operation, timeMs }, user, slice)
+  const result = applyOperation(
+    state,
+    timeMs === operation.timeMs ? operation : { ...operation, timeMs },
+    sender,
+    slice,
+  )
   if (result === undefined || timeMs === beforeMs) return result
   bookkeeping.setTime(slice.writer, timeMs)
   time.applied(timeMs, world.clock.monotonicMs())
@@ -251,7 +250,7 @@ function applyTimed(
 function applyOperation(
   state: AppliedState,
   operation: Exclude<Operation, { type: 'crossShard' }>,
-  user: CommandUser | undefined,
+  { user, isExempt }: Pick<Command, 'user' | 'isExempt'>,
   slice: Slice,
 ): Result<Answer> | undefined {
   const { alarms, auth, bounds, catalogue, splits, members, store } = state
@@ -262,7 +261,7 @@ function applyOperation(
     (store.isWhole() ? checkUnlocked(state.locks, operation) : undefined) ??
     (store.isWhole() ? checkWriteWhileFollowing(state.follow, operation) : undefined) ??
     refusalWhileRestoring(state.restore, operation) ??
-    alarms.refusal(operation)
+    alarms.refusal(operation, isExempt)
   if (rejection !== undefined) return err(rejection)
   const denial = needsAuthCheck ? authorizeWrite({ auth, leases: store.leases }, user, operation) : undefined
   if (denial !== undefined) {
@@ -303,7 +302,10 @@ function applyOperation(
   if (operation.type === 'restore') return applyRestore(state, operation.request, slice)
   if (operation.type !== 'alarm') {
     slice.user = user?.name
-    return store.applySlice(operation, slice)
+    const result = store.applySlice(operation, slice)
+    if (operation.type === 'compact' && operation.reason !== undefined && result?.ok === true)
+      writeCompactionReason(slice.writer, state.options.space, operation.request.revision, operation.reason)
+    return result
   }
   return ok({ body: alarms.apply(operation.request, slice.writer), revision: store.revision })
 }

@@ -23,6 +23,7 @@ import {
   TXN_REQUEST,
 } from '../../../protocol/etcd/index.ts'
 import {
+  AUTO_COMPACTION,
   decodeAuthChange,
   decodeClockNote,
   decodeSplitEntry,
@@ -35,6 +36,7 @@ import {
   DROP_RESPONSES,
   type DropResponses,
   INDEX_COMMAND,
+  PARTIAL_EXPIRY,
   SHARD_STEP,
   type AuthChange,
   type Command,
@@ -108,10 +110,8 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
       return toOperation('index', INDEX_COMMAND.decode(command.body))
     case 'compact':
       return toOperation('compact', COMPACTION_REQUEST.decode(command.body))
-    case 'autoCompact': {
-      const request = COMPACTION_REQUEST.decode(command.body)
-      return request.ok ? ok({ type: 'compact', request: request.value, isAutomatic: true }) : request
-    }
+    case 'autoCompact':
+      return autoCompactionOf(command.body)
     case 'alarm':
       return alarmOf(ALARM_REQUEST.decode(command.body))
     case 'leaseGrant':
@@ -120,6 +120,8 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
       return toOperation('leaseRevoke', LEASE_REVOKE_REQUEST.decode(command.body))
     case 'leaseExpiry':
       return toOperation('leaseExpiry', decodeLeaseExpiry(command.body))
+    case 'partialExpiry':
+      return toOperation('leaseExpiry', PARTIAL_EXPIRY.decode(command.body))
     case 'leaseCheckpoints':
       return toOperation('leaseCheckpoints', decodeLeaseCheckpoints(command.body))
     case 'space':
@@ -143,6 +145,13 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
     default:
       return command.kind satisfies never
   }
+}
+
+function autoCompactionOf(body: Uint8Array): Result<Operation> {
+  const decoded = AUTO_COMPACTION.decode(body)
+  if (!decoded.ok) return decoded
+  const { revision, reason } = decoded.value
+  return ok({ type: 'compact', request: { revision, physical: false }, isAutomatic: true, reason })
 }
 
 function queueTxnOf(command: Logged, decoded: Result<TxnRequest>): Result<Operation> {
