@@ -75,6 +75,24 @@ export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend,
 /** Whether the storage has failed, not the cluster. The two share error codes, such as `unreachable`. */
 export const isTargetError = ({ details }: SkeinError): boolean => details['party'] === TARGET_PARTY
 
+/** Enough deadlines of `MAX_EFFECT_DELAY_MS` to outlast `RETRY_FOR_MS`. */
+const STEP_ATTEMPTS = 3
+
+/**
+ * Repeats a step whose delete or create-if-absent has timed out. The target cannot retry these for longer by itself,
+ * because the check of the lock that allowed them has expired: `step` must repeat that check too.
+ */
+export async function repeatAfterTimeout<T>(step: (isRepeated: boolean) => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await step(attempt > 1)
+    } catch (error) {
+      const isTimeout = error instanceof SkeinError && error.code === 'timed-out' && isTargetError(error)
+      if (!isTimeout || attempt === STEP_ATTEMPTS) throw error
+    }
+  }
+}
+
 const TARGET_PARTY = 'storage'
 
 const asTargetError = ({ code, message, retryable, hint, details }: SkeinError): SkeinError =>

@@ -10,24 +10,36 @@ import type { Deadline, Backend } from './deadlines.ts'
 
 const MAX_WRITE_MS = 8_000
 const WAIT_MS = 10_000
+const PAUSE_MS = 2_000
 
 type Calls = {
   readonly get: Backend['get']
-  readonly replace: (name: string, bytes: Uint8Array, limit: Deadline) => Promise<void>
+  /** Writes without retries, which would use up `MAX_WRITE_MS`. Resolves with false after a transient error. */
+  readonly tryReplace: (name: string, bytes: Uint8Array, limit: Deadline) => Promise<boolean>
 }
 
 export async function emulateCreateIfAbsent(
-  world: Pick<World, 'clock'>,
-  { get, replace }: Calls,
+  world: Pick<World, 'clock' | 'random'>,
+  { get, tryReplace }: Calls,
   { name, bytes }: { readonly name: string; readonly bytes: Uint8Array },
   limit: Deadline,
 ): Promise<boolean> {
-  const passedMs = stopwatch(world)
-  if ((await get(name, limit)) !== undefined) return false
-  await replace(name, bytes, limit)
-  // A write slower than `MAX_WRITE_MS` is unsafe: it may have overwritten an object that another client believes it
-  // created.
-  if (passedMs() > MAX_WRITE_MS) throw new SkeinError(SLOW)
+  let mayHaveWritten = false
+  for (;;) {
+    const passedMs = stopwatch(world)
+    const found = await get(name, limit)
+    if (found !== undefined && !(mayHaveWritten && equalBytes(found, bytes))) return false
+    if (found !== undefined) break
+    // A read that was retried for long leaves no time for the write.
+    if (passedMs() > MAX_WRITE_MS / 2) continue
+    const isWritten = await tryReplace(name, bytes, limit)
+    // A write slower than `MAX_WRITE_MS` is unsafe: it may have overwritten an object that another client believes it
+    // created.
+    if (passedMs() > MAX_WRITE_MS) throw new SkeinError(SLOW)
+    if (isWritten) break
+    mayHaveWritten = true
+    await sleep(world, PAUSE_MS * (1 + world.random.fraction()))
+  }
   await sleep(world, WAIT_MS)
   return equalBytes((await get(name, limit)) ?? EMPTY, bytes)
 }

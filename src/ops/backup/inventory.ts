@@ -7,6 +7,7 @@
  */
 import { EMPTY } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
+import { repeatAfterTimeout } from './deadlines.ts'
 
 export const DAMAGED = 'damaged/'
 const CONTENT = /^(?:chunks\/[0-9a-f]{2}\/[0-9a-f]{32}-\d+|pieces\/([0-9a-f]{2})\/\1[0-9a-f]{62})$/
@@ -43,7 +44,7 @@ export async function takeInventory(
       sizes.set(name, bytes.length)
       // Delete the damage mark only if there is one: in a versioned bucket, deleting a missing key leaves a delete
       // marker.
-      if (damaged.delete(name)) await target.delete(DAMAGED + name)
+      if (damaged.delete(name)) await repeatAfterTimeout(async () => target.delete(DAMAGED + name))
     },
     async putDamaged(name, bytes) {
       // The mark comes first: without it, the file would pass for intact after a crash.

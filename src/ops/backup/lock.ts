@@ -7,18 +7,21 @@
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { randomId, sleep, stopwatch, type BackupContext } from './context.ts'
+import { repeatAfterTimeout } from './deadlines.ts'
 import { isContentName } from './inventory.ts'
 import { isManifestPath } from './manifest.ts'
 import type { Target } from './target.ts'
 
 const LOCKS = 'lock/'
 const RENEW_MS = 15_000
-/** A holder that has not renewed its lock for this long stops working. */
+/** A holder that has not renewed its lock for this long continues only if it can create the next number. */
 const VALID_MS = 60_000
 /** A lock file that is not renewed for this long is taken over. By then all of its holder's requests have timed out. */
 export const ABANDONED_MS = 180_000
 /** A lock whose renewal timestamp is this old is taken over without watching it first. The margin covers clock skew. */
 const STALE_MS = 7_200_000
+/** A lock that is created during an outage may be invalid by the time the target confirms it. */
+const REACQUIRE_ATTEMPTS = 3
 /** How long a successful check that the lock is still held is cached. */
 const FRESH_MS = 5_000
 
@@ -38,10 +41,12 @@ export interface TargetLock {
   /** The name of the lock file in the backup target, and the random id stored in that file. */
   readonly name: string
   readonly id: string
-  /** Rejects if the lock is no longer held. Call it before each deletion from the backup target. */
+  /** Rejects if the lock is no longer held. */
   check(): Promise<void>
   /** Rejects if the lock is no longer held. Unlike `check`, it always asks the backup target. */
   confirm(): Promise<void>
+  /** Deletes from the backup target, with `check` before each attempt. */
+  guard(remove: () => Promise<void>): Promise<void>
   release(): Promise<void>
 }
 
@@ -70,29 +75,47 @@ export async function takeLock(
     return target.put(nameOf(number), utf8(JSON.stringify(record)), only)
   }
 
-  const before = await newest()
-  if (before > 0) await waitForRelease({ world, target }, nameOf(before), onWait)
-  const number = before + 1
-  // First delete all lock files but the highest-numbered, so that a prune can still write its lock on a full disk.
-  for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
   // Check that ours is still the highest lock number: after a pause, we may have recreated one that was superseded and
   // deleted.
-  if (!(await write(number, false, 'new')) || (await newest()) !== number)
-    throw inUse('another command has just started')
+  const create = async (number: number): Promise<boolean> =>
+    (await write(number, false, 'new')) && (await newest()) === number
 
   let sinceRenewal = stopwatch(world)
+  const first = await repeatAfterTimeout(async () => {
+    const before = await newest()
+    if (before > 0) await waitForRelease({ world, target }, nameOf(before), onWait)
+    // First delete all lock files but the highest-numbered, so that a prune can still write its lock on a full disk.
+    for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
+    sinceRenewal = stopwatch(world)
+    if (!(await create(before + 1))) throw inUse('another command has just started')
+    return before + 1
+  })
+
+  let number = first
   let sinceCheck = sinceRenewal
   let isOver = false
   let timer: Timer | undefined
-  const confirm = async (): Promise<void> => {
+  const confirmOnce = async (): Promise<void> => {
     const sinceRequest = stopwatch(world)
-    const isLate = sinceRenewal() > VALID_MS
-    if (isOver || isLate || (await newest()) !== number)
-      throw inUse(
-        'another command has taken over the backup target, because this one did not renew its lock for minutes',
-      )
+    if (isOver || (await newest()) !== number) throw takenOver()
+    // Measured after the listing, whose retries may take minutes.
+    for (let attempt = 1; sinceRenewal() > VALID_MS; attempt++) {
+      // Another command may be about to take over, by creating the next number. If we create it, none has or will.
+      const sinceBegin = stopwatch(world)
+      if (isOver || attempt > REACQUIRE_ATTEMPTS || !(await create(number + 1))) throw takenOver()
+      number++
+      sinceRenewal = sinceBegin
+    }
     sinceCheck = sinceRequest
   }
+  // One at a time, or a confirmation would take another's new number for a takeover.
+  let lastConfirmation: Promise<unknown> = Promise.resolve()
+  const confirm = async (): Promise<void> => {
+    const confirmation = lastConfirmation.then(async () => repeatAfterTimeout(confirmOnce))
+    lastConfirmation = confirmation.catch(() => {})
+    return confirmation
+  }
+  const check = async (): Promise<void> => (sinceCheck() < FRESH_MS ? undefined : confirm())
   const renewLater = (): void => {
     timer = clock.setTimer(RENEW_MS, () => {
       const sinceBegin = stopwatch(world)
@@ -109,13 +132,15 @@ export async function takeLock(
   }
   renewLater()
   return {
-    name: nameOf(number),
+    name: nameOf(first),
     id,
     confirm,
-    check: async () => (sinceCheck() < FRESH_MS ? undefined : confirm()),
+    check,
+    guard: async (remove) => repeatAfterTimeout(async () => check().then(remove)),
     async release() {
       isOver = true
       timer?.cancel()
+      await lastConfirmation
       await write(number, true)
     },
   }
@@ -158,6 +183,9 @@ function recordIn(json: string): LockRecord | undefined {
     return undefined
   }
 }
+
+const takenOver = (): SkeinError =>
+  inUse('another command has taken over the backup target, because this one did not renew its lock for minutes')
 
 function inUse(reason: string): SkeinError {
   const hint =

@@ -1,8 +1,9 @@
 /** The manifest of a backup snapshot. It is written last, so it never references missing data. */
-import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { isoDate } from '../../objects/s3/index.ts'
 import { isSpaceName } from '../../protocol/wire/index.ts'
 import { forEach, type BackupContext } from './context.ts'
+import { repeatAfterTimeout } from './deadlines.ts'
 import type { Listing } from './listing.ts'
 import { hasPacks } from './saved-objects.ts'
 
@@ -102,7 +103,10 @@ export async function writeManifest(context: BackupContext, manifest: Omit<Manif
   // Snapshots are named by their start time in seconds. If that name is taken, try the next second.
   for (let ms = manifest.beganMs; ; ms += 1_000) {
     const name = snapshotName(ms)
-    if (await target.put(pathOf(name), bytes, 'new')) return name
+    const create = async (isRepeated: boolean): Promise<boolean> =>
+      (await target.put(pathOf(name), bytes, 'new')) ||
+      (isRepeated && equalBytes((await target.get(pathOf(name))) ?? EMPTY, bytes))
+    if (await repeatAfterTimeout(create)) return name
   }
 }
 

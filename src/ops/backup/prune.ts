@@ -50,10 +50,7 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
     const forgotten = await choose(context, snapshots, { ...options, beforeMs }, chunks)
     const kept = snapshots.filter(({ name }) => !forgotten.has(name))
     const { needed, unreadable } = await neededBy(context, kept)
-    for (const name of forgotten) {
-      await lock.check()
-      await deleteManifest(context, name)
-    }
+    for (const name of forgotten) await lock.guard(async () => deleteManifest(context, name))
     let removedBytes = 0
     // If no snapshot remains, delete no data: all of it looks unreferenced, but this may be a copy that lacks only the
     // manifests.
@@ -136,14 +133,9 @@ async function deleteUnused(
   let removedBytes = 0
   for (const [name, sizeBytes] of sizes) {
     if (needed.has(name)) continue
-    await lock.check()
-    await target.delete(name)
+    await lock.guard(async () => target.delete(name))
     removedBytes += sizeBytes
   }
-  for (const name of damaged)
-    if (!needed.has(name)) {
-      await lock.check()
-      await target.delete(DAMAGED + name)
-    }
+  for (const name of damaged) if (!needed.has(name)) await lock.guard(async () => target.delete(DAMAGED + name))
   return removedBytes
 }

@@ -10,10 +10,11 @@ import { randomId } from './context.ts'
 import type { Deadline, Backend } from './deadlines.ts'
 import { emulateCreateIfAbsent } from './emulated-create.ts'
 import { addressFinder, listPath, type BucketAddress } from './s3-addressing.ts'
-import { errorFor, isNoSuchKey, rejectsConditions } from './s3-errors.ts'
+import { errorFor, isNoSuchKey, isRetryable, rejectsConditions } from './s3-errors.ts'
 import {
   pause,
   retrying,
+  unlessPermanent,
   type RequestDraft,
   type RetriedResponse,
   type S3Bucket,
@@ -53,6 +54,12 @@ export function openBucket(config: S3Bucket): Backend {
   const replace = async (name: string, body: Uint8Array, deadline: Deadline): Promise<void> => {
     const response = await request(name, { method: 'PUT', body }, deadline)
     if (response.status !== 200) throw errorFor(config, response)
+  }
+  const tryReplace = async (name: string, body: Uint8Array, deadline: Deadline): Promise<boolean> => {
+    const outcome = await request(name, { method: 'PUT', body, retryForMs: 0 }, deadline).catch(unlessPermanent)
+    if (outcome instanceof SkeinError || isRetryable(outcome)) return false
+    if (outcome.status !== 200) throw errorFor(config, outcome)
+    return true
   }
   /** Create-if-absent. Resolves with undefined if the server rejects `If-None-Match`, unless that is `required`. */
   const claim = async (
@@ -106,7 +113,7 @@ export function openBucket(config: S3Bucket): Backend {
         throw error
       })
       const claimed = isSupported ? await claim(name, bytes, deadline) : undefined
-      return claimed ?? emulateCreateIfAbsent(world, { get, replace }, { name, bytes }, deadline)
+      return claimed ?? emulateCreateIfAbsent(world, { get, tryReplace }, { name, bytes }, deadline)
     },
     async hasConditionalWrites(deadline) {
       const name = `${PROBE}-${randomId(world)}`

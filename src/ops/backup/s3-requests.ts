@@ -59,13 +59,16 @@ export type S3Bucket = {
 
 /** The attempts of a request that no server has ever answered: few, so that a wrong address fails fast. */
 const FIRST_ATTEMPTS = 3
+/** After one request has given up, the next ones fail fast too, or a command's clean-up would wait all over again. */
+const DOWN_MS = 30_000
 /** The immediate repetitions of a request after its key or its time was corrected. */
 const MAX_CORRECTIONS = 3
 const FIRST_PAUSE_MS = 500
 const MAX_PAUSE_MS = 8_000
 const MAX_RETRY_AFTER_MS = 20_000
 
-export type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request> & { readonly host: string }
+export type RequestDraft = Pick<S3Request, 'method' | 'path'> &
+  Partial<S3Request> & { readonly host: string; readonly retryForMs?: number }
 /** `isRepeated`: the request was retried, so an earlier attempt may have taken effect. */
 export type RetriedResponse = S3Response & { readonly isRepeated: boolean }
 /** Resolves with the first response that is not transient, or with the last one once the time for retries is up. */
@@ -75,6 +78,8 @@ export function retrying(config: S3Bucket): SendRetrying {
   const { world, retryForMs = RETRY_FOR_MS } = config
   const send = correcting(config)
   const answeringHosts = new Set<string>()
+  /** Set while the last request to complete has used up its time for retries. */
+  let sinceGivingUp: (() => number) | undefined
   return async (draft, deadline) => {
     const sendOnce = send(draft, deadline)
     // A slow upload that fails has used none of its time for retries.
@@ -84,19 +89,23 @@ export function retrying(config: S3Bucket): SendRetrying {
       const isError = outcome instanceof SkeinError
       if (!isError) answeringHosts.add(draft.host)
       sinceFailure ??= stopwatch(world)
-      const leftMs = retryForMs - sinceFailure()
+      const leftMs = (draft.retryForMs ?? retryForMs) - sinceFailure()
       // A server that resets a connection exists, and may be shedding load.
       const isAbsent = isError && !answeringHosts.has(draft.host) && outcome.details['isReset'] !== true
-      const givesUp = leftMs <= 0 || (isAbsent && attempt >= FIRST_ATTEMPTS)
+      const isDown = sinceGivingUp !== undefined && sinceGivingUp() < DOWN_MS
+      const givesUp = leftMs <= 0 || ((isAbsent || isDown) && attempt >= FIRST_ATTEMPTS)
+      const isTransient = isError || isRetryable(outcome)
+      if (!isTransient) sinceGivingUp = undefined
+      else if (leftMs <= 0 && draft.retryForMs === undefined) sinceGivingUp = stopwatch(world)
       if (isError && givesUp) throw outcome
-      if (!isError && (givesUp || !isRetryable(outcome))) return { ...outcome, isRepeated: attempt > 1 }
+      if (!isError && (givesUp || !isTransient)) return { ...outcome, isRepeated: attempt > 1 }
       if (attempt === FIRST_ATTEMPTS) config.onRetry?.(isError ? outcome : errorFor(config, outcome))
       await pause(world, Math.min(backoffMs(world, attempt, isError ? undefined : outcome), leftMs), deadline)
     }
   }
 }
 
-function unlessPermanent(error: unknown): SkeinError {
+export function unlessPermanent(error: unknown): SkeinError {
   if (error instanceof SkeinError && mayRetry('idempotent', error)) return error
   throw error
 }

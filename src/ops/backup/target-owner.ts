@@ -6,6 +6,7 @@
  */
 import { failure, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
+import { repeatAfterTimeout } from './deadlines.ts'
 import { takeLock } from './lock.ts'
 import type { ListedSnapshot, Manifest, SavedSpace } from './manifest.ts'
 import { listSnapshots, nextSequence, readManifests } from './manifest.ts'
@@ -34,7 +35,7 @@ function refuseOwner(reason: string): never {
 
 export async function claimTarget({ target }: Pick<BackupContext, 'target'>, cluster: string): Promise<void> {
   const ownerBytes = utf8(`${cluster}\n`)
-  if (await target.put(OWNER_FILE, ownerBytes, 'new')) return
+  if (await repeatAfterTimeout(async () => target.put(OWNER_FILE, ownerBytes, 'new'))) return
   const storedOwner = text((await target.get(OWNER_FILE)) ?? ownerBytes).trim()
   if (storedOwner === cluster) return
   // The file with the cluster id is empty if a crash interrupted its creation: write it again.
