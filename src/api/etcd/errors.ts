@@ -2,10 +2,10 @@
  * Maps Skein errors to gRPC codes and, where etcd 3.5 has the same error, to its exact text
  * (`api/v3rpc/rpctypes/error.go`). Skein's code and message go in trailers, which etcd clients ignore.
  */
-import type { Failure, FailureCode } from '../../platform/base/index.ts'
+import { FULL_METADATA, parseFull, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import { encodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { ETCD_ERRORS } from '../../protocol/etcd/index.ts'
-import { MOVED_METADATA } from '../../protocol/wire/index.ts'
+import { MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
 
 type Text = { readonly code: number; readonly message: string }
 
@@ -90,6 +90,11 @@ export function toStatus(failure: Failure): GrpcStatus {
   const metadata = new Map([['skein-code', failure.code as string]])
   const moved = failure.details?.['moved']
   if (typeof moved === 'string') metadata.set(MOVED_METADATA, moved)
+  // A client takes `disk-full` without this trailer for that of an older server.
+  const full = parseFull(failure.details?.['full']) ?? (failure.code === 'disk-full' ? 'disk' : undefined)
+  if (full !== undefined) metadata.set(FULL_METADATA, full)
+  const maxKeys = failure.details?.['maxKeys']
+  if (maxKeys !== undefined) metadata.set(MAX_KEYS_METADATA, String(maxKeys))
   const named = failure.details?.['etcd']
   const text = (typeof named === 'string' ? ETCD_ERRORS[named] : undefined) ?? TEXTS[failure.code]
   if (text !== undefined) {

@@ -1,5 +1,13 @@
 /** Converts the errors of the S3 API and of the object RPCs to the same `SkeinError`s. */
-import { failure, insufficientStorageCode, PHRASE, SkeinError, type FailureCode } from '../../platform/base/index.ts'
+import {
+  failure,
+  FULL_METADATA,
+  fullFailure,
+  parseFull,
+  PHRASE,
+  SkeinError,
+  type FailureCode,
+} from '../../platform/base/index.ts'
 
 export const PROXY_HINT = 'This is no response of the S3 API. Check any proxy in front of the servers.'
 
@@ -32,7 +40,7 @@ const CODE_OF_STATUS: ReadonlyMap<number, FailureCode> = new Map([
 /** The error of an HTTP response. `details.s3Code` is its S3 error code, which is empty if a proxy responded. */
 export function errorOfResponse(
   { bucket, key }: { readonly bucket: string; readonly key: string },
-  status: number,
+  { status, fields }: { readonly status: number; readonly fields: ReadonlyMap<string, string> },
   body: string,
 ): SkeinError {
   const s3Code = elementText(body, 'Code') ?? ''
@@ -43,7 +51,9 @@ export function errorOfResponse(
     const damage = `the content of ${JSON.stringify(key)} in the bucket ${bucket} ${PHRASE.objectDamaged}`
     return new SkeinError(failure('object-damaged', damage, { s3Code }))
   }
-  if (status === 507) return new SkeinError(failure(insufficientStorageCode(message), message, { s3Code }))
+  // S3 has one code for a full disk and a full quota. A server before 0.11.0 does not say which.
+  if (status === 507)
+    return new SkeinError(fullFailure(parseFull(fields.get(FULL_METADATA)) ?? 'object-quota', message, { s3Code }))
   const code =
     CODE_OF_S3_ERROR.get(s3Code) ?? CODE_OF_STATUS.get(status) ?? (status >= 500 ? 'unreachable' : 'invalid-request')
   if (s3Code === '') return new SkeinError({ ...failure(code, message, { s3Code }), hint: PROXY_HINT })

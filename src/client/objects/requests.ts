@@ -243,7 +243,7 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
       // A proxy's error does not say what the server has done.
       const isRefusal = elementText(xml, 'Code') !== undefined && (head.status < 500 || head.status === 507)
       if (isRefusal) transfer.isCommitting = false
-      throw errorOfResponse(request, head.status, xml)
+      throw errorOfResponse(request, head, xml)
     }
     if (!sent.isWhole) throw notAResult(address, operation, head)
     const isComparable = METHODS[operation] === 'PUT' && sent.md5 !== undefined && hasMd5Etag(head)

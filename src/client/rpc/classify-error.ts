@@ -1,9 +1,16 @@
 /**
  * Classifies a failed attempt: the error to report, whether it may have been applied, and whether and where to retry.
  */
-import { failure, withTlsHint, type Failure, type FailureCode } from '../../platform/base/index.ts'
+import {
+  failure,
+  FULL_METADATA,
+  parseFull,
+  withTlsHint,
+  type Failure,
+  type FailureCode,
+} from '../../platform/base/index.ts'
 import { decodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
-import { MOVED_METADATA } from '../../protocol/wire/index.ts'
+import { MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
 import type { CallResult } from './connection.ts'
 import { classifyStatus, TOO_LARGE } from './error-status.ts'
 import { FEWER_KEYS, hintFor } from './error-hints.ts'
@@ -59,7 +66,9 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
   }
   const { code, isCertain, isFromServer } = classifyStatus(status)
   const moved = status.metadata?.get(MOVED_METADATA)
-  const about = isFromServer ? { ...details, ...(moved !== undefined && { moved }) } : { ...details, maybeProxy: true }
+  const about = isFromServer
+    ? { ...details, ...(moved !== undefined && { moved }), ...whatIsFull(code, status) }
+    : { ...details, maybeProxy: true }
   const mayHaveEffect = writes && !isCertain
   const retry = mayHaveEffect ? 'elsewhere' : retryModeOf(code, isFromServer)
   return {
@@ -72,6 +81,13 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
     isServerHealthy: retry === 'never' || (isFromServer && code !== 'no-leader' && code !== 'stopping'),
     isFinal: isFromServer && ENDS_STREAMS.has(code),
   }
+}
+
+function whatIsFull(code: FailureCode, { metadata }: GrpcStatus): Failure['details'] {
+  // A server before 0.11.0 does not say. If it can store nothing, a worker's fallback to deletions only fails too.
+  const full = parseFull(metadata?.get(FULL_METADATA)) ?? (code === 'disk-full' ? 'disk-reserve' : undefined)
+  const maxKeys = Number(metadata?.get(MAX_KEYS_METADATA))
+  return { ...(full !== undefined && { full }), ...(Number.isSafeInteger(maxKeys) && { maxKeys }) }
 }
 
 const ENDS_STREAMS: ReadonlySet<FailureCode> = new Set<FailureCode>([
@@ -116,7 +132,7 @@ function rejectionError(
   const detail = status.metadata?.get('skein-detail')
   const reported = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
   const error = code === 'certificate-refused' ? withTlsHint(reported) : reported
-  const specificHint = code === reportedCode ? hintFor(code, error.message, writes) : undefined
+  const specificHint = code === reportedCode ? hintFor(code, error.message, writes, details) : undefined
   if (specificHint !== undefined) return { ...error, hint: specificHint }
   if (code !== 'outcome-unknown' || reportedCode !== 'quota-exceeded') return error
   const hint = `Read the key to find out whether the write took effect. ${failure('quota-exceeded', '').hint}`

@@ -1,5 +1,5 @@
 /** Specific hints for errors whose code's default hint is too general, matched by etcd's and Skein's error texts. */
-import { KEY_TOO_LONG, PHRASE, type FailureCode } from '../../platform/base/index.ts'
+import { KEY_TOO_LONG, PHRASE, type Failure, type FailureCode } from '../../platform/base/index.ts'
 
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
@@ -34,15 +34,19 @@ const HINTS: readonly (readonly [said: RegExp | string, way: string])[] = [
 ]
 
 /** Returns a hint specific to this error message, or undefined to use the error code's default hint. */
-export function hintFor(code: FailureCode, message: string, writes: boolean): string | undefined {
+export function hintFor(
+  code: FailureCode,
+  message: string,
+  writes: boolean,
+  { full, maxKeys }: Failure['details'] = {},
+): string | undefined {
   if (code === 'request-too-large') return writes ? undefined : FEWER_KEYS
-  if (code === 'quota-exceeded' && message.includes(PHRASE.objectQuota))
+  if (full === 'object-quota')
     return 'See its size: skein bucket list. Give every server the same --object-quota-bytes.'
   // An available space raises no alarm that would have to be disarmed.
-  if (code === 'quota-exceeded')
-    return message.includes(PHRASE.replicaFull)
-      ? 'Delete values that are not needed, or raise --quota-bytes.'
-      : undefined
+  if (full === 'replica-quota') return 'Delete values that are not needed, or raise --quota-bytes.'
+  if (maxKeys === 0) return 'Compact the history, which frees what has been deleted: skein reclaim.'
+  if (maxKeys !== undefined) return 'Delete in batches of `details.maxKeys` keys. Each makes room for the next.'
   if (code === 'authentication-failed' || code === 'permission-denied')
     return AUTH_HINTS.find(([pattern]) => pattern.test(message))?.[1]
   if (code === 'space-kind' && message.includes(PHRASE.hasOwnUsers))

@@ -3,7 +3,7 @@
  * messages and events to each. `replica-reconciler.ts` opens and closes them.
  */
 import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
-import { err, failure, ok, spaceId, PHRASE } from '../../platform/base/index.ts'
+import { err, failure, fullFailure, ok, spaceId, PHRASE } from '../../platform/base/index.ts'
 import { isExternal, openCrdtReplica, type CrdtReplica, type ReplicaLag } from '../../replication/crdt/index.ts'
 import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
 import type { Dot, ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
@@ -351,7 +351,7 @@ function sizeChecks(
 function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {
   if (sizeBytes + addedBytes < quotaBytes) return undefined
   const text = `${PHRASE.replicaFull} ${sizeBytes} bytes, the write may add ${addedBytes}`
-  return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
+  return fullFailure('replica-quota', `${text}, and the quota of a space is ${quotaBytes}`)
 }
 
 function staleFailure(ms: number, servers: readonly string[]): Failure {

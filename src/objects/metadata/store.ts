@@ -7,8 +7,7 @@
 import {
   EMPTY,
   err,
-  failure,
-  insufficientStorageCode,
+  fullFailure,
   labChecksEnabled,
   ok,
   PHRASE,
@@ -16,6 +15,7 @@ import {
   type Err,
   type Result,
   type AnyFailure,
+  type Full,
   type Failure,
 } from '../../platform/base/index.ts'
 import { createSessions, type SessionSlot } from '../../client/rpc/index.ts'
@@ -43,6 +43,8 @@ export type StoreError = {
   readonly message: string
   /** Set if the outcome is unknown: the transaction may have been committed, or may still be. */
   readonly mayHaveEffect?: true
+  /** The cause of `InsufficientStorage`. */
+  readonly full?: Full
 }
 
 /**
@@ -206,6 +208,7 @@ export function createStore({ world, calls, token, hasSpace }: StoreContext): Me
 
 const NO_SESSION: Readonly<Metadata> = new Map()
 const problem = (code: StoreError['code'], message: string): Err<StoreError> => err({ code, message })
+const noRoom = (full: Full, message: string): Err<StoreError> => err({ code: 'InsufficientStorage', message, full })
 const SLOW_DOWN = problem('SlowDown', 'Too many objects are written at once: try again.')
 
 export function rangesOf({ responses }: TxnResponse): readonly RangeResponse[] {
@@ -240,9 +243,9 @@ export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   if (code === 'space-unknown') return problem('InvalidAccessKeyId', PHRASE.noObjectStorage)
   if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded')
-    return problem('InsufficientStorage', `The ${PHRASE.objectQuota}: delete objects, or raise --object-quota-bytes.`)
+    return noRoom('object-quota', `The ${PHRASE.objectQuota}: delete objects, or raise --object-quota-bytes.`)
   if (code === 'disk-full')
-    return problem('InsufficientStorage', `${PHRASE.metadataDiskFull}: free space there, or make it larger.`)
+    return noRoom('metadata-disk', `${PHRASE.metadataDiskFull}: free space there, or make it larger.`)
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
   if (isTransient(status))
     return problem(
@@ -253,5 +256,5 @@ export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
 }
 
 /** The failure for a full quota or disk, which a client must not take for an outage and retry. Otherwise undefined. */
-export const storageFailureOf = ({ code, message }: AnyFailure): Failure | undefined =>
-  code === 'InsufficientStorage' ? failure(insufficientStorageCode(message), message) : undefined
+export const storageFailureOf = ({ message, full }: AnyFailure & Pick<StoreError, 'full'>): Failure | undefined =>
+  full === undefined ? undefined : fullFailure(full, message)

@@ -3,7 +3,7 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import {
   err,
   failure,
-  insufficientStorageCode,
+  fullFailure,
   latin1,
   ok,
   PHRASE,
@@ -280,13 +280,13 @@ function randomFor({ random }: World, { metadata }: Call): Uint8Array {
 }
 
 /** Converts an S3 error to a Skein failure, for gRPC callers. */
-export function failureOf({ code, message, mayHaveEffect }: S3Error): ReturnType<typeof failure> {
+export function failureOf({ code, message, mayHaveEffect, full }: S3Error): ReturnType<typeof failure> {
   // Any code but `outcome-unknown` would tell the client that the write did not happen, and it would retry on another
   // server.
   if (mayHaveEffect === true) return failure('outcome-unknown', message)
   if (code === 'ServiceUnavailable') return failure('no-leader', message)
   if (code === 'SlowDown') return failure('too-many-requests', message)
-  if (code === 'InsufficientStorage') return failure(insufficientStorageCode(message), message)
+  if (full !== undefined) return fullFailure(full, message)
   // Released clients look for the second sentence.
   if (message === PHRASE.noObjectStorage) return failure('invalid-request', `${PHRASE.noBucket} ${message}`)
   return failure('invalid-request', message)

@@ -1,5 +1,5 @@
 /** S3 error codes and their HTTP statuses. */
-import { PHRASE, type Failure, type Result } from '../../platform/base/index.ts'
+import { parseFull, PHRASE, type Failure, type Full, type Result } from '../../platform/base/index.ts'
 import { isDataLoss } from '../../storage/blobs/index.ts'
 
 export const STATUS_OF = {
@@ -57,6 +57,8 @@ export type S3Error = {
   readonly message: string
   /** Set if the outcome is unknown: the request's write may have been committed, or may still be. */
   readonly mayHaveEffect?: true
+  /** The cause of `InsufficientStorage`. */
+  readonly full?: Full
   /** Extra response headers. */
   readonly fields?: readonly (readonly [name: string, value: string])[]
 }
@@ -65,13 +67,17 @@ export function s3Error(code: S3Error['code'], message: string): { readonly ok: 
   return { ok: false, error: { code, message } }
 }
 
+const noRoom = (full: Full, message: string): Result<never, S3Error> => ({
+  ok: false,
+  error: { code: 'InsufficientStorage', message, full },
+})
+
 /** Converts the failure of a blob write into an S3 error. */
-export function blobWriteError({ code, message }: Failure): Result<never, S3Error> {
-  if (code === 'quota-exceeded' || message.includes(PHRASE.metadataDiskFull))
-    return s3Error('InsufficientStorage', message)
+export function blobWriteError({ code, message, details }: Failure): Result<never, S3Error> {
+  if (code === 'quota-exceeded') return noRoom('object-quota', message)
+  if (parseFull(details?.['full']) === 'metadata-disk') return noRoom('metadata-disk', message)
   if (code === 'too-many-requests') return s3Error('SlowDown', 'The disks do not keep up: upload less at once.')
-  if (code === 'disk-full')
-    return s3Error('InsufficientStorage', `${PHRASE.blobDiskFull}: delete objects, or add a disk.`)
+  if (code === 'disk-full') return noRoom('disk', `${PHRASE.blobDiskFull}: delete objects, or add a disk.`)
   return s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.')
 }
 

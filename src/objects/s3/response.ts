@@ -1,5 +1,5 @@
 /** Builds S3 responses: XML bodies, errors, and the headers stored with an object. */
-import { EMPTY, type Result } from '../../platform/base/index.ts'
+import { EMPTY, FULL_METADATA, type Result } from '../../platform/base/index.ts'
 import type { BlobReader } from '../../storage/blobs/index.ts'
 import { httpDate, type HttpReply } from '../../protocol/http/index.ts'
 import type { S3Request } from './request.ts'
@@ -22,14 +22,19 @@ export function emptyResponse(status: number, fields: HeaderList = []): HttpRepl
   return { status, contentType: '', body: EMPTY, fields }
 }
 
-export function errorResponse({ code, message, fields = [] }: S3Error, path: string, requestId: string): HttpReply {
+export function errorResponse(
+  { code, message, full, fields = [] }: S3Error,
+  path: string,
+  requestId: string,
+): HttpReply {
   const tree: Tree = [
     ['Code', code],
     ['Message', message],
     ['Resource', path],
     ['RequestId', requestId],
   ]
-  return { status: STATUS_OF[code], contentType: 'application/xml', body: xmlOf('Error', tree), fields }
+  const headers: HeaderList = full === undefined ? fields : [...fields, [FULL_METADATA, full]]
+  return { status: STATUS_OF[code], contentType: 'application/xml', body: xmlOf('Error', tree), fields: headers }
 }
 
 /** Headers that are stored with an object and returned on reads. */

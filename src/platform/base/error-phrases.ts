@@ -43,7 +43,3 @@ export const PHRASE = {
 
 /** Matches the error for a key over the size limit. */
 export const KEY_TOO_LONG: RegExp = /* @__PURE__ */ new RegExp(`${PHRASE.keyTooLong} \\d+ bytes`)
-
-/** S3 has one code, `InsufficientStorage`, for a full disk and a full quota. Its message tells which. */
-export const insufficientStorageCode = (message: string): 'disk-full' | 'quota-exceeded' =>
-  message.includes(PHRASE.metadataDiskFull) || message.includes(PHRASE.blobDiskFull) ? 'disk-full' : 'quota-exceeded'

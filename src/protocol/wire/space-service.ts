@@ -54,6 +54,8 @@ export const FORWARDED_METADATA = 'skein-passed-on'
 export const RELAY_METADATA = 'skein-relay'
 /** gRPC metadata that marks an object metadata write that frees storage, and so may use the quota's reserve. */
 export const FREES_METADATA = 'skein-frees'
+/** gRPC trailer of a delete that the disk has no room for: how many of its first keys would fit. */
+export const MAX_KEYS_METADATA = 'skein-max-keys'
 /** gRPC metadata that requests a lease read. Older servers ignore it and serve an ordinary read. */
 export const TRUST_CLOCKS_METADATA = 'skein-trust-clocks'
 

@@ -170,7 +170,7 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/platform/base/store-full.ts',
-        text: 'error.message.includes(PHRASE.diskReserve)',
+        text: "error.details['full'] === 'disk-reserve'",
         replacement: 'false',
       },
     ],

@@ -123,8 +123,8 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/metadata/store.ts',
-        text: "code === 'InsufficientStorage' ?",
-        replacement: "code === 'InternalError' ?",
+        text: 'full === undefined ? undefined',
+        replacement: "full !== 'metadata-disk' ? undefined",
       },
     ],
     test: {

@@ -2,7 +2,7 @@
  * Keeps a server within its disk without an operator. As the disk fills, it trims the WAL, compacts history, warns,
  * rejects writes that add data, and at last releases the reserve file. Each of these ends by itself once there is room.
  */
-import { failure, ok, PHRASE, type Done, type Failure } from '../../../platform/base/index.ts'
+import { failure, fullFailure, ok, PHRASE, type Done, type Failure } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { describePin } from '../../../protocol/wire/index.ts'
@@ -233,7 +233,7 @@ export class StorageGuard {
       ...(pin === undefined ? [] : [describePin(pin)]),
       ...(this.#storage.diskUsage()?.arePagesPinned === true ? ['a backup or snapshot holds its free pages'] : []),
     ]
-    return failure('disk-full', reasons.join('; '))
+    return fullFailure('disk-reserve', reasons.join('; '))
   }
 
   #compactableSpaces(): CompactableSpace[] {
