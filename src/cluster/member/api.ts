@@ -65,9 +65,9 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
   const unpacker = startJobUnpacker(member, replica)
-  const stopSweeping = startSweeper(member, copy.space, replica)
   const stored = trackStoredBytes(member, copy)
   const ownSize = (): SpaceSize | undefined => (home.spaces().length === 0 ? undefined : stored)
+  const stopSweeping = startSweeper(member, copy.space, replica, () => isShortOfRoom(member, copy, ownSize()))
   const autoCompaction = startAutoCompaction(member, copy, ownSize)
   const ownQuota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
   const quota = withStorageGuard(member, copy, ownQuota, ownSize, autoCompaction)
@@ -208,6 +208,12 @@ const uncountedBytesOf = ({ engine }: MemberState['settings']): number => (engin
 
 const usedBytesOf = ({ settings, storage }: Pick<MemberState, 'settings' | 'storage'>): number =>
   Math.max(0, storage.sizes().inUseBytes - uncountedBytesOf(settings))
+
+/** Whether the quota or the disk is full enough to cost history. */
+function isShortOfRoom(member: MemberState, { name, sizeBytes }: ServedSpace, ownSize: SpaceSize | undefined): boolean {
+  const usedBytes = ownSize === undefined ? usedBytesOf(member) : (sizeBytes() ?? 0)
+  return usedBytes >= quotaOf(quotaOptionOf(member.options, name)) / 2 || member.storageGuard.isFilling()
+}
 
 /** A build fails before it fills the quota, which would stop the application's writes. */
 const INDEX_QUOTA_FRACTION = 0.9

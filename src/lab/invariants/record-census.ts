@@ -57,8 +57,8 @@ const STORE: Table<typeof recordKindOf> = {
 const REPLICA: Table<typeof kindOfRecord> = {
   position: SMALL,
   window: ownedBy('server'),
-  // Deduplication needs these after their clients have gone. Larger responses end with the history, or
-  // within two days once there are 64 sessions.
+  // Deduplication needs these after their clients have gone. Larger responses end with the history, when room is
+  // short, or within two days once there are 64 sessions.
   session: { maxBytes: MAX_SESSIONS * 660 },
   sessionByUse: { maxBytes: MAX_SESSIONS * 80 },
   sessionCount: SMALL,

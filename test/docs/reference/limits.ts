@@ -135,7 +135,7 @@ const KEPT: readonly (readonly [what: string, bound: string])[] = [
   ],
   [
     'A session’s last 16 responses, of up to 16 KiB each',
-    'Until ten minutes after a compaction, and from 64 sessions on for at most two days',
+    'Until ten minutes after a compaction, and from 64 sessions on for at most two days. About two minutes beyond half the quota, or on a filling disk',
   ],
   ['The index of a queue without keys', 'Until a minute after a compaction'],
   [

@@ -117,6 +117,11 @@ export class StorageGuard {
     }
   }
 
+  isFilling(): boolean {
+    const usage = this.#storage.diskUsage()
+    return usage !== undefined && Number.isFinite(historyBudgetBytes(usage))
+  }
+
   /** Reports a compaction that a disk has forced. */
   onCompacted(name: string, revision: number): void {
     this.#world.diagnostics.log('info', 'history-cleared', { space: name, to: revision, why: 'disk' })

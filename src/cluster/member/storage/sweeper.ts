@@ -1,6 +1,7 @@
 /**
  * After a compaction, the leader removes the bookkeeping that belongs to the compacted history: finished queues, and the
- * responses that client sessions cache. Without compactions it drops those after a day. It searches a page at a time, and names what it has found in log commands.
+ * responses that client sessions cache. It also drops those after a day, and after a minute if the quota or the disk is
+ * filling. It searches a page at a time, and names what it has found in log commands.
  */
 import { EMPTY, LEVELS, ok, whenAll, type SpaceId } from '../../../platform/base/index.ts'
 import { FIRST_POLL_MS, type StepDone, type Task } from '../../../platform/tasks/index.ts'
@@ -61,9 +62,23 @@ const AGED_RESPONSES: Sweep = {
   delayMs: 86_400_000,
 }
 
+/** A few clients that have exited can fill a small quota, and 10,000 the default one. No delete would free that. */
+const crowdingResponses = (isShortOfRoom: () => boolean): Sweep => ({
+  ...RESPONSES,
+  name: 'sweep-crowding-responses',
+  revisionOf: ({ store }) => (isShortOfRoom() ? store.revision : 0),
+  delayMs: 60_000,
+})
+
 /** Sweeps until the returned function is called. */
-export function startSweeper(member: MemberState, space: SpaceId, replica: Replica): () => void {
-  const tasks = [QUEUES, RESPONSES, AGED_RESPONSES].map((sweep) => startSweep(member, space, replica, sweep))
+export function startSweeper(
+  member: MemberState,
+  space: SpaceId,
+  replica: Replica,
+  isShortOfRoom: () => boolean,
+): () => void {
+  const sweeps = [QUEUES, RESPONSES, AGED_RESPONSES, crowdingResponses(isShortOfRoom)]
+  const tasks = sweeps.map((sweep) => startSweep(member, space, replica, sweep))
   return () => tasks.forEach((task) => task.end())
 }
 

@@ -234,6 +234,21 @@ clusterTest(
   },
 )
 
+clusterTest(
+  'the cached responses of clients that have exited never fill the quota',
+  { servers: 1, server: QUOTA, limitMs: HOUR_MS },
+  async (it) => {
+    await it.leader()
+    const value = 'x'.repeat(10_000)
+    for (let run = 0; run < 16; run++) {
+      const client = connect(it)
+      for (let i = 0; i < 10; i++) await client.put('record', value, { prevKv: true })
+      client.close()
+      await it.simulation.sleep(40_000)
+    }
+  },
+)
+
 for (const [name, beginsAsOlder] of [
   ['cached responses are erased after their history', false],
   ['an older feature level keeps cached responses', true],
