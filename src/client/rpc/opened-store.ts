@@ -6,7 +6,7 @@ import type { Failure, FailureCode } from '../../platform/base/index.ts'
 import type { ClientOptions } from './options.ts'
 
 /** Shared by the client and those of its spaces. A shutdown waits for their calls. */
-export type OpenedStore = { callsInFlight: number }
+export type OpenedStore = { onCallBegin(): void; onCallEnd(): void }
 
 /** A handover fails all calls in flight at once, which would exhaust the retry budget. */
 export const HANDOVER_ERRORS: ReadonlySet<FailureCode> = new Set<FailureCode>([

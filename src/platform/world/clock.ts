@@ -3,6 +3,8 @@
 export interface Timer {
   /** Cancels the timer: its callback never runs afterwards. Idempotent. */
   cancel(): void
+  /** Lets the process exit while the timer is pending, as in Node.js. Absent where no timer keeps one alive. */
+  readonly unref?: () => void
 }
 
 export interface Clock {

@@ -21,8 +21,8 @@ export interface SharedDirectory {
 
 /** A SIGTERM or SIGINT that is being handled. */
 export type StopSignal = {
-  /** Whether the process's HTTP servers have finished their requests. */
-  readonly isDrained: () => boolean
+  /** Resolves once the process's HTTP servers have finished their requests. */
+  readonly drained: () => Promise<unknown>
   /** Aborted by a second Ctrl-C. */
   readonly hurry: AbortSignal
 }

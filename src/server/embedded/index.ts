@@ -1,6 +1,6 @@
 /**
  * A server inside an application's process, for `Skein.start` and `Skein.open`. Start with `life-cycle.ts`, and then
- * `open/opened-directory.ts`.
+ * `open/state.ts`.
  *
  * Guarantees: (1) a server that fails emits `failed` and closes; (2) all I/O goes through `Runtime`, so the simulator
  * runs the same life cycle.

@@ -20,9 +20,15 @@ export function createClock(turns: Turns, onTimer: (dueMs: number) => void): Clo
       let timeout: NodeJS.Timeout | undefined
       let immediate: NodeJS.Immediate | undefined
       let forget = (): void => {}
+      let holdsProcess = true
 
       function waitFor(ms: number): void {
         timeout = time().setTimeout(wait, Math.min(Math.ceil(ms), MAX_TIMEOUT_MS))
+        if (!holdsProcess) timeout.unref()
+      }
+      function unref(): void {
+        holdsProcess = false
+        timeout?.unref()
       }
       function wait(): void {
         const restMs = dueMs - time().performance.now()
@@ -41,7 +47,7 @@ export function createClock(turns: Turns, onTimer: (dueMs: number) => void): Clo
       // A timer that is due already also calls back in a turn of its own.
       if (delayMs > 0) waitFor(delayMs)
       else immediate = time().setImmediate(wait)
-      return { cancel }
+      return { cancel, unref }
     },
   }
 }

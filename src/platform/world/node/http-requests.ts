@@ -21,6 +21,13 @@ type Exchange = {
   readonly response: ServerResponse
 }
 
+async function endOf({ response, socket }: Exchange): Promise<void> {
+  return new Promise((resolve) => {
+    response.once('finish', resolve)
+    socket.once('close', resolve)
+  })
+}
+
 export class HttpRequests {
   /** The newest exchange of each connection. HTTP/1.1 responds in order. */
   readonly #newest = new Map<Socket, Exchange>()
@@ -53,8 +60,11 @@ export class HttpRequests {
   }
 
   /** A server that keeps listening may never be idle, so only its earlier requests count. */
-  haveFinished(): boolean {
-    return !this.#unfinished().some((exchange) => this.#earlier.has(exchange) || !exchange.server.listening)
+  async finished(): Promise<void> {
+    const awaited = this.#unfinished().filter((exchange) => this.#earlier.has(exchange) || !exchange.server.listening)
+    if (awaited.length === 0) return undefined
+    await Promise.all(awaited.map(endOf))
+    return this.finished()
   }
 
   /** After a drain, this ends the requests that have outlasted it, so that their framework exits. */
@@ -66,7 +76,7 @@ export class HttpRequests {
   }
 
   #unfinished(): readonly Exchange[] {
-    return [...this.#newest.values()].filter(({ response }) => !response.writableFinished)
+    return [...this.#newest.values()].filter(({ response, socket }) => !response.writableFinished && !socket.destroyed)
   }
 
   #sweep(): void {

@@ -79,15 +79,18 @@ class SignalHandler {
   async #stopStores(signal: Signal, shutdown: Shutdown): Promise<void> {
     const gracePeriodMs = Math.max(...this.#stores.values())
     const exit = Reflect.get(process, 'exit')
+    let onExit = (): void => {}
+    const exited = new Promise<void>((resolve) => (onExit = resolve))
     Reflect.set(process, 'exit', (code?: number): void => {
       if (shutdown.ending?.type !== 'exit' || !shutdown.ending.code) shutdown.ending = { type: 'exit', code }
+      onExit()
     })
     this.#requests.drain()
     // Next.js runs the callbacks of `after` between its last response and its exit.
     const awaitsExit = process.title.startsWith('next-server') && process.env['NEXT_MANUAL_SIG_HANDLE'] === undefined
-    const isDrained = (): boolean => shutdown.ending?.type === 'exit' || (!awaitsExit && this.#requests.haveFinished())
+    const drained = async (): Promise<void> => (awaitsExit ? exited : Promise.race([exited, this.#requests.finished()]))
     await Promise.allSettled(
-      [...this.#stores.keys()].map(async (stop) => stop({ isDrained, hurry: shutdown.hurry.signal })),
+      [...this.#stores.keys()].map(async (stop) => stop({ drained, hurry: shutdown.hurry.signal })),
     )
     Reflect.set(process, 'exit', exit)
     this.#uninstall()

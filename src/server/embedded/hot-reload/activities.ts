@@ -48,6 +48,8 @@ export const SHUTDOWN = 'shutdown'
 
 const DRAIN_MS = 10_000
 const SUCCESSOR_WAIT_MS = 5_000
+/** A request that arrived just before a shutdown may open its stream afterwards, and gets the first value. */
+const LATE_STREAM_MS = 250
 
 export class Activities {
   readonly #runtime: Runtime
@@ -61,6 +63,7 @@ export class Activities {
   readonly #unretired = new Set<AbortController>()
   readonly #retireByFile = new Map<string | undefined, () => void>()
   #evaluations = 0
+  #isShuttingDown = false
   #tick: object | undefined
   #cancelWarning: (() => void) | undefined
 
@@ -76,6 +79,7 @@ export class Activities {
     const stopActivities = (): void => running().forEach((one) => this.#stop(one))
     this.#live.add(ended)
     this.#unretired.add(retired)
+    if (this.#isShuttingDown) retired.abort(SHUTDOWN)
     this.#retireByFile.set(host.file, () => {
       for (const { name } of running()) this.#unreplaced.add(name)
       this.#unretired.delete(retired)
@@ -102,7 +106,11 @@ export class Activities {
       addStream: (close) => {
         const stream = { evaluation, close }
         this.#streams.add(stream)
-        return () => void this.#streams.delete(stream)
+        const timer = this.#isShuttingDown ? this.#runtime.openWorld().clock.setTimer(LATE_STREAM_MS, close) : undefined
+        return () => {
+          timer?.cancel()
+          this.#streams.delete(stream)
+        }
       },
     }
   }
@@ -122,6 +130,7 @@ export class Activities {
 
   /** Closes all watches, cancels waits and resigns leaderships. */
   endStreams(): void {
+    this.#isShuttingDown = true
     for (const retired of this.#unretired) retired.abort(SHUTDOWN)
     this.#unretired.clear()
     for (const { close } of this.#streams) close()

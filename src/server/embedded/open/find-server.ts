@@ -44,11 +44,9 @@ export async function prepareDirectory(
   })
 }
 
-export async function findServer(
-  request: LinkRequest,
-  directory: SharedDirectory,
-  isStandby: () => boolean,
-): Promise<Link> {
+export async function findServer(directory: SharedDirectory | undefined, request: LinkRequest): Promise<Link> {
+  if (directory === undefined) return localLink(request)
+  const { isStandby } = request
   return waitFor(request.runtime, 'opening the store', { signal: request.signal }, async (wait) => {
     const { clock } = wait.world
     const beganMs = clock.monotonicMs()

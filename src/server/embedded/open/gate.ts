@@ -5,7 +5,13 @@ import type { Address, Network, World } from '../../../platform/world/index.ts'
 import { restoreObstacle } from '../ready.ts'
 import type { Runtime } from '../runtime.ts'
 import { sleep } from '../waiting.ts'
-import type { Attachment } from './attachment.ts'
+import type { Link } from './links.ts'
+
+type Links = {
+  readonly link: () => Promise<Link>
+  /** Why no server can be reached, if that is known. */
+  readonly problem: () => string | undefined
+}
 
 const RESTORE_POLL_MS = 100
 const REDIAL_MS = 20
@@ -14,20 +20,20 @@ const ABSENT: readonly unknown[] = ['ENOENT', 'ECONNREFUSED', 'ECONNRESET', 'EPI
 
 export class Gate {
   readonly #runtime: Runtime
-  readonly #attachment: Attachment
+  readonly #links: Links
   /** The endpoint of the directory's server. The others are its peers. */
   readonly #ownAddress: Address
   #opened: Promise<void> | undefined
   #whyUnrestored: string | undefined
 
-  constructor(runtime: Runtime, attachment: Attachment, ownAddress: Address) {
+  constructor(runtime: Runtime, links: Links, ownAddress: Address) {
     this.#runtime = runtime
-    this.#attachment = attachment
+    this.#links = links
     this.#ownAddress = ownAddress
   }
 
   get problem(): string | undefined {
-    return this.#attachment.problem ?? this.#whyUnrestored
+    return this.#links.problem() ?? this.#whyUnrestored
   }
 
   async open(): Promise<void> {
@@ -47,9 +53,7 @@ export class Gate {
         })
       const isOwn = address === this.#ownAddress
       this.open()
-        .then(async () =>
-          isOwn ? dialOwn((await this.#attachment.link()).via) : network.dial(address, options, opened),
-        )
+        .then(async () => (isOwn ? dialOwn((await this.#links.link()).via) : network.dial(address, options, opened)))
         .catch((error: SkeinError) => clock.setTimer(0, () => void opened(err(refusedDial(error)))))
     }
     return { listen: (...given) => network.listen(...given), dial, whyHeld: () => this.problem }
@@ -57,7 +61,7 @@ export class Gate {
 
   async #awaitRestore(): Promise<void> {
     for (; ; await sleep(this.#runtime, RESTORE_POLL_MS)) {
-      const link = await this.#attachment.link()
+      const link = await this.#links.link()
       if (!link.awaitsRestore) break
       const condition = await link.condition()
       // A server without a leader may have applied only a part of its log.

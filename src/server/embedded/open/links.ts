@@ -13,6 +13,7 @@ import { launchServer } from '../life-cycle.ts'
 import { startError, type OnEvent, type Runtime } from '../runtime.ts'
 import type { ResolvedOptions } from '../start-options.ts'
 import type { EmbeddedServer } from '../types.ts'
+import { within } from '../waiting.ts'
 
 export type Link = {
   /** Undefined if another process runs it. */
@@ -25,13 +26,27 @@ export type Link = {
   readonly condition: () => Promise<SharedCondition | undefined>
   /** Resolves once another server can start, or the link is closed. */
   readonly ended: Promise<void>
-  readonly close: () => Promise<void>
+  /** Without limits, a server stops whatever that costs its cluster. */
+  readonly close: (limits?: CloseLimits) => void
+}
+
+export type CloseLimits = {
+  /** How long the server may wait until every quorum can spare it. */
+  readonly keepQuorumMs: number
+  /** The time that its stop may take after that. */
+  readonly stopMs: number
+  readonly hurry: AbortSignal | undefined
 }
 
 export type LinkRequest = {
   readonly runtime: Runtime
   readonly options: ResolvedOptions
+  /** Whether the search began before this process called `start`. */
+  readonly isGuest: boolean
+  readonly isStandby: () => boolean
   readonly onEvent: OnEvent
+  /** Receives what a starting server is doing, for `readiness`. */
+  readonly onProgress: (progress: string) => void
   readonly signal: AbortSignal
 }
 
@@ -40,13 +55,14 @@ const NEWLINE = 10
 
 /** Starts the server in this process. `release` is called once it has stopped. */
 export async function localLink(
-  { runtime, options, onEvent, signal }: LinkRequest,
+  { runtime, options, isGuest, onEvent, onProgress, signal }: LinkRequest,
   claimed?: Pick<SharedDirectory, 'sockets'> & { readonly release: () => void },
 ): Promise<Link> {
   const awaitsRestore = options.awaitRestore
   const sharing = claimed && { ...claimed.sockets, awaitsRestore }
-  const shared = { ...options, server: { ...options.server, ...(sharing && { sharing }) } }
-  const { server, clusterId, condition } = await launchServer(runtime, shared, { onEvent }, signal)
+  const listeners = { onEvent, onProgress }
+  const shared = { ...options, isGuest, server: { ...options.server, ...(sharing && { sharing }) } }
+  const { server, clusterId, condition } = await launchServer(runtime, shared, listeners, signal)
   const ended = new Promise<void>((resolve) => {
     if (server.signal.aborted) resolve()
     else server.signal.addEventListener('abort', () => resolve())
@@ -54,8 +70,18 @@ export async function localLink(
     .then(async () => server.stop())
     .finally(claimed?.release)
   const { address } = server
-  const close = async (): Promise<void> => server.stop().then(async () => ended)
+  const close: Link['close'] = (limits) => void stopServer(runtime, server, limits)
   return { server, address, via: sharing?.clients ?? address, clusterId, awaitsRestore, condition, ended, close }
+}
+
+async function stopServer(runtime: Runtime, server: EmbeddedServer, limits: CloseLimits | undefined): Promise<void> {
+  if (limits !== undefined) {
+    const { keepQuorumMs, hurry } = limits
+    const kept = server.stop({ keepQuorum: true, timeoutMs: keepQuorumMs, ...(hurry && { signal: hurry }) })
+    // A call of `keepQuorum` can outlast its timeout. The plain stop warns if a quorum is lost.
+    await within(runtime, keepQuorumMs, Promise.allSettled([kept]))
+  }
+  await server.stop()
 }
 
 /** Undefined unless a server answers. Rejects if this process could not take over from it. */
@@ -64,12 +90,11 @@ export async function remoteLink(
   { sockets }: SharedDirectory,
 ): Promise<Link | undefined> {
   const status = new StatusConnection(runtime, sockets.status)
-  const close = async (): Promise<void> => status.close()
-  const cancel = (): void => status.close()
-  signal.addEventListener('abort', cancel)
+  const close = (): void => status.close()
+  signal.addEventListener('abort', close)
   const report = await status.request()
-  signal.removeEventListener('abort', cancel)
-  if (report?.condition === undefined) return close().then(() => undefined)
+  signal.removeEventListener('abort', close)
+  if (report?.condition === undefined) return void close()
   const { name, dataDirectory } = options.server
   if (report.name !== name || report.level > MAX_SUPPORTED_LEVEL) {
     status.close()

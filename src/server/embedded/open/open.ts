@@ -32,7 +32,7 @@ export function openSkein(
     isProduction: !host.mayBeReload,
     isInStartModule: () => host.mode !== 'development' || directory.isStartingUp || isInOwnModule(),
   })
-  const opening = { host, evaluation, isRepetition: !directory.isIdle, isInOwnModule }
+  const opening = { host, evaluation, isRepetition: !directory.isGuest, isInOwnModule }
   evaluation.retired.addEventListener('abort', () => directory.retire(opening))
   const isIn = (callee: Callee): boolean => host.callContext.getStore() === callee
   // A hook must not wait for itself.
@@ -53,7 +53,7 @@ export function openSkein(
     start,
     readiness: async () => directory.readiness(),
     async server() {
-      const { address, server } = await directory.attachment.link()
+      const { address, server } = await directory.link()
       return { address, isLocal: server !== undefined }
     },
     leave: async (limits) => directory.leave(limits),
@@ -76,12 +76,12 @@ function directoryOf(
 ): OpenedDirectory {
   const path = options.server.dataDirectory
   const { listen } = options.server
-  const hasPort = (other: OpenedDirectory): boolean => other.attachment.current?.address === listen
+  const hasPort = (other: OpenedDirectory): boolean => other.currentLink?.address === listen
   const known = directories.get(path) ?? (host.mayBeReload ? [...directories.values()].find(hasPort) : undefined)
   if (known !== undefined) {
     const { settings, server } = known.options
     if (changedSettings(settings, options.settings).length === 0) return known
-    if (known.attachment.isInUse) refuseChanges(server.listen, settings, options.settings)
+    if (known.isInUse) refuseChanges(server.listen, settings, options.settings)
   }
   const directory = new OpenedDirectory(host, options, () => {
     if (directories.get(path) === directory) directories.delete(path)

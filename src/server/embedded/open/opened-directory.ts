@@ -1,9 +1,10 @@
-/** The life cycle of a data directory in one process. All calls of `Skein.open` on that directory share it. */
-import { boundToOpenedStore, type CallReport, type Client, type WaitOptions } from '../../../client/index.ts'
-import type { ClientOptions, OpenedStore } from '../../../client/index.ts'
+/** Drives `state.ts` for one data directory. All calls of `Skein.open` on that directory in a process share it. */
+import { boundToOpenedStore, type CallReport, type Client, type ClientOptions } from '../../../client/index.ts'
+import type { WaitOptions } from '../../../client/index.ts'
 import { advertisedBy, type ServerEvent } from '../../../cluster/member/index.ts'
-import { callback, exceptionReporter, messageOf, refuse, type Failure } from '../../../platform/base/index.ts'
-import type { StopSignal } from '../../../platform/world/index.ts'
+import { callback, exceptionReporter, failure, jitteredBackoffMs, messageOf } from '../../../platform/base/index.ts'
+import { refuse, SkeinError, throttleWarnings, type Failure } from '../../../platform/base/index.ts'
+import type { SharedDirectory, StopSignal, Timer, World } from '../../../platform/world/index.ts'
 import { Activities } from '../hot-reload/activities.ts'
 import { clientOfCopy } from '../hot-reload/shared-server.ts'
 import { readinessOf, runSetUp, type ReadyHost } from '../ready.ts'
@@ -11,44 +12,53 @@ import type { OnEvent } from '../runtime.ts'
 import { clientOptionsOf } from '../start-options.ts'
 import type { Readiness } from '../types.ts'
 import { within } from '../waiting.ts'
-import { Attachment, stoppedError } from './attachment.ts'
 import type { Deferred } from './deferred-queue.ts'
+import { checkPort, findServer, NO_SERVER, prepareDirectory } from './find-server.ts'
 import { Gate } from './gate.ts'
 import { Hooks, isOfOwnModule, type Hook, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
+import type { CloseLimits, Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
-import { shutDown } from './shutdown.ts'
+import { CallsInFlight, shutDown } from './shutdown.ts'
 import { StartHooks } from './start-hooks.ts'
-
-type State =
-  | { readonly type: 'idle' }
-  | { readonly type: 'starting'; readonly started: Promise<void> }
-  /** The next `start`, hook or link tries again. */
-  | { readonly type: 'failed'; readonly reason: string }
-  | { readonly type: 'started' }
-  | { readonly type: 'stopping'; readonly stopped: Promise<void> }
+import { finalErrorOf, hasBegunToStop, INITIAL, isStandby, stoppedError, transition } from './state.ts'
+import type { Effect, Event, State } from './state.ts'
 
 const SLOW_START_MS = 15_000
 /** How long a probe waits for a handover. */
 const PROBE_MS = 3_000
+const BACKOFF = { firstMs: 500, longestMs: 30_000 } as const
+/** A server that has run this long resets the backoff. */
+const STABLE_MS = 60_000
 
 export class OpenedDirectory {
   readonly options: ResolvedOpenOptions
   readonly activities: Activities
-  readonly attachment: Attachment
   /** Those of the newest call of `Skein.open`. */
   readonly listeners: { onEvent?: OnEvent | undefined; onCall?: ClientOptions['onCall'] } = {}
   readonly #host: OpenHost
   readonly #forget: () => void
+  /** For its clock and randomness. */
+  readonly #world: World & { stop(): void }
   readonly #gate: Gate
-  readonly #store: OpenedStore = { callsInFlight: 0 }
+  readonly #calls = new CallsInFlight()
   readonly #clients = new Map<object, Client>()
   readonly #startHooks: StartHooks
   readonly #drainHooks = new Hooks('onDrain')
   readonly #deferred = new Set<Deferred>()
   readonly #stopping = new AbortController()
-  #state: State = { type: 'idle' }
+  readonly #search = new AbortController()
+  readonly #warnOfRetry = throttleWarnings((_code, message) => this.#warn(message))
+  /** Each sees every state, until it returns true. */
+  readonly #observers = new Set<(state: State) => boolean>()
+  #state: State = INITIAL
+  #prepared: { readonly shared: SharedDirectory | undefined } | undefined
+  #backoff: Timer | undefined
+  #stopSignal: StopSignal | undefined
+  #closeLimits: CloseLimits | undefined
   #releaseSignals: (() => void) | undefined
+  /** Of the last link. */
+  #clusterId = 0n
   #lastRefusal: Failure | undefined
   #lastObstacle = 'starting'
 
@@ -57,14 +67,10 @@ export class OpenedDirectory {
     this.#host = host
     this.options = options
     this.#forget = forget
+    this.#world = host.runtime.openWorld()
     this.activities = new Activities(host.runtime)
-    this.attachment = new Attachment(
-      host,
-      options,
-      (event) => this.#emit(event),
-      () => this.#resumeStart(),
-    )
-    this.#gate = new Gate(host.runtime, this.attachment, this.#address)
+    const links = { link: async () => this.link(), problem: () => this.#linkProblem() }
+    this.#gate = new Gate(host.runtime, links, this.#address)
     this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn)
   }
 
@@ -72,18 +78,23 @@ export class OpenedDirectory {
     return this.#stopping.signal
   }
 
-  get isIdle(): boolean {
-    return this.#state.type === 'idle'
+  get isGuest(): boolean {
+    return this.#state.phase.type === 'guest'
+  }
+
+  get isInUse(): boolean {
+    return this.#state.link.type === 'linking' || this.#clusterId !== 0n
+  }
+
+  get currentLink(): Link | undefined {
+    const { link } = this.#state
+    return link.type === 'linked' ? link.link : undefined
   }
 
   /** Whether the running code is that of `start`, or a hook of the module that has opened the store. */
   get isStartingUp(): boolean {
     const hook = this.#startHooks.running
-    return this.#state.type === 'starting' || (hook !== undefined && isOfOwnModule(hook))
-  }
-
-  get #isInHook(): boolean {
-    return this.#startHooks.running !== undefined
+    return this.#state.phase.type === 'starting' || (hook !== undefined && isOfOwnModule(hook))
   }
 
   get #address(): string {
@@ -92,17 +103,17 @@ export class OpenedDirectory {
 
   clientFor({ connectThrough }: OpenHost): Client {
     return clientOfCopy(this.#clients, connectThrough, () => {
-      const { attachment } = this
+      const clusterId = (): bigint => this.#clusterId
       const options = clientOptionsOf(this.options, {
         address: this.#address,
         get clusterId() {
-          return attachment.clusterId
+          return clusterId()
         },
       })
       const onCall = (report: CallReport): void => this.listeners.onCall?.(report)
       const bound = boundToOpenedStore(
         typeof options.onCall === 'function' ? { ...options, onCall } : options,
-        this.#store,
+        this.#calls,
       )
       const onFailed = ({ message }: Error): void => this.#warn(`the client has failed, and is closed: ${message}`)
       return connectThrough((world) => this.#gate.networkOf(world), bound, onFailed)
@@ -110,9 +121,9 @@ export class OpenedDirectory {
   }
 
   onStart(opening: Opening, run: Hook['run']): void {
-    const { type } = this.#state
+    const { type } = this.#state.phase
     const hook = this.#startHooks.hooks.add(opening, run, type === 'started')
-    if (hook === undefined || type === 'idle' || type === 'stopping') return
+    if (hook === undefined || type === 'guest' || hasBegunToStop(this.#state)) return
     const report = exceptionReporter(this.#host.runtime.warn, 'an onStart hook')
     const runHook = async (): Promise<void> => this.#startHooks.run([hook])
     // The caller of a running `start` gets its error.
@@ -134,145 +145,254 @@ export class OpenedDirectory {
 
   defer(deferred: Deferred): void {
     if (this.signal.aborted) deferred.cancel()
-    else if (this.#state.type === 'started' || this.#isInHook) deferred.begin()
+    else if (this.#state.phase.type === 'started' || this.#startHooks.running !== undefined) deferred.begin()
     else this.#deferred.add(deferred)
   }
 
   async start(): Promise<void> {
-    const state = this.#state
-    if (state.type === 'started' || this.#host.runningBuild() !== undefined) return undefined
-    if (state.type === 'starting') return state.started
-    // An earlier rejection could end the process in the middle of its stop.
-    if (state.type === 'stopping') return state.stopped.then(() => Promise.reject(stoppedError()))
-    const started = this.#start().catch(async (error: unknown) => {
-      if (this.#state.type === 'stopping') return this.start()
-      this.#state = { type: 'failed', reason: `the start has failed: ${messageOf(error)}` }
-      throw error
-    })
-    this.#state = { type: 'starting', started }
-    void this.#warnIfSlow(started)
-    return started
+    if (this.#host.runningBuild() !== undefined) return
+    this.#dispatch({ type: 'start' })
+    // A rejection in the middle of a stop could end the process.
+    const { phase } = await this.#until(({ phase: { type } }) => type !== 'starting' && type !== 'stopping')
+    if (phase.type !== 'started') throw phase.type === 'failed' ? phase.error : stoppedError()
   }
 
   async stop(signal?: StopSignal): Promise<void> {
-    if (this.#state.type === 'stopping') return this.#state.stopped
-    // After a signal, a bundle that a last request loads must not open the store again.
-    if (signal === undefined) this.#forget()
-    const stopped = Promise.resolve().then(async () => this.#stop(signal))
-    this.#state = { type: 'stopping', stopped }
-    this.#stopping.abort()
-    return stopped
+    if (!hasBegunToStop(this.#state)) this.#stopSignal = signal
+    this.#dispatch({ type: 'stop' })
+    await this.#until(({ phase }) => phase.type === 'stopped')
+  }
+
+  async link(): Promise<Link> {
+    this.#dispatch({ type: 'link-wanted' })
+    const { link } = await this.#until((state) => state.link.type !== 'linking')
+    if (link.type === 'linked') return link.link
+    if ('error' in link) throw link.error
+    return this.link()
   }
 
   async leave(options: WaitOptions | undefined): Promise<void> {
-    const { server } = await this.attachment.link()
+    const { server } = await this.link()
     if (server === undefined)
       refuse('invalid-request', 'cannot leave: another process runs the server', 'Stop the others that have opened it.')
     await server.leave(options)
-    this.attachment.retire(stoppedError())
+    this.#dispatch({ type: 'retired', error: stoppedError() })
     await this.stop()
   }
 
   async readiness(): Promise<Readiness> {
-    if (this.#state.type === 'failed') this.attachment.link().catch(() => undefined)
-    const probed =
-      this.#state.type === 'started' ? await within(this.#host.runtime, PROBE_MS, this.#probe()) : undefined
+    const { type } = this.#state.phase
+    if (type === 'failed') this.#dispatch({ type: 'link-wanted' })
+    const probed = type === 'started' ? await within(this.#host.runtime, PROBE_MS, this.#probe()) : undefined
     return probed !== undefined && !this.signal.aborted ? probed : { isReady: false, reason: this.#whyUnready() }
   }
 
-  /** A framework may only log a failed start. Its requests would then push jobs that no worker runs. */
-  #resumeStart(): void {
-    if (this.#state.type === 'failed') this.start().catch(() => this.signal.aborted || this.#warn(this.#whyUnready()))
+  #dispatch(event: Event): void {
+    const { state, effects } = transition(this.#state, event)
+    this.#state = state
+    for (const observer of this.#observers) if (observer(state)) this.#observers.delete(observer)
+    for (const effect of effects) this.#perform(effect)
   }
 
-  async #probe(): Promise<Readiness | undefined> {
-    const link = await this.attachment.link().catch(() => undefined)
-    const condition = await link?.condition()
-    if (condition !== undefined) return readinessOf(condition, false)
-    if (link === undefined || link.server !== undefined) return link?.server?.readiness()
-    await link.ended
-    return this.#probe()
+  /** Resolves with the first state that passes the test, however briefly it lasts. */
+  async #until(test: (state: State) => boolean): Promise<State> {
+    if (test(this.#state)) return this.#state
+    return new Promise((resolve) => {
+      this.#observers.add((state) => {
+        if (test(state)) resolve(state)
+        return test(state)
+      })
+    })
   }
 
-  #whyUnready(): string {
-    const state = this.#state
-    switch (state.type) {
-      case 'idle':
-        return 'skein.start() has not been called'
-      case 'starting':
-        return this.#gate.problem ?? (this.#isInHook ? 'an onStart hook has not returned' : this.#lastObstacle)
-      case 'failed':
-        return state.reason
-      case 'started':
-        return this.#gate.problem ?? 'the server does not respond'
-      case 'stopping':
-        return 'stopping'
+  #perform(effect: Effect): void {
+    switch (effect.type) {
+      case 'run-start':
+        return void this.#runStart(effect.isResumed)
+      case 'find-server':
+        return void this.#findServer(effect.isGuest)
+      case 'cancel-search':
+        return this.#search.abort()
+      case 'close-link':
+        return void effect.link.close(this.#closeLimits)
+      case 'back-off':
+        return this.#backOff(effect.failures)
+      case 'warn-of-retry': {
+        const { code, message, hint } = effect.error
+        return this.#warnOfRetry(code, `this process cannot start the server, and retries: ${message}. ${hint}`)
+      }
+      case 'run-stop':
+        return void this.#runStop()
       default:
-        return state satisfies never
+        return effect satisfies never
     }
   }
 
-  async #start(): Promise<void> {
-    if (this.options.handleSignals)
-      this.#releaseSignals ??= this.#host.handleStopSignals?.(
-        async (signal) => this.stop(signal),
-        this.options.gracePeriodMs,
-      )
-    await this.attachment.standBy(this.signal)
-    await this.#gate.open()
-    await this.#setUp(async () => undefined)
-    await this.#startHooks.run(this.#startHooks.hooks.all)
-    this.signal.throwIfAborted()
-    for (const deferred of this.#deferred) {
-      deferred.begin()
-      this.#deferred.delete(deferred)
+  async #runStart(isResumed: boolean): Promise<void> {
+    const { runtime, handleStopSignals } = this.#host
+    const { handleSignals, gracePeriodMs, server } = this.options
+    const slow = this.#world.clock.setTimer(SLOW_START_MS, () => {
+      if (!this.signal.aborted) this.#warn(`skein.start() still waits: ${this.#whyUnready()}`)
+    })
+    try {
+      if (handleSignals)
+        this.#releaseSignals ??= handleStopSignals?.(async (signal) => this.stop(signal), gracePeriodMs)
+      await checkPort(runtime, server.listen, await this.link())
+      const withdraw = await this.#prepared?.shared?.standBy()
+      void this.#until((state) => !isStandby(state)).then(withdraw)
+      await this.#gate.open()
+      await this.#setUp(async () => undefined)
+      await this.#startHooks.run(this.#startHooks.hooks.all)
+      this.signal.throwIfAborted()
+      for (const deferred of this.#deferred) {
+        deferred.begin()
+        this.#deferred.delete(deferred)
+      }
+      this.#dispatch({ type: 'start-succeeded' })
+    } catch (error) {
+      this.#dispatch({ type: 'start-failed', error })
+      if (isResumed && !this.signal.aborted) this.#warn(this.#whyUnready())
+    } finally {
+      slow.cancel()
     }
-    this.#state = { type: 'started' }
   }
 
   async #setUp(steps: () => Promise<void>): Promise<void> {
-    const { attachment, signal } = this
     const readyHost: ReadyHost = {
       runtime: this.#host.runtime,
       client: this.clientFor(this.#host),
       awaitsRestore: false,
-      condition: async () => attachment.current?.condition(),
-      stopError: () => attachment.finalError,
+      condition: async () => this.currentLink?.condition(),
+      stopError: () => finalErrorOf(this.#state),
       lastRefusal: () => this.#lastRefusal,
       onObstacle: ({ why, hint }) => void (this.#lastObstacle = `${why}. ${hint}`),
     }
-    return runSetUp(readyHost, steps, { signal })
+    return runSetUp(readyHost, steps, { signal: this.signal })
   }
 
-  async #warnIfSlow(started: Promise<void>): Promise<void> {
-    const settled = await within(this.#host.runtime, SLOW_START_MS, Promise.allSettled([started]), this.signal)
-    if (settled === undefined && !this.signal.aborted) this.#warn(`skein.start() still waits: ${this.#whyUnready()}`)
+  async #findServer(isGuest: boolean): Promise<void> {
+    const { clock } = this.#world
+    let link: Link
+    try {
+      const { shared } = (this.#prepared ??= { shared: await this.#prepare() })
+      link = await findServer(shared, {
+        runtime: this.#host.runtime,
+        options: this.options,
+        isGuest,
+        isStandby: () => isStandby(this.#state),
+        onEvent: (event) => this.#onServerEvent(event),
+        onProgress: (progress) => this.#dispatch({ type: 'progress', progress }),
+        signal: this.#search.signal,
+      })
+    } catch (thrown) {
+      const error = thrown instanceof SkeinError ? thrown : new SkeinError(failure('internal', messageOf(thrown)))
+      return this.#dispatch({ type: 'link-failed', error })
+    }
+    const linkedMs = clock.monotonicMs()
+    this.#clusterId = link.clusterId
+    this.#dispatch({ type: 'linked', link })
+    await link.ended
+    return this.#dispatch({ type: 'link-ended', wasStable: clock.monotonicMs() - linkedMs > STABLE_MS })
   }
 
-  async #stop(signal: StopSignal | undefined): Promise<void> {
-    const { runtime } = this.#host
+  async #prepare(): Promise<SharedDirectory | undefined> {
+    const shared = await prepareDirectory(this.#host, this.options)
+    // The server would acknowledge writes to files that no restart finds.
+    shared?.onRemoved(() => {
+      const message = `the data directory ${this.options.server.dataDirectory} was deleted or replaced while it was open`
+      const reason = { ...failure('data-mismatch', message), hint: 'Restart the process.' }
+      this.#onServerEvent({ type: 'removed', reason })
+    })
+    return shared
+  }
+
+  #backOff(failures: number): void {
+    const { clock, random } = this.#world
+    this.#backoff?.cancel()
+    const pauseMs = jitteredBackoffMs(BACKOFF, failures, random.fraction())
+    this.#backoff = clock.setTimer(pauseMs, () => this.#dispatch({ type: 'backoff-ended' }))
+    if (!isStandby(this.#state)) this.#backoff.unref?.()
+    else void this.#until((state) => !isStandby(state) || state.link.type !== 'backoff').then(this.#backoff.unref)
+  }
+
+  async #runStop(): Promise<void> {
+    const { runtime, callContext } = this.#host
     const report = exceptionReporter(runtime.warn, 'an onDrain hook')
     const drain = async ({ run }: Hook): Promise<unknown> => run(this.signal)
+    // After a signal, a bundle that a last request loads must not open the store again.
+    if (this.#stopSignal === undefined) this.#forget()
+    this.#stopping.abort()
+    // The application's other signal handlers may still add hooks.
+    await Promise.resolve()
     for (const deferred of this.#deferred) deferred.cancel()
     this.#startHooks.abort()
-    try {
-      await shutDown({
-        runtime,
-        gracePeriodMs: this.options.gracePeriodMs,
-        activities: this.activities,
-        attachment: this.attachment,
-        signal,
-        drain: async () => Promise.all([...this.#drainHooks.all].map(async (hook) => drain(hook).catch(report))),
-        cleanUp: async () => this.#host.callContext.run('onDrain', async () => this.#startHooks.cleanUp()),
-        hasCalls: () => this.#store.callsInFlight > 0,
-        warn: (message) => this.#warn(message),
-      })
-    } finally {
-      this.activities.stop()
-      for (const client of this.#clients.values()) client.close()
-      this.#releaseSignals?.()
-      this.#forget()
+    await shutDown({
+      runtime,
+      gracePeriodMs: this.options.gracePeriodMs,
+      activities: this.activities,
+      calls: this.#calls,
+      signal: this.#stopSignal,
+      drain: async () => Promise.all([...this.#drainHooks.all].map(async (hook) => drain(hook).catch(report))),
+      cleanUp: async () => callContext.run('onDrain', async () => this.#startHooks.cleanUp()),
+      close: async (limits) => this.#close(limits),
+      warn: (message) => this.#warn(message),
+    })
+    this.activities.stop()
+    for (const client of this.#clients.values()) client.close()
+    this.#backoff?.cancel()
+    this.#releaseSignals?.()
+    this.#forget()
+    this.#dispatch({ type: 'stopped' })
+  }
+
+  async #close(limits: CloseLimits): Promise<void> {
+    this.#closeLimits = limits
+    this.#dispatch({ type: 'drained' })
+    await this.#until(({ link }) => link.type === 'closed')
+    this.#prepared?.shared?.close()
+  }
+
+  async #probe(): Promise<Readiness | undefined> {
+    const link = await this.link().catch(() => undefined)
+    const condition = await link?.condition()
+    if (condition !== undefined) return readinessOf(condition, false)
+    if (link === undefined || link.server !== undefined) return link?.server?.readiness()
+    await this.#until(() => this.currentLink !== link)
+    return this.#probe()
+  }
+
+  /** Why no server can be reached, if that is known. */
+  #linkProblem(): string | undefined {
+    const { link } = this.#state
+    if ('error' in link) return link.error.message
+    return link.type === 'linking' ? (link.progress ?? NO_SERVER.why) : undefined
+  }
+
+  #whyUnready(): string {
+    const { phase } = this.#state
+    switch (phase.type) {
+      case 'guest':
+        return 'skein.start() has not been called'
+      case 'starting':
+        return (
+          this.#gate.problem ?? (this.#startHooks.running ? 'an onStart hook has not returned' : this.#lastObstacle)
+        )
+      case 'failed':
+        return `the start has failed: ${messageOf(phase.error)}`
+      case 'started':
+        return this.#gate.problem ?? 'the server does not respond'
+      case 'stopping':
+      case 'stopped':
+        return 'stopping'
+      default:
+        return phase satisfies never
     }
+  }
+
+  #onServerEvent(event: ServerEvent): void {
+    if (event.type === 'peer-refused') this.#lastRefusal = event.reason
+    if (event.type === 'removed') this.#dispatch({ type: 'retired', error: new SkeinError(event.reason) })
+    this.#emit(event)
   }
 
   #warn(message: string): void {
@@ -282,7 +402,6 @@ export class OpenedDirectory {
   #emit(event: ServerEvent): void {
     const { onEvent } = this.listeners
     const { warn, guardExitHandler } = this.#host.runtime
-    if (event.type === 'peer-refused') this.#lastRefusal = event.reason
     const isFinal = event.type === 'failed' || event.type === 'removed'
     if (onEvent !== undefined)
       (isFinal ? guardExitHandler(onEvent) : callback(warn, 'the function onEvent', onEvent))(event)

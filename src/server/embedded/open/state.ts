@@ -1,0 +1,213 @@
+/**
+ * The life cycle of a data directory in one process, as a pure state machine. `opened-directory.ts` feeds it events and
+ * performs its effects, and `state.test.ts` checks it against a model of that driver.
+ */
+import { failure, invariant, SkeinError } from '../../../platform/base/index.ts'
+import type { Link } from './links.ts'
+
+/** What the application has asked for. */
+export type Phase =
+  /** `start` has not been called. */
+  | { readonly type: 'guest' }
+  | { readonly type: 'starting' }
+  /** The next `start`, hook or link tries again. */
+  | { readonly type: 'failed'; readonly error: unknown }
+  | { readonly type: 'started' }
+  | { readonly type: 'stopping'; readonly isGuest: boolean }
+  | { readonly type: 'stopped' }
+
+/** How this process reaches the directory's server. */
+export type LinkState =
+  | { readonly type: 'unlinked' }
+  /** It has no deadline, because a server may wait for a quorum or a restore. `progress` is that server's report. */
+  | { readonly type: 'linking'; readonly isGuest: boolean; readonly progress?: string }
+  | { readonly type: 'linked'; readonly link: Link }
+  /** Requests get the error, or each would start a thread. */
+  | { readonly type: 'backoff'; readonly error: SkeinError }
+  /** A search or a link is being ended for good. */
+  | { readonly type: 'closing'; readonly error: SkeinError }
+  | { readonly type: 'closed'; readonly error: SkeinError }
+
+export type State = {
+  readonly phase: Phase
+  readonly link: LinkState
+  /** Consecutive failures of the link. */
+  readonly failures: number
+}
+
+export type Event =
+  | { readonly type: 'start' }
+  | { readonly type: 'start-succeeded' }
+  | { readonly type: 'start-failed'; readonly error: unknown }
+  | { readonly type: 'link-wanted' }
+  | { readonly type: 'progress'; readonly progress: string }
+  | { readonly type: 'linked'; readonly link: Link }
+  | { readonly type: 'link-failed'; readonly error: SkeinError }
+  /** A link that `wasStable` resets the backoff. */
+  | { readonly type: 'link-ended'; readonly wasStable: boolean }
+  | { readonly type: 'backoff-ended' }
+  /** The directory must never be served again, as after its member's removal. */
+  | { readonly type: 'retired'; readonly error: SkeinError }
+  | { readonly type: 'stop' }
+  /** The application no longer needs the server. */
+  | { readonly type: 'drained' }
+  | { readonly type: 'stopped' }
+
+export type Effect =
+  /** Ends with `start-succeeded` or `start-failed`. No caller awaits one that `isResumed`. */
+  | { readonly type: 'run-start'; readonly isResumed: boolean }
+  /** Ends with `linked` or `link-failed`. */
+  | { readonly type: 'find-server'; readonly isGuest: boolean }
+  | { readonly type: 'cancel-search' }
+  /** Ends with `link-ended`. */
+  | { readonly type: 'close-link'; readonly link: Link }
+  /** Ends with `backoff-ended`, unless another one replaces it. */
+  | { readonly type: 'back-off'; readonly failures: number }
+  | { readonly type: 'warn-of-retry'; readonly error: SkeinError }
+  /** Reports `drained`, and ends with `stopped`. */
+  | { readonly type: 'run-stop' }
+
+export type Step = { readonly state: State; readonly effects: readonly Effect[] }
+
+export const INITIAL: State = { phase: { type: 'guest' }, link: { type: 'unlinked' }, failures: 0 }
+
+export const stoppedError = (): SkeinError =>
+  new SkeinError({
+    ...failure('stopping', 'the store was stopped'),
+    retryable: false,
+    hint: 'Call `Skein.open` again. Work that must finish during a shutdown belongs in `skein.onDrain`.',
+  })
+
+/** A standby links again as soon as the server ends, and so takes over. Any other process does so at its next request. */
+export const isStandby = ({ phase }: State): boolean => phase.type === 'starting' || phase.type === 'started'
+
+export const hasBegunToStop = ({ phase }: State): boolean => phase.type === 'stopping' || phase.type === 'stopped'
+
+export const finalErrorOf = ({ link }: State): SkeinError | undefined =>
+  link.type === 'closing' || link.type === 'closed' ? link.error : undefined
+
+export function transition(before: State, event: Event): Step {
+  const step = stepOf(before, event)
+  const { phase, link } = step.state
+  invariant(!isStandby(step.state) || link.type !== 'unlinked', 'standby-links', event.type)
+  invariant(phase.type !== 'stopped' || finalErrorOf(step.state) !== undefined, 'stop-closes-link', event.type)
+  return step
+}
+
+function stepOf(state: State, event: Event): Step {
+  const { phase, link } = state
+  switch (event.type) {
+    case 'start':
+      return onStart(state)
+    case 'start-succeeded':
+      return onStartEnded(state, { type: 'started' })
+    case 'start-failed':
+      return onStartEnded(state, { type: 'failed', error: event.error })
+    case 'link-wanted':
+      return link.type === 'unlinked' ? findServer(state) : to(state)
+    case 'progress':
+      return to(link.type === 'linking' ? { ...state, link: { ...link, progress: event.progress } } : state)
+    case 'linked':
+      return onLinked(state, event.link)
+    case 'link-failed':
+      return onLinkFailed(state, event.error)
+    case 'link-ended':
+      return onLinkEnded(event.wasStable ? { ...state, failures: 0 } : state)
+    case 'backoff-ended':
+      return link.type === 'backoff' ? unlink(state) : to(state)
+    case 'retired':
+      return closeLink(state, event.error)
+    case 'stop':
+      return onStop(state)
+    case 'drained':
+      invariant(phase.type === 'stopping', 'drain-follows-stop', phase.type)
+      return closeLink(state, stoppedError())
+    case 'stopped':
+      invariant(phase.type === 'stopping', 'stops-once', phase.type)
+      return to({ ...state, phase: { type: 'stopped' } })
+    default:
+      return event satisfies never
+  }
+}
+
+const to = (state: State, ...effects: Effect[]): Step => ({ state, effects })
+
+function onStart(before: State): Step {
+  if (before.phase.type !== 'guest' && before.phase.type !== 'failed') return to(before)
+  const starting: State = { ...before, phase: { type: 'starting' } }
+  // An earlier request's error is not that of this start.
+  const needsLink = before.link.type === 'unlinked' || before.link.type === 'backoff'
+  const { state, effects } = needsLink ? findServer(starting) : to(starting)
+  return to(state, ...effects, { type: 'run-start', isResumed: false })
+}
+
+function onStartEnded(state: State, phase: Phase): Step {
+  if (hasBegunToStop(state)) return to(state)
+  invariant(state.phase.type === 'starting', 'one-start-at-a-time', state.phase.type)
+  return to({ ...state, phase })
+}
+
+function onStop(state: State): Step {
+  if (hasBegunToStop(state)) return to(state)
+  return to({ ...state, phase: { type: 'stopping', isGuest: state.phase.type === 'guest' } }, { type: 'run-stop' })
+}
+
+function findServer(state: State): Step {
+  const { phase } = state
+  const isGuest = phase.type === 'guest' || (phase.type === 'stopping' && phase.isGuest)
+  return to({ ...state, link: { type: 'linking', isGuest } }, { type: 'find-server', isGuest })
+}
+
+function onLinked(before: State, link: Link): Step {
+  if (before.link.type === 'closing') return to(before, { type: 'close-link', link })
+  invariant(before.link.type === 'linking', 'one-link-at-a-time', before.link.type)
+  const state: State = { ...before, link: { type: 'linked', link } }
+  if (state.phase.type !== 'failed') return to(state)
+  // A framework may only log a failed start. Its requests would then push jobs that no worker runs.
+  return to({ ...state, phase: { type: 'starting' } }, { type: 'run-start', isResumed: true })
+}
+
+function onLinkFailed(state: State, error: SkeinError): Step {
+  const { link, phase } = state
+  if (link.type === 'closing') return to({ ...state, link: { type: 'closed', error: link.error } })
+  invariant(link.type === 'linking', 'one-link-at-a-time', link.type)
+  // A process that has called `start` may do what a guest is refused.
+  if (link.isGuest && isStandby(state)) return findServer(state)
+  const step = backOff(state, error)
+  return phase.type === 'started' ? to(step.state, ...step.effects, { type: 'warn-of-retry', error }) : step
+}
+
+function onLinkEnded(state: State): Step {
+  const { link } = state
+  if (link.type === 'closing') return to({ ...state, link: { type: 'closed', error: link.error } })
+  invariant(link.type === 'linked', 'only-a-link-ends', link.type)
+  if (link.link.server === undefined) return unlink(state)
+  return backOff(state, new SkeinError(failure('unreachable', 'the server has stopped, and restarts')))
+}
+
+const unlink = (state: State): Step =>
+  isStandby(state) ? findServer(state) : to({ ...state, link: { type: 'unlinked' } })
+
+function backOff(state: State, error: SkeinError): Step {
+  const { failures } = state
+  return to({ ...state, link: { type: 'backoff', error }, failures: failures + 1 }, { type: 'back-off', failures })
+}
+
+function closeLink(state: State, error: SkeinError): Step {
+  const { link } = state
+  const closing: State = { ...state, link: { type: 'closing', error } }
+  switch (link.type) {
+    case 'unlinked':
+    case 'backoff':
+      return to({ ...state, link: { type: 'closed', error } })
+    case 'linking':
+      return to(closing, { type: 'cancel-search' })
+    case 'linked':
+      return to(closing, { type: 'close-link', link: link.link })
+    case 'closing':
+    case 'closed':
+      return to(state)
+    default:
+      return link satisfies never
+  }
+}
