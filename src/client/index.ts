@@ -24,6 +24,14 @@ export { lacksAction } from './queue/packed.ts'
 export { MAX_NARROW_PRIORITY } from '../protocol/wire/index.ts'
 export type { FlowStatus } from './queue/groups.ts'
 export { listQueuesIn, queueNameIn } from './queue/inspection/list-queues.ts'
+export {
+  hasRestoreMark,
+  pauserIn,
+  withoutRestoreMark,
+  withoutRestorePause,
+  withRestorePause,
+} from './queue/restore-pause.ts'
+export { NOT_BY_RESTORE } from './queue/restore-pause.ts'
 export { createGroupOrder, groupMemberOf, type GroupMember } from './undo/group-order.ts'
 export { hasOrderedGroups, queueRulesIn, type QueueRules } from './undo/queue-rules.ts'
 export { codecs } from './codec.ts'

@@ -69,6 +69,7 @@ export function adviseRemaining(
   }
   const options = [
     ...(at === undefined ? [] : ['--at', at]),
+    ...(parsed.flag('pause-queues') ? ['--pause-queues'] : []),
     ...givenOptions(parsed, ['bump-revision', 'encryption-key-file', ...Object.keys(S3_OPTIONS)]),
   ]
   output.print(
@@ -76,6 +77,12 @@ export function adviseRemaining(
   )
   if (at !== undefined) adviseAdoption(output, [adoptCommand(parsed, location), ...connection.map(quote)].join(' '))
 }
+
+/** Builds command lines that reach the new cluster, once it runs. */
+export const commandLineFor =
+  (parsed: Parsed, cluster: NewCluster) =>
+  (words: string): string =>
+    quotedCommand(...words.split(' '), ...connectionTo(parsed, cluster))
 
 function connectionTo(parsed: Parsed, { addresses, directory, hasAuth }: NewCluster): readonly string[] {
   const [SKEIN_ENDPOINTS, SKEIN_USER] = ['SKEIN_ENDPOINTS', 'SKEIN_USER'].map((name) => process.env[name]?.trim() ?? '')

@@ -14,7 +14,7 @@ export async function fillMissing(
   isDryRun: boolean,
 ): Promise<number> {
   if (!output.json) output.print('The cluster has a rescue backup, so it gets only the parts that this lacked.')
-  if (isDryRun) return printPlan(output, await previewMissing(restore, filling))
+  if (isDryRun) return printPlan(restore, await previewMissing(restore, filling))
   const { missing, objects } = await restoreMissing(restore, filling)
   const code = objects === undefined ? EXIT.ok : printObjects(output, objects)
   if (missing.length > 0) return printMissing(output, restore, missing)

@@ -4,7 +4,7 @@ import type { BackupSummary } from '../../cluster/member/index.ts'
 import { sizeCommands } from '../../ops/backup/index.ts'
 import { allSpaceFilesIn, summaryOf } from '../../ops/node/backup-files/index.ts'
 import { count } from '../../ops/health/index.ts'
-import { describeBackup } from '../../ops/restore/index.ts'
+import { backlogField, backlogOf, describeBackup, printBacklog } from '../../ops/restore/index.ts'
 import {
   checkDataDirectory,
   checkLocalCluster,
@@ -18,7 +18,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
 import { printEtcdSummary, printSummary } from './print-summary.ts'
-import { adviseBump, adviseRemaining, adviseStart } from './restore-advice.ts'
+import { adviseBump, adviseRemaining, adviseStart, commandLineFor } from './restore-advice.ts'
 import { NOTHING_CHANGED } from './restore-plan.ts'
 import { bumpOf, type RestoreSource } from './restore-source.ts'
 
@@ -42,39 +42,45 @@ export async function createCluster(
   const hasRemaining = snapshot !== undefined || allSpaceFilesIn(location).some(({ name }) => name !== 'default')
   return saved.withFile('default', async (file, etcd) => {
     const { directory, what, summary, addresses } = await create(file)
-    if (parsed.flag('dry-run')) {
-      const { keys } = await describeBackup(world, file)
-      if (output.json)
-        output.object({ dryRun: true, space: 'default', file: location, path: 'directory', directory, keys })
-      else {
-        output.print(`${directory} would be made: ${what} of a new cluster, with ${count(keys, 'key')} in default`)
-        output.print(NOTHING_CHANGED)
-      }
-      return EXIT.ok
-    }
-    const action = `made: ${what} of a new cluster`
-    if (etcd === undefined) printSummary(output, directory, summary, action)
-    else printEtcdSummary(output, directory, action, etcd, summary)
-    if (output.json) return EXIT.ok
-    if (upData === undefined) adviseStart(parsed, output)
-    else output.print(`start it with: ${commandLine('up', upData)}`)
-    if (bumpOf(parsed) === 0) adviseBump(output)
-    const { users, size } = await describeBackup(world, file)
-    const hasAuth = users.some((user) => user.type === 'auth' && user.auth.isEnabled)
+    const { keys, users, size, backlog } = await describeBackup(world, file)
     const cluster = {
       addresses,
       level: summary.level,
-      hasAuth,
+      hasAuth: users.some((user) => user.type === 'auth' && user.auth.isEnabled),
       sizeCommands: sizeCommands(size),
       ...(upData !== undefined && { directory }),
     }
+    const isDryRun = parsed.flag('dry-run')
+    const queues = backlog.map(backlogOf)
+    const withQueues: Output = {
+      ...output,
+      object: (fields) => output.object({ ...(fields as object), ...backlogField(queues) }),
+    }
+    const action = `made: ${what} of a new cluster`
+    if (isDryRun && output.json)
+      withQueues.object({ dryRun: true, space: 'default', file: location, path: 'directory', directory, keys })
+    else if (isDryRun) output.print(`${directory} would be ${action}, with ${count(keys, 'key')} in default`)
+    else if (etcd === undefined) printSummary(withQueues, directory, summary, action)
+    else printEtcdSummary(withQueues, directory, action, etcd, summary)
+    const reporting = {
+      output,
+      isDryRun,
+      commandLine: commandLineFor(parsed, cluster),
+      pausesQueues: saved.pausesQueues === true,
+    }
+    const exitCode = printBacklog(reporting, [{ space: 'default', queues }]) ? EXIT.ok : EXIT.refused
+    if (isDryRun && !output.json) output.print(NOTHING_CHANGED)
+    if (isDryRun || output.json) return exitCode
+    if (upData === undefined) adviseStart(parsed, output)
+    else output.print(`start it with: ${commandLine('up', upData)}`)
+    if (bumpOf(parsed) === 0) adviseBump(output)
     adviseRemaining(
       parsed,
       output,
       hasRemaining ? { place: location, ...(snapshot && { at: snapshot.name }) } : undefined,
       cluster,
     )
-    return EXIT.ok
+    return exitCode
   })
 }
 

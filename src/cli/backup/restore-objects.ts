@@ -33,7 +33,10 @@ export async function restoreOneBucket(
       const source = { context, calls, saved }
       if (!parsed.flag('dry-run')) return printObjects(output, await restoreBucket(operator, source, options))
       const objects = await previewObjects(operator, source, options)
-      return printPlan(output, { spaces: [], objects, refusal: objects.refusal, lacksSpaces: false })
+      return printPlan(
+        { output, commandLine: restoreOptions(parsed).commandLine, saved: {} },
+        { spaces: [], objects, refusal: objects.refusal, lacksSpaces: false },
+      )
     }),
   )
   return isPartial === true ? EXIT.refused : exitCode

@@ -12,7 +12,10 @@ test('a refused plan promises no objects and no buckets', () => {
     const lines: unknown[] = []
     const add = (line: unknown): void => void lines.push(line)
     const output = { json, print: add, object: add } as unknown as Output
-    assert.throws(() => printPlan(output, { spaces: [], objects, refusal, lacksSpaces: false }), { code: 'not-found' })
+    assert.throws(
+      () => printPlan({ output, commandLine: String, saved: {} }, { spaces: [], objects, refusal, lacksSpaces: false }),
+      { code: 'not-found' },
+    )
     return lines
   }
   assert.deepEqual(printed(false), [`The objects cannot be restored: ${refusal.message}`, NOTHING_CHANGED])

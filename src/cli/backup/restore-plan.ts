@@ -1,29 +1,36 @@
 /** `skein restore --dry-run`: prints the plan of a restore, and exits as the restore would. */
 import { count } from '../../ops/health/index.ts'
-import type { ObjectsPlan, PlannedSpace, RestorePlan } from '../../ops/restore/index.ts'
-import { isComplete, KIND_NAMES } from '../../ops/restore/index.ts'
+import type { ObjectsPlan, PlannedSpace, Restore, RestorePlan } from '../../ops/restore/index.ts'
+import { backlogField, isComplete, KIND_NAMES, printBacklog } from '../../ops/restore/index.ts'
 import { DEFAULT_REPLICAS, SkeinError } from '../../platform/base/index.ts'
 import { publicPatterns } from '../data/bucket-public.ts'
 import { EXIT } from '../exit.ts'
-import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
 export const NOTHING_CHANGED = 'This was a dry run: nothing was changed.'
 
+type PlanReader = Pick<Restore, 'output' | 'commandLine'> & { readonly saved: Pick<Restore['saved'], 'pausesQueues'> }
+
 /** `lacksObjects` is true if the restore would report that its snapshot has no objects. */
-export function printPlan(output: Output, plan: RestorePlan, lacksObjects = false): number {
+export function printPlan(restore: PlanReader, plan: RestorePlan, lacksObjects = false): number {
+  const { output, commandLine, saved } = restore
   const { spaces, objects, refusal } = plan
+  const backlog = spaces.flatMap((one) =>
+    'kind' in one && !('reason' in one.plan) ? [{ space: one.name, queues: one.queues }] : [],
+  )
+  if (!output.json) for (const space of spaces) output.print(describeSpace(space))
+  const pausesQueues = saved.pausesQueues === true
+  const arePaused = printBacklog({ output, commandLine, pausesQueues, isDryRun: true }, backlog)
   if (output.json) {
     for (const space of spaces) output.object({ dryRun: true, ...fieldsOf(space) })
     if (objects !== undefined) output.object({ dryRun: true, ...fieldsOfObjects(objects) })
   } else {
-    for (const space of spaces) output.print(describeSpace(space))
     if (objects !== undefined) for (const line of describeObjects(objects)) output.print(line)
     if (lacksObjects) output.print('No objects would be restored: this snapshot has none.')
     output.print(NOTHING_CHANGED)
   }
   if (refusal !== undefined) throw new SkeinError(refusal)
-  if (plan.lacksSpaces || (objects !== undefined && !isComplete(objects))) return EXIT.refused
+  if (plan.lacksSpaces || !arePaused || (objects !== undefined && !isComplete(objects))) return EXIT.refused
   return lacksObjects ? EXIT.withoutFiles : EXIT.ok
 }
 
@@ -33,7 +40,14 @@ function fieldsOf(space: PlannedSpace): Record<string, unknown> {
   const backup = 'kind' in space && { kind: KIND_NAMES[space.kind], keys: space.keys }
   if ('reason' in plan) return { ...common, ...backup, reason: plan.reason.message }
   const reason = plan.type === 'values' ? plan.obstacle?.why : undefined
-  return { ...common, ...backup, creates: plan.creates, resumes: plan.resumes, reason }
+  return {
+    ...common,
+    ...backup,
+    creates: plan.creates,
+    resumes: plan.resumes,
+    reason,
+    ...('queues' in space && backlogField(space.queues)),
+  }
 }
 
 const fieldsOfObjects = ({ refusal, ...counts }: ObjectsPlan): Record<string, unknown> =>

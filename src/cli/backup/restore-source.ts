@@ -2,7 +2,7 @@
 import { connectObjectBackup, type ObjectBackupCalls } from '../../client/index.ts'
 import { chooseSnapshot, type BackupContext, type ChosenSnapshot } from '../../ops/backup/index.ts'
 import { openTemporarySorter, spacesInFiles, withScratchFile } from '../../ops/node/backup/index.ts'
-import { spacesInSnapshot, type Restore, type SavedSpaces } from '../../ops/restore/index.ts'
+import { spacesInSnapshot, withQueuesPaused, type Restore, type SavedSpaces } from '../../ops/restore/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -32,8 +32,10 @@ export async function openSource(
   output: Output,
   resumed?: string,
 ): Promise<RestoreSource> {
+  const asAsked = (saved: SavedSpaces): SavedSpaces =>
+    parsed.flag('pause-queues') ? withQueuesPaused(world, saved, withScratchFile) : saved
   if (!isTarget(location)) {
-    const saved = spacesInFiles(location, await cipherOf(parsed))
+    const saved = asAsked(spacesInFiles(location, await cipherOf(parsed)))
     if (parsed.text('space') === undefined) await printIfNoInstant(location, output)
     return { place: location, saved }
   }
@@ -53,7 +55,7 @@ export async function openSource(
   if (!output.json) output.print(`from the snapshot ${chosen.name}:`)
   return {
     place: location,
-    saved: spacesInSnapshot(context, chosen, withScratchFile),
+    saved: asAsked(spacesInSnapshot(context, chosen, withScratchFile)),
     snapshot: { ...chosen, context },
   }
 }

@@ -37,11 +37,11 @@ export async function restoreSpaces(parsed: Parsed, output: Output, source: Rest
       if (filling !== undefined && (filling.isAll || awaitedSpaces(filling).length > 0))
         return fillMissing(output, restore, filling, isDryRun)
       if (only !== undefined) {
-        if (isDryRun) return printPlan(output, await previewOneSpace(restore, only))
+        if (isDryRun) return printPlan(restore, await previewOneSpace(restore, only))
         await restoreOneSpace(restore, only)
         return EXIT.ok
       }
-      if (isDryRun) return printPlan(output, await previewAllSpaces(restore, all), lacksObjects(source))
+      if (isDryRun) return printPlan(restore, await previewAllSpaces(restore, all), lacksObjects(source))
       const { isDamaged, objects } = await restoreAllSpaces(restore, all)
       let code: number = EXIT.ok
       if (objects !== undefined) code = printObjects(output, objects, restore.objects?.saved)

@@ -44,7 +44,7 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
         hasCredentials: session.options.auth !== undefined || session.options.tls?.cert !== undefined,
       }
       if (parsed.flag('dry-run'))
-        return printPlan(output, await previewWholeCluster(clusterRestore), lacksObjects(source))
+        return printPlan(restore, await previewWholeCluster(clusterRestore), lacksObjects(source))
       const display = showProgress(output)
       const failed = await restoreWholeCluster({
         ...clusterRestore,

@@ -13,6 +13,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
   'whole-cluster': flag('restore everything into a running, empty cluster; repeat it to resume'),
   'dry-run': flag('print the plan, change nothing, and exit as the restore would'),
+  'pause-queues': flag('bring queues back paused, until skein queue resume --restored'),
   abandon: flag('with --whole-cluster and no backup: give up an unfinished restore, and keep what it has restored'),
   space: option('NAME', 'restore into this space of a running cluster, created if missing (default: none)'),
   'all-spaces': flag('restore every space except default from a directory written by skein backup create --all-spaces'),
@@ -61,14 +62,14 @@ export const RESTORE_OPTIONS: OptionSpecs = {
 
 const NOT_FOR_ABANDON: readonly string[] = [
   ...Object.keys({ ...ENCRYPTION_OPTION, ...S3_OPTIONS }),
-  ...'at prefix file to replicas allow-public bump-revision'.split(' '),
+  ...'at prefix file to replicas allow-public bump-revision pause-queues'.split(' '),
 ]
 const NEW_CLUSTER: readonly string[] = 'up-data name cluster cluster-token servers port cluster-key-file'.split(' ')
 const RUNNING_CLUSTER: readonly string[] = 'endpoints timeout user replicas force allow-public'.split(' ')
 
 /** The modes in their order of precedence, each with the options that it neither uses nor rejects. */
 const MODES: readonly (readonly [option: string, ignored: readonly string[]])[] = [
-  ['bucket', [...NEW_CLUSTER, 'space', 'all-spaces', 'replicas', 'bump-revision']],
+  ['bucket', [...NEW_CLUSTER, 'space', 'all-spaces', 'replicas', 'bump-revision', 'pause-queues']],
   ['space', ['cluster-key-file', 'force', 'allow-public']],
   ['all-spaces', ['cluster-key-file']],
   ['up-data', RUNNING_CLUSTER],
@@ -83,7 +84,7 @@ function warnOfOtherModes(parsed: Parsed): void {
 export async function restore(parsed: Parsed, output: Output): Promise<number> {
   if (
     parsed.flag('follow') &&
-    ['space', 'all-spaces', 'bump-revision', 'bucket'].some(
+    ['space', 'all-spaces', 'bump-revision', 'bucket', 'pause-queues'].some(
       (name) => parsed.text(name) !== undefined || parsed.flag(name),
     )
   )

@@ -51,6 +51,21 @@ const pauseVerb = (name: 'pause' | 'resume', summary: string): Verb => ({
   }),
 })
 
+const RESTORED: OptionSpecs = {
+  restored: flag('every queue that skein restore has paused, in all spaces unless --space names one'),
+}
+const RESUME_ONE: Verb = pauseVerb('resume', 'resume delivering jobs')
+const RESUME: Verb = {
+  ...RESUME_ONE,
+  usage: 'NAME | --restored',
+  options: RESTORED,
+  async run(words, parsed, output) {
+    if (parsed.flag('restored') !== (words.length === 0)) rejectUsage('queue', RESUME)
+    if (words.length > 0) return RESUME_ONE.run(words, parsed, output)
+    return (await import('./queue-resume.ts')).resumeRestored(parsed, output)
+  },
+}
+
 const ALL_DEAD: OptionSpecs = { 'all-dead': flag('every job in the dead-letter queue') }
 const ACTIVE: OptionSpecs = {
   active: flag('cancel it even if it is active, and its unfinished children too'),
@@ -186,7 +201,7 @@ const VERBS: readonly Verb[] = [
   RETRY,
   DELETE,
   pauseVerb('pause', 'stop delivering jobs; active jobs continue'),
-  pauseVerb('resume', 'resume delivering jobs'),
+  RESUME,
   CONFIGURE,
 ]
 
@@ -220,7 +235,7 @@ function translate(parsed: Parsed): Translation | undefined {
   const [name, ...extra] = parsed.positionals
   const given = (options: object): readonly string[] => Object.keys(options).filter((one) => isGiven(parsed, one))
   const [actions, settings] = [given(FORMER_ACTIONS), given(SETTINGS)]
-  const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD, ...JOB_OPTIONS, ...ACTIVE })
+  const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD, ...JOB_OPTIONS, ...ACTIVE, ...RESTORED })
   const [first] = [...actions, ...settings, ...newer, ...given({ value: true, from: true })]
   if (name === undefined && first !== undefined) usage(`--${first} needs a verb and the name of a queue`)
   if (name === undefined || extra.length > 0 || newer.length > 0) return undefined

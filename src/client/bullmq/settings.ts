@@ -3,6 +3,7 @@
  * an extra field there, because each `take` returns the settings. The other fields have a key of their own.
  */
 import { refuse } from '../../platform/base/index.ts'
+import { NOT_BY_RESTORE } from '../index.ts'
 import type { QueueKeys } from './keys.ts'
 import type { BoundQueue } from './session.ts'
 import { transact, type Transaction } from './transaction.ts'
@@ -24,7 +25,7 @@ export async function readSettings(tx: Transaction, queue: QueueKeys): Promise<S
 
 export async function setPaused({ session, queue }: BoundQueue, paused: boolean): Promise<void> {
   await transact(session, async (tx) => {
-    tx.put(queue.settings(), { ...(await readSettings(tx, queue)), paused })
+    tx.put(queue.settings(), { ...(await readSettings(tx, queue)), paused, ...NOT_BY_RESTORE })
     tx.emit(queue, { event: paused ? 'paused' : 'resumed' })
   })
 }

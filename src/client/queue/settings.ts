@@ -16,6 +16,7 @@ import type { CallOptions } from '../rpc/index.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
+import { NOT_BY_RESTORE } from './restore-pause.ts'
 
 /** A time of whole seconds, such as `'14d'` or `'1h30m'`. It is stored in one unit, as `'90m'`. */
 export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}${string}`
@@ -101,6 +102,7 @@ export async function changeSettings(
         ...before,
         ...change,
         ...merged,
+        ...('paused' in change && NOT_BY_RESTORE),
         ...('batched' in change && { autoBatched: undefined }),
       })
       const hasOwnFlow = before['flow'] !== undefined && flowIn(before['flow']) === undefined

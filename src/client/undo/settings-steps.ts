@@ -6,6 +6,7 @@ import { prefixInterval } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { SETTINGS } from '../queue/key-layout.ts'
+import { withoutRestoreMark } from '../queue/restore-pause.ts'
 import { enforces } from './queue-rules.ts'
 import { differs, hasLease, type KeyName } from './snapshots.ts'
 import type { KeyChange, Write } from './step.ts'
@@ -80,7 +81,7 @@ export function settingsIn(stored: Pick<KeyValue, 'value'> | undefined): Readonl
   try {
     const parsed: unknown = JSON.parse(text(stored.value))
     if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) return undefined
-    return areQueueSettings({ ...parsed }) ? { ...parsed } : undefined
+    return areQueueSettings(withoutRestoreMark({ ...parsed })) ? { ...parsed } : undefined
   } catch {
     return undefined
   }

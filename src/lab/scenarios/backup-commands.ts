@@ -88,7 +88,7 @@ export async function backUp({ world, client, options }: CommandMachine, context
   return saveCluster(context, { ...source, files, owner: 'the operator' }).finally(() => files.close())
 }
 
-function scratchFilesOf({ disk }: World): WithScratchFile {
+export function scratchFilesOf({ disk }: World): WithScratchFile {
   let depth = 0
   return async (download, use) => {
     const parts: Uint8Array[] = []

@@ -2,7 +2,7 @@
  * The `settings` key that servers write when they begin to pack a queue. A worker causes it by merely connecting, so it
  * is no data that a restore must refuse or keep.
  */
-import { codecs, type Client, type Operation } from '../../client/index.ts'
+import { codecs, withoutRestoreMark, type Client, type Operation } from '../../client/index.ts'
 import { equalBytes, latin1, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { areQueueSettings, isAutoBatched, jsonObjectIn, MAX_SETTINGS_BYTES } from '../../protocol/wire/index.ts'
@@ -59,7 +59,8 @@ function chosenPackingIn(settings: Uint8Array): unknown {
 /** Producers may have packed jobs already, which older clients find only while the settings say so. */
 function withPacking(saved: Uint8Array, batched: boolean): Uint8Array {
   const fields = jsonObjectIn(saved)
-  if (fields === undefined || !areQueueSettings(fields) || chosenPackingIn(saved) !== undefined) return saved
+  if (fields === undefined || !areQueueSettings(withoutRestoreMark(fields)) || chosenPackingIn(saved) !== undefined)
+    return saved
   const merged = utf8(JSON.stringify({ ...fields, batched, autoBatched: batched }))
   return merged.length <= MAX_SETTINGS_BYTES ? merged : saved
 }

@@ -12,6 +12,16 @@ export { awaitedSpaces, previewMissing, restoreMissing, type Filling } from './f
 export { abandonRestore, readAwaitedParts } from './missing-parts.ts'
 export { anyStatus } from './destination.ts'
 export { KIND_NAMES } from './plan.ts'
+export { withQueuesPaused } from './paused-backup.ts'
+export { backlogOf, type QueueBacklog } from './queue-census.ts'
+export {
+  countBacklog,
+  pauseAllQueues,
+  resumeRestoredQueues,
+  strongSpaceNames,
+  type SpaceBacklog,
+} from './queue-pause.ts'
+export { backlogField, printBacklog, type QueueReporting } from './queue-report.ts'
 export { spacesInSnapshot } from './saved-spaces.ts'
 export type { EtcdFileSummary, SavedSpaces, UseFile, WithScratchFile } from './saved-spaces.ts'
 export { describeBackup } from './space-backup.ts'

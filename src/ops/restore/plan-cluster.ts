@@ -91,5 +91,5 @@ export const otherRestore = (snapshot: string, commandLine: CommandLine): Failur
   refusal(
     'already-exists',
     `the cluster has an unfinished restore of another backup${snapshot === '' ? '' : `, the snapshot ${snapshot}`}`,
-    `Repeat it with that backup, or start again with empty servers. To keep the cluster as it is: ${commandLine('restore --whole-cluster --abandon')}`,
+    `Repeat it with that backup, and with --pause-queues only if it had that. Or start again with empty servers. To keep the cluster as it is: ${commandLine('restore --whole-cluster --abandon')}`,
   )

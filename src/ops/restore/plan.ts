@@ -313,5 +313,5 @@ const otherBackup = (request: SpaceRequest): SpacePlan =>
   refused(
     'already-exists',
     `the space ${request.name} is partly restored from another backup`,
-    `Repeat the restore from the backup with which it began, for example with --at SNAPSHOT, or ${deleteHint(request)}`,
+    `Repeat the restore from the backup with which it began, for example with --at SNAPSHOT, and with --pause-queues only if it had that. Or ${deleteHint(request)}`,
   )

@@ -14,6 +14,8 @@ export type UseFile<T> = (file: string, etcd?: EtcdFileSummary) => Promise<T>
 export interface SavedSpaces {
   /** Set for a rescue backup, with the parts of the cluster that it does not even list. */
   readonly rescue?: { readonly lacks: readonly MissingPart[] }
+  /** Set by `withQueuesPaused`. */
+  readonly pausesQueues?: boolean
   /** The names of the saved spaces except `default`. */
   others(warn: (line: string) => void): readonly string[]
   /** Whether the backup has a separate file for the space. */

@@ -27,6 +27,7 @@ import {
   settingsInSharded,
 } from '../backup/formats/index.ts'
 import { hasMarkerAfter } from '../backup/index.ts'
+import { createQueueCensus, type FoundQueue } from './queue-census.ts'
 import { queueNeedingOrder, queueNeedingPacking, restrictedQueueOf, type RestrictedQueue } from './queues.ts'
 
 /** The replication factor and leader zone of each space's shards, by space name. */
@@ -50,6 +51,8 @@ export type SpaceBackup = {
   /** Collected only for a strong space. */
   readonly users: readonly UserOrRole[]
   readonly queues: readonly RestrictedQueue[]
+  /** All queues, with the work that is due now. */
+  readonly backlog: readonly FoundQueue[]
   /** A queue that needs the feature level `jobOrder`. */
   readonly orderedQueue: string | undefined
   /** A queue that needs the feature level `jobPacking`. */
@@ -74,6 +77,7 @@ const kindOf = (header: BackupHeader): SpaceInfo['kind'] =>
 export async function describeBackup(world: World, path: string): Promise<SpaceBackup> {
   const users: UserOrRole[] = []
   const queues: RestrictedQueue[] = []
+  const census = createQueueCensus(world.clock.wallMs())
   const gaps: ShardBounds[] = []
   const catalogue = new Map<string, SpaceSettings[]>()
   let settings: SpaceBackup['settings']
@@ -97,6 +101,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
       if (kind !== 'strong') continue
       const live = liveRecordOf(pair.key, pair.value)
       if (live?.type === 'pair') keys++
+      if (live?.type === 'pair') census.add(live.pair.key, live.pair.value)
       const queue = live?.type === 'pair' ? restrictedQueueOf(live.pair) : undefined
       if (queue !== undefined) queues.push(queue)
       if (live?.type === 'pair') orderedQueue ??= queueNeedingOrder(live.pair)
@@ -121,6 +126,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     shards,
     users,
     queues,
+    backlog: census.finish(),
     orderedQueue,
     packedQueue,
     settings,

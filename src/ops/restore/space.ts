@@ -1,6 +1,6 @@
 /** Restores one space into a running cluster: observes the destination, asks the planner, and carries out its plan. */
 import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
-import { EMPTY, refuse, SkeinError, toHex } from '../../platform/base/index.ts'
+import { EMPTY, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
@@ -18,6 +18,9 @@ import { observeSpace, type Cluster, supportsIndexes } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
+import { backlogOf, type FoundQueue } from './queue-census.ts'
+import { pauseQueue } from './queue-pause.ts'
+import { backlogField, printBacklog } from './queue-report.ts'
 import { findReordered, isDueKey, isRunHeader, limitedQueueIn, restrictedQueueOf } from './queues.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
@@ -39,6 +42,7 @@ export type SpaceRestore = Cluster & {
   readonly onProgress?: OnProgress
   /** Called after a warning that the space will lack data or order, which the exit code must show. */
   readonly onInexact?: () => void
+  readonly pausesQueues?: boolean
   readonly isOneOfSeveral?: boolean
   /** Finds out whether a space that is in use has its data from this backup. */
   readonly checksOrigin?: boolean
@@ -209,13 +213,35 @@ async function reportStrong(restore: SpaceRestore, revision: number | undefined)
   const { keys } = file
   const users = file.users.filter(({ type }) => type === 'user').length
   const what = `${count(keys, 'key')}${users === 0 ? '' : ` and ${count(users, 'user')}`}`
-  if (output.json) output.object({ space: name, file: source.file, keys, users, revision })
+  if (output.json)
+    output.object({
+      space: name,
+      file: source.file,
+      keys,
+      users,
+      revision,
+      ...backlogField(file.backlog.map(backlogOf)),
+    })
   else
     output.print(`${name} has ${what} from ${source.file}${revision === undefined ? '' : `, at revision ${revision}`}`)
+  reportQueues(restore, name, file)
   if (name !== 'default' && !hasAuthEnabled(file.users) && (await requiresAuth(client.space(name))))
     output.progress(
       `warning: ${name} requires authentication, although it did not in the backup. To open it to all clients: ${commandLine(`auth disable --space ${name}`)}`,
     )
+}
+
+export function reportQueues(
+  {
+    output,
+    commandLine,
+    pausesQueues = false,
+    onInexact,
+  }: Pick<SpaceRestore, 'output' | 'commandLine' | 'pausesQueues' | 'onInexact'>,
+  space: string,
+  { backlog }: SpaceBackup,
+): void {
+  if (!printBacklog({ output, commandLine, pausesQueues, isDryRun: false }, [{ space, queues: backlog }])) onInexact?.()
 }
 
 /** Marks the space as being restored, and applies its saved settings. */
@@ -318,7 +344,8 @@ async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Pro
 }
 
 /** Writes the leases and each key's latest value as an ordinary client. */
-async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, space: Client): Promise<void> {
+async function restoreStrongValues(restore: SpaceRestore, space: Client): Promise<void> {
+  const { world, file, onProgress } = restore
   // The file stores keys before the leases that they are attached to.
   await readPairs(world, file.path, async (pairs) => {
     for (const { key, value } of pairs) {
@@ -337,6 +364,8 @@ async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, sp
 
   // Workers may be running, so the pauses and limits of queues go first, and what starts a delayed job or a run last.
   if (file.queues.length > 0) await writeOnly(isRestriction)
+  // Settings that an application has written meanwhile stay, but not without the pause.
+  if (restore.pausesQueues === true) for (const queue of file.backlog) await ensurePaused(space, queue)
   let [dueKeys, headers] = [0, 0]
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
     const keys = keysIn(pairs)
@@ -347,6 +376,15 @@ async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, sp
   rejectIfReplaced(file, read)
   if (headers > 0) await writeOnly(isRunHeader)
   if (dueKeys > 0) await writeOnly(isDueKey)
+}
+
+async function ensurePaused(space: Client, { queue, settingsKey, pausedBy }: FoundQueue): Promise<void> {
+  if (pausedBy === 'user') await space.queue(settingsKey.subarray(0, -'/settings'.length)).pause()
+  if (pausedBy === 'restore' && (await pauseQueue(space, settingsKey)) === undefined)
+    refuse(
+      'already-exists',
+      `the queue ${queue} cannot be paused: a client has written other data to ${text(settingsKey)}`,
+    )
 }
 
 const keysIn = (pairs: readonly BackupPair[]): readonly KeyValue[] =>

@@ -6,6 +6,7 @@ import { intentOf, type Intent } from './intents.ts'
 import type { ObjectsOperator, ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
 import { bucketIntent, checkObjects, previewObjects, restoreAllObjects } from './objects.ts'
 import type { SpaceKind, SpacePlan } from './plan.ts'
+import { backlogOf, type QueueBacklog } from './queue-census.ts'
 import type { SavedSpaces } from './saved-spaces.ts'
 import type { Reporter } from './settings.ts'
 import { describeBackup, type Catalogue, type OnProgress } from './space-backup.ts'
@@ -32,6 +33,7 @@ export type PlannedSpace = { readonly name: string; readonly place: string } & (
       /** Undefined for an available space. */
       readonly keys: number | undefined
       readonly replicas: number | undefined
+      readonly queues: readonly QueueBacklog[]
     }
   | { readonly plan: { readonly type: 'damaged'; readonly reason: Failure } }
 )
@@ -85,7 +87,13 @@ export async function withSpace<T>(
   const describe = async (path: string): Promise<T> => {
     const file = await describeBackup(world, path)
     const settings = file.settings ?? (await restore.catalogue()).get(name) ?? []
-    const one = { ...restore, source: { name, file: saved.placeOf(name) }, file, settings }
+    const one = {
+      ...restore,
+      source: { name, file: saved.placeOf(name) },
+      file,
+      settings,
+      pausesQueues: saved.pausesQueues === true,
+    }
     // The restore of a whole cluster has a record of its own, and `default` is marked by the first write.
     const needsIntent = restore.checksOrigin !== true && name !== 'default'
     return use(needsIntent ? { ...one, intent: spaceIntent(restore, name) } : one)
@@ -119,6 +127,7 @@ export async function planSpaces(
           kind,
           keys: kind === 'available' ? undefined : keys,
           replicas: replicasOf(one),
+          queues: one.file.backlog.map(backlogOf),
         })
       })
     } catch (error) {

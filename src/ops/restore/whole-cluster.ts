@@ -26,10 +26,12 @@ import {
   RESTORED_BEFORE,
 } from './plan-cluster.ts'
 import { planSpace, refusalOfLimits, type SpacePlan } from './plan.ts'
+import { backlogOf } from './queue-census.ts'
+import { backlogField } from './queue-report.ts'
 import { limitedQueueIn } from './queues.ts'
 import { completeRestore, probeRestore } from './revisions.ts'
 import { describeBackup, type SpaceBackup } from './space-backup.ts'
-import { previewSpace, requestOf, type SpaceRestore } from './space.ts'
+import { previewSpace, reportQueues, requestOf, type SpaceRestore } from './space.ts'
 import type { PlannedSpace, Restore, RestorePlan, SpacesRestore } from './spaces.ts'
 import { firstRefusal, planSpaces, tryRestoreSpace, withSpace } from './spaces.ts'
 import { hasAuthEnabled } from './users.ts'
@@ -146,7 +148,15 @@ async function planSteps(
   const isLeftOut = ({ name, plan }: PlannedSpace): boolean =>
     plan.type === 'damaged' || (plan.type === 'in-use' && !isOwnData(whole, spaces.indexOf(name) + 1, plan.wasRestored))
   const plan = { type: 'revisions', creates: false, resumes: earlier !== undefined } as const
-  const first = { name: 'default', place: saved.placeOf('default'), plan, kind: home.kind, keys, replicas: undefined }
+  const first = {
+    name: 'default',
+    place: saved.placeOf('default'),
+    plan,
+    kind: home.kind,
+    keys,
+    replicas: undefined,
+    queues: home.backlog.map(backlogOf),
+  }
   return {
     spaces: done === 0 ? [first, ...others] : others,
     objects: undefined,
@@ -294,8 +304,10 @@ async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, ste
     keepsIndexes: async () => supportsIndexes(whole),
   })
   const users = file.users.filter(({ type }) => type === 'user').length
-  if (output.json) output.object({ space: 'default', keys: file.keys, users, revision })
+  if (output.json)
+    output.object({ space: 'default', keys: file.keys, users, revision, ...backlogField(file.backlog.map(backlogOf)) })
   else output.print(`default has ${count(file.keys, 'key')} and ${count(users, 'user')}, at revision ${revision}`)
+  reportQueues({ ...whole, pausesQueues: whole.saved.pausesQueues === true }, 'default', file)
   return cluster
 }
 
