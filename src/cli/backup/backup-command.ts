@@ -9,6 +9,7 @@ import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
 const CREATE_OPTIONS: OptionSpecs = {
+  all: flag('back up everything into TARGET, incrementally; short for --all-spaces --files'),
   'all-spaces': flag('back up every space into DIR, one file each'),
   files: flag('with --all-spaces: also back up objects, buckets, permissions and access keys, incrementally'),
   as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
@@ -28,16 +29,12 @@ export const BACKUP_COMMAND: Command = noun({
   ignores: IGNORED,
   formerVerbs: FORMER_VERBS,
   formerForms: { translate },
-  examples: [
-    'backup create monday.skein',
-    'backup create /mnt/backup --all-spaces --files',
-    'backup prune /mnt/backup --keep 14d',
-  ],
+  examples: ['backup create monday.skein', 'backup create /mnt/backup --all', 'backup prune /mnt/backup --keep 14d'],
   verbs: [
     {
       name: 'create',
       summary: 'back up a space, all spaces, or the whole cluster with its objects',
-      usage: 'FILE | DIR --all-spaces | TARGET --all-spaces --files',
+      usage: 'TARGET --all | FILE | DIR --all-spaces',
       options: {
         ...CREATE_OPTIONS,
         'from-directory': option(
@@ -46,16 +43,16 @@ export const BACKUP_COMMAND: Command = noun({
         ),
       },
       details: [
-        'Takes a consistent online snapshot from one server, with history, leases and every write acknowledged before. Without --space or --all-spaces, it backs up the default space.',
+        'Takes a consistent online snapshot from one server, with history, leases and every write acknowledged before. Without --space, --all-spaces or --all, it backs up the default space. It names what it leaves out.',
         'FILE appears only when it is complete, verified and durable.',
-        'With --files, TARGET holds many incremental snapshots of one cluster, and may be s3://BUCKET/PREFIX.',
+        'With --all, TARGET holds many incremental snapshots of one cluster, and may be s3://BUCKET/PREFIX.',
         '--encryption-key-file encrypts and authenticates the backup. Every command that reads it then needs that key.',
       ],
       examples: [
         'create monday.skein',
         'create monday --all-spaces',
-        'create /mnt/backup --all-spaces --files --encryption-key-file backup-key',
-        'create s3://backups/skein --all-spaces --files --endpoint-url https://minio:9000',
+        'create /mnt/backup --all --encryption-key-file backup-key',
+        'create s3://backups/skein --all --endpoint-url https://minio:9000',
       ],
       run: async ([location = ''], parsed, output) => createBackup(location, parsed, output),
     },

@@ -110,4 +110,5 @@ function printReport(
   if (instant?.isCommon === false) output.print(`  ${describeNoInstant(instant.reason)}`)
   for (const stale of staleSpaces ?? []) output.print(`  Incomplete: ${describeStale(stale)}`)
   if (lacksObjects !== undefined) output.print(`  The objects are not in it: ${lacksObjects.message}`)
+  output.print('  No backup has incomplete uploads, or the cluster key: keep that elsewhere.')
 }

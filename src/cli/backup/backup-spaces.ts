@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Client } from '../../client/index.ts'
 import {
   describeNoInstant,
+  findOmissions,
   listSpaces,
   openInstant,
   PARTLY_RESTORED,
@@ -42,22 +43,30 @@ export async function saveToFiles(path: string, parsed: Parsed, output: Output):
   }
   const isSaved = (space: string): boolean =>
     isAll ? space !== OBJECT_METADATA_SPACE : [space, shardedSpaceNameOf(space)].includes(name ?? 'default')
+  const withOmissions = async (client: Client, saving: Promise<number>): Promise<number> => {
+    const code = await saving
+    const omissions = await findOmissions(client, isAll ? undefined : (name ?? 'default'))
+    if (omissions.length > 0) output.progress(`This backup leaves out ${omissions.join('; ')}. --all saves everything.`)
+    return code
+  }
   if (readOptions.serializable)
     return withRescue(parsed, output, isSaved, async ({ world, survivors }) => {
       const [{ client }] = survivors
-      if (!isAll && name === undefined) return saveOne(client, new Map())
+      if (!isAll && name === undefined) return withOmissions(client, saveOne(client, new Map()))
       const sources = await rescueSpaces(survivors, readOptions)
-      if (!isAll) return saveOne(client, sources)
+      if (!isAll) return withOmissions(client, saveOne(client, sources))
       const lacksObjects = await strandsObjects(survivors, readOptions)
       if (lacksObjects) output.progress('warning: this backup lacks the objects. Add --files to save them too.')
-      return saveAll({ world, client, path, output }, sources, { ...options, rescue: { lacksObjects } })
+      const saving = saveAll({ world, client, path, output }, sources, { ...options, rescue: { lacksObjects } })
+      return lacksObjects ? saving : withOmissions(client, saving)
     })
-  return withClient(parsed, async (client, { world }) => {
+  const save = async (client: Client, world: World): Promise<number> => {
     if (isAll)
       return saveAll({ world, client, path, output }, sourcesOf(client, await listSpaces(client), readOptions), options)
     if (name === undefined) return saveOne(client, new Map())
     return saveOne(client, sourcesOf(client, await client.spaces.list({ serializable: true }), readOptions))
-  })
+  }
+  return withClient(parsed, async (client, { world }) => withOmissions(client, save(client, world)))
 }
 
 async function saveAll(

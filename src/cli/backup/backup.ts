@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
 import { allSpaceFilesIn, requireFile } from '../../ops/node/backup-files/index.ts'
-import { printIfNoInstant, printSummary, printEtcdSummary } from './print-summary.ts'
+import { printIfNoInstant, printSummary, printEtcdSummary, WITHOUT_OBJECTS } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FileKey } from '../../ops/node/backup/index.ts'
 import { cipherOf } from './encryption-key.ts'
@@ -15,18 +15,21 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 export async function createBackup(location: string, parsed: Parsed, output: Output): Promise<number> {
-  const isAllSpaces = parsed.flag('all-spaces')
+  const isEverything = parsed.flag('all')
+  if (isEverything && (parsed.text('space') !== undefined || isForEtcd(parsed)))
+    usage('--all saves everything, so it cannot be used with --space or --as etcd')
+  const isAllSpaces = isEverything || parsed.flag('all-spaces')
   if (isAllSpaces && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
   if (isForEtcd(parsed) && isAllSpaces) usage('--as etcd saves one space: name it with --space')
   if (isForEtcd(parsed) && parsed.text('encryption-key-file') !== undefined)
     usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
   if (!isBucket(location)) warnInsideDataDirectory(location, output)
-  if (parsed.flag('files')) {
+  if (isEverything || parsed.flag('files')) {
     if (!isAllSpaces) usage('--files requires --all-spaces, because objects and their metadata belong together')
     const { saveWithObjects } = await import('./backup-objects.ts')
     return saveWithObjects(parsed, output, location)
   }
-  if (isBucket(location)) usage('backups in s3://BUCKET need --all-spaces --files')
+  if (isBucket(location)) usage('backups in s3://BUCKET need --all, which is --all-spaces --files')
   return (await import('./backup-spaces.ts')).saveToFiles(location, parsed, output)
 }
 
@@ -67,6 +70,7 @@ export async function verifyBackup(location: string, parsed: Parsed, output: Out
         return EXIT.refused
       },
     )
+  if (!output.json) output.print(WITHOUT_OBJECTS)
   return code
 }
 

@@ -9,6 +9,8 @@ import type { EtcdFileSummary } from '../../ops/restore/index.ts'
 
 import { count } from '../../ops/health/index.ts'
 
+export const WITHOUT_OBJECTS = 'This backup has no objects, buckets or access keys: only one made with --all does.'
+
 /** `what` (a path) and `how` (such as "written") form the first line of the printed summary. */
 export function printSummary(output: Output, file: string, summary: BackupSummary, action: string): number {
   const { revision, compactedRevision, pairs, sizeBytes, sha256, clusterId, index, term } = summary

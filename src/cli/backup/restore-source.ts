@@ -10,7 +10,7 @@ import { commandLine } from '../command-name.ts'
 import { clusterOptions } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { printIfNoInstant } from './print-summary.ts'
+import { printIfNoInstant, WITHOUT_OBJECTS } from './print-summary.ts'
 import { cipherOf } from './encryption-key.ts'
 import { isTarget } from './known-target.ts'
 import { targetAt } from './targets.ts'
@@ -37,6 +37,7 @@ export async function openSource(
   if (!isTarget(location)) {
     const saved = asAsked(spacesInFiles(location, await cipherOf(parsed)))
     if (parsed.text('space') === undefined) await printIfNoInstant(location, output)
+    if ((parsed.flag('whole-cluster') || parsed.flag('all-spaces')) && !output.json) output.print(WITHOUT_OBJECTS)
     return { place: location, saved }
   }
   const openTarget = await targetAt(location, parsed, output)

@@ -29,7 +29,7 @@ test('backup targets', async (t) => {
   await t.test('only the files of the last --all-spaces backup are restored, also beside a damaged one', async () => {
     const all = join(directory, 'all')
     await setSpaces(['carts', 'deleted', 'orders'])
-    assert.equal((await skein(['backup', all, '--all-spaces', ...at])).stderr, '')
+    assert.match((await skein(['backup', all, '--all-spaces', ...at])).stderr, /^This backup leaves out .*\n$/)
     await setSpaces(['carts', 'orders'])
     assert.equal((await skein(['backup', all, '--all-spaces', '--force', ...at])).code, 0)
     copyFileSync(join(all, 'orders.skein'), join(all, 'monday.skein'))
