@@ -5,17 +5,17 @@
 import { text, utf8 } from '../../platform/base/index.ts'
 import { jsonObjectIn, MAX_SETTINGS_BYTES } from '../../protocol/wire/index.ts'
 
-type Fields = Readonly<Record<string, unknown>>
+type SettingsFields = Readonly<Record<string, unknown>>
 
 /** Spread into a queue's settings by every change of `paused`. */
 export const NOT_BY_RESTORE = { pausedByRestore: undefined } as const
 
-export function withoutRestoreMark({ pausedByRestore: _mark, ...others }: Fields): Fields {
+export function withoutRestoreMark({ pausedByRestore: _mark, ...others }: SettingsFields): SettingsFields {
   return others
 }
 
 /** Servers ignore larger settings. */
-const fieldsIn = (settings: Uint8Array | undefined): Fields | undefined =>
+const fieldsIn = (settings: Uint8Array | undefined): SettingsFields | undefined =>
   settings === undefined || settings.length === 0
     ? {}
     : settings.length > MAX_SETTINGS_BYTES
