@@ -44,6 +44,9 @@ export const variablesOf = (address: string, { id, secret }: Source['key']): Rea
 export const EVERYTHING = ['--all-spaces', '--files'] as const
 export const KEY: Source['key'] = { id: `GK${'0'.repeat(24)}`, secret: '1'.repeat(64) }
 
+/** The domain under which MinIO and Garage take a bucket's name from the host. */
+export const S3_DOMAIN = 's3.localhost'
+
 export const lacks = (program: string): string | false =>
   process.env['CI'] !== 'true' && spawnSync(program, ['--version']).status !== 0 && `${program} is not installed`
 
@@ -63,6 +66,7 @@ export async function startMinio(t: TestContext, directory: string): Promise<str
     HOME: directory,
     MINIO_ROOT_USER: KEY.id,
     MINIO_ROOT_PASSWORD: KEY.secret,
+    MINIO_DOMAIN: S3_DOMAIN,
     MINIO_CI_CD: '1',
     MINIO_BROWSER: 'off',
     MINIO_UPDATE: 'off',
@@ -90,6 +94,7 @@ export async function startGarage(t: TestContext, directory: string): Promise<st
     `rpc_secret = "${KEY.secret}"`,
     '[s3_api]',
     's3_region = "us-east-1"',
+    `root_domain = ".${S3_DOMAIN}"`,
     `api_bind_addr = "127.0.0.1:${port}"`,
   ]
   writeFileSync(file, settings.join('\n'))

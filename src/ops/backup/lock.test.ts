@@ -65,3 +65,39 @@ test('a command that was paused before it created its lock cannot take a number 
     await assert.rejects(takeLock({ world, target: { ...target, put } }, 'paused'), { code: 'data-in-use' })
   })
 })
+
+test('a holder whose lock has lapsed continues only by taking the next number before anyone else', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    const store = new BackupStore(simulation)
+    const holder = await takeLock(machine(simulation, store, 'laptop', { ...WELL, pausedMs: SLEEP }), 'laptop')
+    // The other command has seen the lock abandoned, and is slow to create its own.
+    const { world, target } = machine(simulation, store, 'server', WELL)
+    const put: typeof target.put = async (...given) => {
+      await simulation.sleep(SLEEP[1] - simulation.nowMs)
+      await Promise.all([holder.check(), holder.confirm()])
+      return target.put(...given)
+    }
+    await assert.rejects(takeLock({ world, target: { ...target, put } }, 'server'), { message: /has just started/ })
+    await holder.confirm()
+    await holder.release()
+    await (await takeLock({ world, target }, 'server', () => assert.fail('the lock is free'))).release()
+  })
+})
+
+test('a delete that has timed out is not repeated once another command has the lock', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  await simulation.runAsync(async () => {
+    const store = new BackupStore(simulation)
+    const laptop = machine(simulation, store, 'laptop', { ...WELL, pausedMs: SLEEP })
+    const holder = await takeLock(laptop, 'laptop')
+    await laptop.target.put('pieces/a', Uint8Array.of(1))
+    await simulation.sleep(SLEEP[0] - simulation.nowMs)
+    const rejected = assert.rejects(holder.guard(async () => laptop.target.delete('pieces/a')))
+    const other = await takeLock(machine(simulation, store, 'server', WELL), 'server')
+    await rejected
+    await simulation.sleep(SLEEP[1])
+    assert.ok(store.files.has('pieces/a'))
+    await other.release()
+  })
+})

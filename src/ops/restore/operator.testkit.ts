@@ -1,7 +1,7 @@
 /** An operator with a backup directory, for tests that back up and restore one simulated server. */
 import assert from 'node:assert/strict'
 import { connectClient, type BackupSession, type Client } from '../../client/index.ts'
-import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest, type ClusterTestOptions } from '../../cluster/member/scenario.testkit.ts'
 import { backUp, BackupDirectory, openRestore } from '../../lab/index.ts'
 import { sendS3Request } from '../../lab/scenarios/s3-client.ts'
 import { failure, LEVELS, NEWEST_FEATURE, SkeinError, utf8 } from '../../platform/base/index.ts'
@@ -26,8 +26,12 @@ export type Operator = {
 
 export class Interrupted extends Error {}
 
-export function operatorTest(name: string, use: (operator: Operator) => Promise<void>): void {
-  clusterTest(name, { servers: 1 }, async (it) => {
+export function operatorTest(
+  name: string,
+  use: (operator: Operator) => Promise<void>,
+  settings: ClusterTestOptions = {},
+): void {
+  clusterTest(name, { servers: 1, ...settings }, async (it) => {
     await it.until('it is ready', () => it.cluster.leader()?.running?.status().level === LEVELS[NEWEST_FEATURE])
     const { world } = it.simulation.process('operator')
     const options = { endpoints: it.cluster.endpoints }
