@@ -97,12 +97,14 @@ test('a cluster is restored from its backup, which then accepts the new cluster'
   const start = securedClusters(t)
   const old = await start(1)
   await fill(old)
+  await old.client.space('orders').queue('mails').push('welcome')
   await old.run(BACKUP)
   const fresh = await start(1, { clusterToken: 'restored' })
   let printed = ''
-  for (const step of RESTORE.slice(0, -1)) printed += await fresh.run(step)
+  for (const step of RESTORE.filter(([verb]) => verb !== 'doctor')) printed += await fresh.run(step)
   assertShown('backup-and-restore', 'Restore a cluster', printed)
   await assertFilled(fresh, 'saved')
+  assert.match(printed, /has paused 1 queue[^]*1 queue resumed/)
   await fresh.run(BACKUP)
 })
 
