@@ -151,6 +151,8 @@ const FEATURES = {
   sweeps: 46,
   /** Secondary indexes, and compares of a range's count: `index` and `doCounted`. No call raises the cluster to this level. */
   indexes: 47,
+  /** The `skip` command, with which a restore from an archive continues. No call raises the cluster to this level. */
+  archive: 48,
   /**
    * Writes that NOSPACE spares, `partialExpiry`, and the reason of a compaction. No call raises the cluster to this
    * level.

@@ -3,6 +3,7 @@
  * table whether a call may go to a second server. `test/integration/call-effects.long.test.ts` fails for a method that is missing here.
  */
 import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../etcd/index.ts'
+import { ARCHIVED_PATH } from './archive.ts'
 import { AVAILABLE_PATHS } from './available-service.ts'
 import { BLOB_PATHS } from './blob-service.ts'
 import { IDENTIFY_PATH } from './cluster-identity.ts'
@@ -57,6 +58,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     INDEX_PATHS.query,
     INDEX_PATHS.list,
     LOG_TAILS_PATH,
+    ARCHIVED_PATH,
     AWAIT_JOB_PATH,
     AVAILABLE_PATHS.read,
     AVAILABLE_PATHS.watch,

@@ -74,6 +74,8 @@ const KIND = {
   index: 21,
   /** A `doPacked` whose compares may count a range. Older commands must skip that field. */
   doCounted: 22,
+  /** Raises the revision past those that a restore from an archive may have lost. No server proposes it. */
+  skip: 23,
   partialExpiry: 24,
   member: 32,
   space: 33,
@@ -125,6 +127,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   dropResponses: LEVELS.sweeps,
   index: LEVELS.indexes,
   doCounted: LEVELS.indexes,
+  skip: LEVELS.archive,
   partialExpiry: LEVELS.fullStores,
   bounds: LEVELS.sharding,
   cut: LEVELS.shardSplits,
@@ -226,6 +229,14 @@ export function isSpaceCommand(bytes: Uint8Array): boolean {
 /** Whether this encoded command may create a revision, or dates earlier ones. */
 export function isDatedCommand(bytes: Uint8Array): boolean {
   return DATED.has(KINDS.get(bytes[1] ?? 0))
+}
+
+/** Whether this entry of a space's log only keeps time, as those of an idle server do. It may be a CRDT's changes. */
+export function isTimekeeping(space: number, bytes: Uint8Array): boolean {
+  if (bytes.length === 0) return true
+  if (bytes[1] !== KIND.clock && bytes[1] !== KIND.uptime && bytes[1] !== KIND.leaseCheckpoints) return false
+  const command = decodeCommand(bytes)
+  return command.ok && command.value.space === space
 }
 
 /** Whether the leader must timestamp this encoded command. */

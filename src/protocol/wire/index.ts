@@ -70,6 +70,7 @@ export * from './key-history-service.ts'
 export { AUTO_COMPACTION, COMPACTION_REASONS, type CompactionReason } from './compaction-command.ts'
 export * from './store-service.ts'
 export * from './erasure.ts'
+export * from './archive.ts'
 export * from './log-tails.ts'
 export * from './cluster-key-proof.ts'
 export * from './peer-service.ts'
@@ -94,6 +95,7 @@ export {
   isMemberCommand,
   isSpaceCommand,
   isTimedCommand,
+  isTimekeeping,
   withCommandTime,
 } from './command.ts'
 export type {

@@ -128,7 +128,9 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
     take(pairs, writer) {
       for (const pair of pairs) ingestPair(state, pair, writer)
     },
-    open(revision, writer) {
+    open(parentRevision, writer) {
+      // A restore may have made this shard skip revisions that it had issued in a lost tail.
+      const revision = Math.max(parentRevision, state.compactedRevision)
       // Transferred tombstones are not tracked, so the removal of old versions must scan all keys.
       const compaction = { compacted: revision, finished: -1, target: revision, main: 0, sub: 0 }
       writeCompaction(writer, space, compaction)
@@ -138,11 +140,7 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
       discarded = [...discarded, intervalOf(keys)]
       // Compact at an extra, empty revision, so that even a watch on the last changes gets `compacted`.
       const after = revision + 1
-      if (after <= state.compactedRevision) return
-      state.revision = Math.max(state.revision, after)
-      state.compaction = { ...state.compaction, compacted: after }
-      state.compactedRevision = after
-      writeCompaction(writer, space, { ...readCompaction(reader, space), compacted: after })
+      if (after > state.compactedRevision) compactPast(state, after, writer)
     },
     resumeDiscard: (keys) => void (discarded = [...discarded, intervalOf(keys)]),
     hasDiscarded: () => discarded.length > 0,
@@ -166,6 +164,15 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
       return discarded.length === 0
     },
   }
+}
+
+/** Compacts at a revision that the store may not have reached. It then continues from there. */
+export function compactPast(state: StoreState, revision: number, writer: EngineWriter): void {
+  const { reader, space } = state
+  state.revision = Math.max(state.revision, revision)
+  state.compaction = { ...state.compaction, compacted: revision }
+  state.compactedRevision = revision
+  writeCompaction(writer, space, { ...readCompaction(reader, space), compacted: revision })
 }
 
 function ingestPair(state: StoreState, { key, stored }: SplitPair, writer: EngineWriter): void {

@@ -12,7 +12,7 @@ import { CreationIndexes } from './creation-index.ts'
 import { DeadIntervals } from './dead-intervals.ts'
 import { openEtcdHash } from './etcd-hash.ts'
 import { openHash, type Checksum, type HashCursor, type HashScope } from './hash.ts'
-import { createRangeTransfer, type TransferRange, type RangeTransfer } from './range-transfer.ts'
+import { compactPast, createRangeTransfer, type TransferRange, type RangeTransfer } from './range-transfer.ts'
 import { openHistory, type HistoryQuery } from './history-cursor.ts'
 import { FieldIndexes } from './indexes/field-indexes.ts'
 import { checkIndexes } from './indexes/index-check.ts'
@@ -104,6 +104,8 @@ export interface MvccStore {
    * write.
    */
   saveCount(writer: EngineWriter): void
+  /** Continues from `revision`, and compacts up to it, unless the store has reached it. Call inside `applyBatch`. */
+  skipTo(revision: number, writer: EngineWriter): void
   /** Whether compacted versions still await removal. */
   hasOldVersions(): boolean
   /** Oldest revision from which all changes can still be visited, including compacted ones not yet removed. */
@@ -237,6 +239,9 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     removedBytes: () => state.supersededBytes.removed(state.compactedRevision),
     supersededBytes: () => state.supersededBytes.totalBytes,
     saveCount,
+    skipTo(revision, writer) {
+      if (revision > state.revision) compactPast(state, revision, writer)
+    },
     hasOldVersions: () => state.compaction.finished < state.compactedRevision || handover.hasDiscarded(),
     historyStart: () => state.compaction.target,
     oldVersionsRemovedTo: () => state.compaction.finished,

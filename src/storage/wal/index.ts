@@ -17,4 +17,5 @@
  * File System" (1992).
  */
 export { openLog } from './open.ts'
+export { decodeEntries, encodeEntries, type GroupEntries } from './records.ts'
 export type { LogBase, LogEntry, LogHardState, LogOptions, LogWrite, RecoveredGroup, WriteAheadLog } from './types.ts'

@@ -125,6 +125,24 @@ function writeHardState(view: DataView, at: number, { term, vote, commit }: LogH
   return at + HARD_STATE_BYTES
 }
 
+export type GroupEntries = { readonly group: GroupId; readonly entries: readonly LogEntry[] }
+
+/** Encodes runs of consecutive entries as records, for an archive. No run may be empty. */
+export function encodeEntries(runs: readonly GroupEntries[]): Uint8Array {
+  const records = runs.map((run): LogRecord => ({ type: 'entries', ...run }))
+  const bytes = new Uint8Array(records.reduce((sum, record) => sum + recordBytes(record), 0))
+  const view = new DataView(bytes.buffer)
+  let at = 0
+  for (const record of records) at = writeRecord(bytes, view, at, record)
+  return bytes
+}
+
+/** Undefined if the bytes are anything but the result of `encodeEntries`. */
+export function decodeEntries(bytes: Uint8Array): readonly GroupEntries[] | undefined {
+  const records = decodeRecords(bytes)
+  return records?.every((record) => record.type === 'entries') === true ? records : undefined
+}
+
 /** A malformed record. Thrown and caught only in this file. */
 class MalformedRecord extends Error {}
 

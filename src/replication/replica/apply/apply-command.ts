@@ -8,7 +8,7 @@ import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
 import { stepAfterDeniedTake } from '../../../storage/mvcc/index.ts'
 import { decodeConfigEntry, type Config, type Entry } from '../../../raft/index.ts'
 import type { Command, FollowRecord, ShardBounds, ShardSplits, RestoreRecord } from '../../../protocol/wire/index.ts'
-import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
+import { decodeCommand, decodeMemberChange, SKIP_COMMAND } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { authorizeWrite } from '../auth/authorization.ts'
 import type { Alarms } from '../maintenance/alarms.ts'
@@ -23,8 +23,8 @@ import { checkWriteInShard, writeBounds } from '../spaces/shard-bounds.ts'
 import { applySplit } from '../spaces/splits.ts'
 import { applyShardStep, checkUnlocked, defersSplitStep } from '../spaces/cross-shard.ts'
 import type { LockTable } from '../spaces/lock-table.ts'
-import { applyFollow, checkWriteWhileFollowing } from '../etcd-mirror.ts'
-import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
+import { applyFollow, checkWriteWhileFollowing, isBeforeCutover } from '../etcd-mirror.ts'
+import { applyRestore, isRestoring, refusalWhileRestoring } from '../spaces/restoring.ts'
 import { checkPlacement } from '../spaces/placement-check.ts'
 import type { WriteHolds } from '../spaces/write-holds.ts'
 import type { ClusterTime } from '../cluster-time.ts'
@@ -81,6 +81,8 @@ export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, re
   const decoded = decodeCommand(entry.data)
   invariant(decoded.ok, 'log-entry-decodes', () => undecodableEntryMessage(entry, decoded))
   const command = decoded.value
+  // A restore writes it into the log, so it has no sequence number. It is idempotent instead.
+  if (command.kind === 'skip') return applySkip(state, command, entry, slice.writer)
   if (!state.windows.isNew(command)) {
     state.world.probe?.('proposal-came-twice')
     state.windows.admit(command)
@@ -90,6 +92,15 @@ export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, re
   if (result === undefined) return false
   state.windows.admit(command)
   addResponse(state, command, result, responses)
+  return true
+}
+
+function applySkip(state: AppliedState, { body }: Command, entry: Entry, writer: EngineWriter): true {
+  const skip = SKIP_COMMAND.decode(body)
+  invariant(skip.ok, 'skip-decodes', () => undecodableEntryMessage(entry, skip))
+  // Such a space has issued no revision of its own, and must keep those of its source.
+  const hasForeignRevisions = isRestoring(state.restore) || isBeforeCutover(state.follow)
+  if (!hasForeignRevisions) state.store.skipTo(skip.value.revision, writer)
   return true
 }
 

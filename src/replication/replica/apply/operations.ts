@@ -142,6 +142,8 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
     }
     case 'member':
       return err(failure('protocol-error', 'the store does not apply membership changes'))
+    case 'skip':
+      return err(failure('protocol-error', 'a skip is no request'))
     default:
       return command.kind satisfies never
   }

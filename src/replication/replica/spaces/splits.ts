@@ -32,8 +32,8 @@ export function resumeDiscards({ handoffs }: ShardSplits, { handover }: MvccStor
 }
 
 /** Whether a split in progress needs old key versions kept; otherwise the child shard could miss a deletion. */
-export function holdsOldVersions({ running, handoffs }: ShardSplits): boolean {
-  return running !== undefined || handoffs.some(({ phase }) => phase === 'closed')
+export function holdsOldVersions({ running, receiving, handoffs }: ShardSplits): boolean {
+  return running !== undefined || receiving !== undefined || handoffs.some(({ phase }) => phase === 'closed')
 }
 
 /** The keys and revisions that a shard's replicas can compare by hash; undefined for all. */
@@ -74,7 +74,10 @@ export function applySplit(state: SplitState, space: SpaceId, entry: SplitEntry,
 /** Lab check of an entry that takes effect: a child gets only its own keys, and a parent discards none of its own. */
 function checkSplitEntry(entry: SplitEntry, bounds: ShardBounds, next: ShardSplits, store: MvccStore): void {
   if (entry.type === 'take') for (const { key } of entry.pairs) invariant(covers(bounds, key, EMPTY), 'takes-own-keys')
-  if (entry.type === 'open') invariant(store.revision <= entry.revision, 'opens-after-its-keys', `${entry.revision}`)
+  if (entry.type === 'open') {
+    const isAfterKeys = store.revision <= Math.max(entry.revision, store.compactedRevision)
+    invariant(isAfterKeys, 'opens-after-its-keys', `${entry.revision}`)
+  }
   if (entry.type !== 'discard') return
   for (const { child, start } of next.handoffs)
     invariant(bounds.end.length > 0 && compareBytes(bounds.end, start) <= 0, 'keeps-own-keys', `child ${child}`)
