@@ -14,6 +14,8 @@ import {
 } from '../protocol/etcd/index.ts'
 import type { BackupFormat, FollowEntry, FollowState, RestoreEntry, RestoreProgress } from '../protocol/wire/index.ts'
 import {
+  ARCHIVED_PATH,
+  ARCHIVED_RESPONSE,
   decodeFollowState,
   decodeRestoreProgress,
   encodeFollowEntry,
@@ -82,6 +84,16 @@ export interface Maintenance {
    * ```
    */
   identity(options?: CallOptions): Promise<string | undefined>
+  /**
+   * Resolves once the archive of continuous backup has every write that was
+   * acknowledged before the call. In a cluster, every member must answer. Experimental.
+   *
+   * ```ts
+   * await client.put('orders/7', 'paid')
+   * await client.maintenance.archived() // a lost disk no longer loses that write
+   * ```
+   */
+  archived(options?: CallOptions): Promise<void>
   /** Sends one request of a live migration from etcd. Used by `skein follow`. @internal */
   follow(entry: FollowEntry, options?: CallOptions): Promise<FollowState>
   /** Sends one request of `skein restore` to a strong space. These are idempotent, so they are retried like reads. @internal */
@@ -173,6 +185,11 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
         if (error instanceof SkeinError && error.code === 'unimplemented') return undefined
         throw error
       }
+    },
+    async archived(options) {
+      const rpc = { path: ARCHIVED_PATH, message: EMPTY, writes: false, decode: ARCHIVED_RESPONSE.decode }
+      const { others } = await host.call(rpc, options)
+      await Promise.all(others.map(async (endpoint) => host.callAt(endpoint, rpc, options)))
     },
     follow(entry, options) {
       const message = encodeFollowEntry(entry)

@@ -354,6 +354,7 @@ const MAINTENANCE: Table<Client['maintenance']> = {
   disarm: [1, CALL],
   finishUpgrade: [0, CALL],
   identity: [0, CALL],
+  archived: [0, CALL, 'rejects'],
   setVoters: [1, CALL],
   follow: [1, CALL],
   restore: [1, CALL],

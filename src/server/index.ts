@@ -7,5 +7,6 @@
  */
 export type { PageFiles } from './console.ts'
 export { pageFile } from './console.ts'
+export type { OpenArchiveTarget, StartServerOptions } from './continuous-backup.ts'
 export { startServer } from './start-server.ts'
 export type { StatusReport, SharedCondition } from './status-socket.ts'

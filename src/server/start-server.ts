@@ -1,5 +1,15 @@
 /** Starts a complete server: member, listener and APIs. Used by the CLI, embedding applications and the simulator. */
-import { err, LEVELS, Metrics, ok, VERSION, type Failure, type Metric, type Result } from '../platform/base/index.ts'
+import {
+  err,
+  LEVELS,
+  Metrics,
+  ok,
+  VERSION,
+  type Done,
+  type Failure,
+  type Metric,
+  type Result,
+} from '../platform/base/index.ts'
 import {
   clusterVersion,
   ETCD_VERSION,
@@ -16,7 +26,9 @@ import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../clu
 import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
 import { createValueUsers, openServer, type Server, type ShardAuth } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
-import { EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
+import { ARCHIVED_PATH, EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
+import type { ServerBackup } from '../ops/archive/index.ts'
+import { addArchive, archivedHandler, attachBackup, openBackup, type StartServerOptions } from './continuous-backup.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
 import { addInfo, addPort, addScaling, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
@@ -49,7 +61,7 @@ const SCALE_PATH = '/scale'
  */
 export function startServer(
   world: World,
-  options: ServerOptions,
+  options: StartServerOptions,
   onEvent: (event: ServerEvent) => void,
   done: (result: Result<RunningServer>) => void,
   page?: PageFiles,
@@ -70,120 +82,144 @@ export function startServer(
   }
   const warn = (message: string): void => onEvent({ type: 'warning', message })
   const admission = admissionOf(world, options, warn)
-  const opened = (opened: Result<Server>): void => {
-    if (!opened.ok) return started(opened)
-    const server = opened.value
-    let ownPorts: readonly Port[] = []
-    let sampleMetrics = (): void => undefined
-    const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
-    // Call `vitals` once now, because its first call starts sampling the process metrics.
-    vitals()
-    const { watchProgressMs } = options.tuning ?? {}
-    const progress = watchProgressMs === undefined ? {} : { progressIntervalMs: watchProgressMs }
-    const backups = new Set<() => void>()
-    const local = etcdServices(world, server.requests, {
-      version: VERSION,
-      backups,
-      ...progress,
-      backfill: () => guards.problem(),
-      metrics: () => metricsOf(world, options, server, { ports: ownPorts, objectStorage, vitals: vitals() }),
-    })
-    const http = withHttpRules(local, options, server.requests)
-    const available = createAvailableServices(world, server)
-    // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
-    // read-only calls never raise it.
-    const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
-    const pool = createPool(world, options, server.keys.signing, supportsChecksums)
-    const forwarder = createForwarder(world.clock, pool, server.relayed, (address) => server.spaces.isDown(address))
-    const home = routeDefault({ world, server, forwarder }, local)
-    const services = routeSpaces({
-      world,
-      server,
-      home,
-      forwarder,
-      servicesOf(requests: Requests, shardAuth: ShardAuth | undefined) {
-        const services = etcdServices(world, requests, { version: VERSION, backups, ...progress })
-        if (shardAuth === undefined) return services
-        return { ...servicesOfShard(services, requests, home.unary, server, shardAuth), stop: services.stop }
-      },
-      availableServicesOf: (replica) => available.servicesOf(server, replica, home.unary.get(AUTHENTICATE_PATH)),
-    })
-    server.setPeerCalls({
-      callShard: createShardCalls(world, server.spaces, services),
-      refreshPeer: createPeerRefresh(pool, server.spaces),
-    })
-    const objectStorage: MetricSources['objectStorage'] = startObjectStorage(world, options, server, {
+  const start = { world, options, onEvent: handleEvent }
+  openBackup(start, (backup) => {
+    if (!backup.ok) return started(backup)
+    const memberOptions = backup.value === undefined ? options : { ...options, archiveHooks: backup.value.hooks }
+    const attached: Done<Server> = (server) =>
+      server.ok ? serve({ world, options, warn, page, backup: backup.value }, server.value, started) : started(server)
+    const opened: Done<Server> = (server) =>
+      server.ok ? attachBackup(start, backup.value, server.value, attached) : started(server)
+    return openServer(world, memberOptions, handleEvent, opened, admission)
+  })
+}
+
+type ServeContext = {
+  readonly world: World
+  readonly options: ServerOptions
+  readonly warn: (message: string) => void
+  readonly page: PageFiles | undefined
+  readonly backup: ServerBackup | undefined
+}
+
+/** Builds the APIs of an open member, and opens its ports. */
+function serve(
+  { world, options, warn, page, backup }: ServeContext,
+  server: Server,
+  started: Done<RunningServer>,
+): void {
+  let ownPorts: readonly Port[] = []
+  let sampleMetrics = (): void => undefined
+  const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
+  // Call `vitals` once now, because its first call starts sampling the process metrics.
+  vitals()
+  const { watchProgressMs } = options.tuning ?? {}
+  const progress = watchProgressMs === undefined ? {} : { progressIntervalMs: watchProgressMs }
+  const backups = new Set<() => void>()
+  const local = etcdServices(world, server.requests, {
+    version: VERSION,
+    backups,
+    ...progress,
+    backfill: () => guards.problem(),
+    metrics: () => metricsOf(world, options, server, { ports: ownPorts, objectStorage, backup, vitals: vitals() }),
+  })
+  const http = withHttpRules(local, options, server.requests)
+  const available = createAvailableServices(world, server)
+  // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
+  // read-only calls never raise it.
+  const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
+  const pool = createPool(world, options, server.keys.signing, supportsChecksums)
+  const forwarder = createForwarder(world.clock, pool, server.relayed, (address) => server.spaces.isDown(address))
+  const home = routeDefault({ world, server, forwarder }, local)
+  const services = routeSpaces({
+    world,
+    server,
+    home,
+    forwarder,
+    servicesOf(requests: Requests, shardAuth: ShardAuth | undefined) {
+      const services = etcdServices(world, requests, { version: VERSION, backups, ...progress })
+      if (shardAuth === undefined) return services
+      return { ...servicesOfShard(services, requests, home.unary, server, shardAuth), stop: services.stop }
+    },
+    availableServicesOf: (replica) => available.servicesOf(server, replica, home.unary.get(AUTHENTICATE_PATH)),
+  })
+  server.setPeerCalls({
+    callShard: createShardCalls(world, server.spaces, services),
+    refreshPeer: createPeerRefresh(pool, server.spaces),
+  })
+  const objectStorage: MetricSources['objectStorage'] = startObjectStorage(
+    backup?.blobWorld ?? world,
+    options,
+    server,
+    {
       routes: services,
       supportsChecksums,
-    })
-    const guards: Guards = startGuards(world, options, server, objectStorage.replicaSets, warn)
-    const portOptions = portOptionsOf(options)
-    const refuse = (error: Failure): void => server.close(() => started(err(error)))
-    const listening = ([main, ...extraPorts]: readonly [Port, ...Port[]]): void =>
-      openSpacePorts(
-        {
-          world,
-          server,
-          routes: services,
-          http,
-          port: portOptions,
-          listen: options.listenSpaces ?? {},
-          advertise: advertisedBy(options) ?? main.address,
-        },
-        (spacePorts) => {
-          if (!spacePorts.ok) return closeAll([main, ...extraPorts], () => refuse(spacePorts.error))
-          ownPorts = [main, ...extraPorts]
-          const ports = (): readonly Port[] => [...ownPorts, ...spacePorts.value.ports()]
-          sampleMetrics = startMetricsSampler({ world, server, ports, vitals })
-          world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
-          startDowntimeCounter(server)
-          server.eventHistory.record({ type: 'started' })
-          const stop = (): void => {
-            spacePorts.value.stop()
-            services.stop()
-            available.stop()
-          }
-          const close = (): void => {
-            sampleMetrics()
-            forwarder.close()
-            objectStorage.close()
-          }
-          const shutdown = { stop, close }
-          objectStorage.look()
-          return started(ok(createRunningServer({ world, options, server }, guards, shutdown, main.address, ports)))
-        },
-      )
-    const allServices: Services = {
-      ...http,
-      http: (method, path, query) =>
-        method === 'GET' && path === SCALE_PATH ? scalePage(server.scaling) : http.http(method, path, query),
-      isOwnPath: (path) => http.isProbe?.(path) === true || ['/metrics', SCALE_PATH, EVENT_HISTORY_PATH].includes(path),
-      objects: objectStorage.objects,
-      inner: historyService(world, (query) => {
-        sampleMetrics()
-        return server.history(query)
-      }),
-      unary: new Map([
-        ...services.unary,
-        ...objectStorage.services.unary,
-        ...guardedSpaces(server.requests, [
-          ...routeLists(
-            { world, server, forwarder },
-            spaceHandlers({ ...server.spaces, resize: objectStorage.resize }),
-          ),
-          ...scalingHandlers(server.scaling),
-          ...objectStorage.unary,
-          ...recoveryHandlers(server, guards.backfill.release),
-        ]),
-      ]),
-      streaming: new Map([...services.streaming, ...objectStorage.services.streaming, ...objectStorage.streaming]),
-      peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
-    }
-    openPorts({ world, options, server, port: portOptions, services: allServices, page }, (ports) =>
-      ports.ok ? listening(ports.value) : refuse(ports.error),
+    },
+  )
+  const guards: Guards = startGuards(world, options, server, objectStorage.replicaSets, warn)
+  const portOptions = portOptionsOf(options)
+  const refuse = (error: Failure): void => server.close(() => started(err(error)))
+  const listening = ([main, ...extraPorts]: readonly [Port, ...Port[]]): void =>
+    openSpacePorts(
+      {
+        world,
+        server,
+        routes: services,
+        http,
+        port: portOptions,
+        listen: options.listenSpaces ?? {},
+        advertise: advertisedBy(options) ?? main.address,
+      },
+      (spacePorts) => {
+        if (!spacePorts.ok) return closeAll([main, ...extraPorts], () => refuse(spacePorts.error))
+        ownPorts = [main, ...extraPorts]
+        const ports = (): readonly Port[] => [...ownPorts, ...spacePorts.value.ports()]
+        sampleMetrics = startMetricsSampler({ world, server, ports, vitals })
+        world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
+        startDowntimeCounter(server)
+        server.eventHistory.record({ type: 'started' })
+        const stop = (): void => {
+          spacePorts.value.stop()
+          services.stop()
+          available.stop()
+        }
+        const close = (): void => {
+          sampleMetrics()
+          forwarder.close()
+          objectStorage.close()
+        }
+        const shutdown = { stop, close }
+        objectStorage.look()
+        return started(ok(createRunningServer({ world, options, server }, guards, shutdown, main.address, ports)))
+      },
     )
+  const allServices: Services = {
+    ...http,
+    http: (method, path, query) =>
+      method === 'GET' && path === SCALE_PATH ? scalePage(server.scaling) : http.http(method, path, query),
+    isOwnPath: (path) => http.isProbe?.(path) === true || ['/metrics', SCALE_PATH, EVENT_HISTORY_PATH].includes(path),
+    objects: objectStorage.objects,
+    inner: historyService(world, (query) => {
+      sampleMetrics()
+      return server.history(query)
+    }),
+    unary: new Map([
+      ...services.unary,
+      ...objectStorage.services.unary,
+      ...guardedSpaces(server.requests, [
+        ...routeLists({ world, server, forwarder }, spaceHandlers({ ...server.spaces, resize: objectStorage.resize })),
+        ...scalingHandlers(server.scaling),
+        ...objectStorage.unary,
+        ...recoveryHandlers(server, guards.backfill.release),
+        [ARCHIVED_PATH, archivedHandler(world, server, backup)],
+      ]),
+    ]),
+    streaming: new Map([...services.streaming, ...objectStorage.services.streaming, ...objectStorage.streaming]),
+    peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
   }
-  openServer(world, options, handleEvent, opened, admission)
+  openPorts({ world, options, server, port: portOptions, services: allServices, page }, (ports) =>
+    ports.ok ? listening(ports.value) : refuse(ports.error),
+  )
 }
 
 const portOptionsOf = (options: ServerOptions) => ({
@@ -198,6 +234,7 @@ const portOptionsOf = (options: ServerOptions) => ({
 type MetricSources = {
   readonly ports: readonly Port[]
   readonly objectStorage: ReturnType<typeof startObjectStorage>
+  readonly backup: ServerBackup | undefined
   readonly vitals: Vitals | undefined
 }
 
@@ -218,6 +255,7 @@ function metricsOf(world: World, options: ServerOptions, server: Server, sources
   addValidities(metrics, validities, wallMs)
   addStorage(metrics, sources.objectStorage.metrics(), server.spaces.margins())
   addScaling(metrics, server.scaling.current())
+  if (sources.backup !== undefined) addArchive(metrics, sources.backup.status())
   if (sources.vitals !== undefined) addVitals(metrics, sources.vitals)
   return [...server.requests.metrics(), ...server.spaces.metrics(), ...server.loadMetrics(), ...metrics.list]
 }

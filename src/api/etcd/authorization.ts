@@ -10,6 +10,7 @@ import type { Credentials, Requests, Users } from '../../cluster/member/index.ts
 import type { ValueAccess, ValueUsers } from '../../cluster/spaces/index.ts'
 import { ALARM_ACTION, ALARM_REQUEST, HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
 import {
+  ARCHIVED_PATH,
   AVAILABLE_PATHS,
   DESCRIBE_PATH,
   DO_PATH,
@@ -59,6 +60,7 @@ const REQUIRED_ACCESS: ReadonlyMap<string, RequiredAccess> = new Map<string, Req
   ['/etcdserverpb.Cluster/MemberList', 'user'],
   ...each('/etcdserverpb.Cluster/', 'cluster', ['MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote']),
   [IDENTIFY_PATH, 'user'],
+  [ARCHIVED_PATH, 'user'],
   [FINISH_UPGRADE_PATH, 'cluster'],
   [SET_VOTERS_PATH, 'cluster'],
   [FOLLOW_PATH, 'cluster'],

@@ -36,6 +36,7 @@ import { createWatchService, type WatchOptions } from './watch.ts'
 
 export { clusterVersion, ETCD_VERSION } from './version.ts'
 export { toStatus } from './errors.ts'
+export { rejectCall } from './call.ts'
 export { createInnerCalls, type InnerCalls, type CallContext } from './inner-calls.ts'
 export { availableHandlers } from './available.ts'
 export { createAvailableWatches } from './available-watch.ts'

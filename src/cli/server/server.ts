@@ -16,6 +16,7 @@ import { TLS_OPTIONS, tlsOf } from './server-tls.ts'
 import { dataDirectory, parseEndpoints } from '../endpoints.ts'
 import { refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
+import { BACKUP_OPTIONS, backupOf } from './backup-options.ts'
 import { HOST_OPTIONS, httpHostsOf } from './http-hosts.ts'
 import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -57,7 +58,10 @@ export const SERVER_OPTIONS: OptionSpecs = {
   insecure: flag('allow a non-loopback address without TLS'),
   cors: option('ORIGIN,…', 'allowed CORS origins; * allows all, as in etcd (default: none)'),
   ...HOST_OPTIONS,
-  'expect-backups': flag('make doctor, the console and an alert warn if no backup with --files has ever succeeded'),
+  ...BACKUP_OPTIONS,
+  'expect-backups': flag(
+    'make doctor, the console and an alert warn if there is no archive, and no backup with --files has ever succeeded',
+  ),
   console: flag('serve the console to everyone, even without authentication or mTLS'),
   ...TLS_OPTIONS,
   dial: option(
@@ -115,7 +119,8 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
   try {
     // Imported lazily, because loading the server's code would slow down the start of every other command.
     const { serve } = await import('./serving.ts')
-    return await serve(options, diagnostics, parsed.flag('supervised'), output)
+    const openArchiveTarget = options.backup && (await import('./archive-target.ts')).archiveTargetOf(parsed)
+    return await serve({ ...options, openArchiveTarget }, diagnostics, parsed.flag('supervised'), output)
   } catch (error) {
     if (error instanceof SkeinError)
       diagnostics.log('error', error.code === 'member-removed' ? 'removed' : 'not-started', {
@@ -246,6 +251,7 @@ function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): S
     ...(spareCopyDelayMs !== undefined && { spareCopyDelayMs }),
     ...tlsOf(parsed, { hasOthers: cluster.length !== 1 && etcdMode === undefined }),
     ...maintenanceOf(parsed),
+    ...backupOf(parsed),
     ...(dial !== undefined && { dialOverrides: dialOverrides(dial, join === undefined ? cluster : undefined) }),
   }
 }

@@ -1,6 +1,7 @@
 /** Runs the server of `skein server` until a signal or its supervisor stops it. */
 import { SkeinError, type Failure } from '../../platform/base/index.ts'
-import { startServer } from '../../server/index.ts'
+import { CLOSE_LIMITS } from '../../ops/archive/index.ts'
+import { startServer, type StartServerOptions } from '../../server/index.ts'
 import {
   explainLostDisk,
   type RunningServer,
@@ -23,7 +24,7 @@ import { collectLessOften } from './garbage.ts'
 const STOP_LIMIT_MS = 1_600
 
 export function serve(
-  options: ServerOptions,
+  options: StartServerOptions,
   diagnostics: Diagnostics,
   supervised: boolean,
   output: Output,
@@ -50,7 +51,8 @@ export function serve(
       ending = true
       diagnostics.log('info', 'asked-to-stop', { why: reason })
       if (supervised) output.object({ event: 'stopping', why: reason })
-      setTimeout(() => finish(EXIT.ok), STOP_LIMIT_MS).unref()
+      const limitMs = STOP_LIMIT_MS + (options.backup === undefined ? 0 : CLOSE_LIMITS.totalMs)
+      setTimeout(() => finish(EXIT.ok), limitMs).unref()
       if (running === undefined) finish(EXIT.ok)
       else running.stop(() => finish(EXIT.ok))
     }
@@ -64,10 +66,10 @@ export function serve(
       world,
       options,
       (event) => {
-        if (event.type === 'removed') return reject(new SkeinError(event.reason))
+        if (event.type === 'removed' && event.reason.code !== 'handed-over') return reject(new SkeinError(event.reason))
         const message = eventMessage(event, options, supervised)
         if (message !== undefined) output.progress(`skein server ${options.name}: ${message}`)
-        return undefined
+        return event.type === 'removed' ? finish(EXIT.ok) : undefined
       },
       (result) => {
         if (!result.ok) return reject(notStarted(result.error, options))
@@ -98,6 +100,8 @@ function eventMessage(event: ServerEvent, options: ServerOptions, supervised: bo
   // Under `skein up`, hide warnings: it always passes the initial member list, so one that this is outdated would only
   // confuse.
   if (event.type === 'warning') return supervised ? undefined : event.message
+  if (event.type === 'restoring' || event.type === 'restored') return event.message
+  if (event.type === 'removed') return event.reason.message
   if (event.type !== 'peer-refused') return undefined
   const lost = explainLostDisk(event.reason, options.name, options.advertise ?? options.listen)
   return lost === undefined ? event.reason.message : `${lost.message}\n  ${lost.hint}`

@@ -30,7 +30,11 @@ export { type JoinCluster, type OpenedMember, openMember } from './open-member.t
 export {
   clusterIdOf,
   generationIdOf,
+  IDENTITY_FILE,
+  parseIdentity,
   readIdentity,
+  reserveIdentity,
+  RESTORING_IDENTITY,
   saveIdentity,
   type BootstrapInfo,
   type Identity,
@@ -38,14 +42,21 @@ export {
 export { explainLostDisk, type Directory } from './members/directory.ts'
 export type { AccessRules, JwtOptions, RunningServer, ServerEvent, ServerOptions, ServerStatus } from './types.ts'
 export type { KeyHandover, Listeners, ListenUrl, PeerListener, Tuning } from './types.ts'
-export { CLUSTER_KEY_BYTES, type FetchKey } from './storage/cluster-key.ts'
+export { CLUSTER_KEY_BYTES, CLUSTER_KEY_FILE, type FetchKey } from './storage/cluster-key.ts'
+export type {
+  ArchiveHooks,
+  ArchiveSource,
+  BackupCredentials,
+  BackupOptions,
+  LocalReplica,
+} from './storage/archive-hooks.ts'
 export type { BootstrapMember } from './members/identity.ts'
 export type { MemberState, MemberContext } from './member.ts'
 export type { Metadata } from './metadata/metadata.ts'
 export type { Groups, GroupEnvironment } from './groups/groups.ts'
 export { DEFAULT_QUOTA_BYTES, quotaOf, quotaOptionOf } from './storage/quota.ts'
 export type { ServerTransport } from './groups/transport.ts'
-export { openHostedReplicas } from './storage/hosted-replicas.ts'
+export { openHostedReplicas, saveHostedReplicas } from './storage/hosted-replicas.ts'
 export type { HostedReplicas, HostedReplica } from './storage/hosted-replicas.ts'
 export { HOME_GROUP, HOME_SPACE } from './groups/home-group.ts'
 export { countStored } from './storage/stored-bytes.ts'

@@ -4,6 +4,7 @@ import type { Address, TlsOptions } from '../../platform/world/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import type { CreateLinks } from '../../replication/transport/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
+import type { ArchiveHooks, BackupOptions } from './storage/archive-hooks.ts'
 import type { AutoCompaction } from './storage/compactor.ts'
 import type { BootstrapMember } from './members/identity.ts'
 import type { Levels } from './members/feature-levels.ts'
@@ -128,7 +129,12 @@ export type ServerOptions = {
   readonly listeners?: Listeners
   /** Serves the web console to everyone. By default a non-loopback server serves it only with auth or mTLS enabled. */
   readonly console?: boolean
-  /** Reports it as a problem if no backup with `--files` has ever succeeded. Default: false. */
+  /**
+   * Backs up all that this server stores, continuously, and restores an empty data directory. Default: none.
+   * Experimental.
+   */
+  readonly backup?: BackupOptions | undefined
+  /** Reports it as a problem if there is no archive, and no backup with `--files` has ever succeeded. Default: false. */
   readonly expectBackups?: boolean
   /** Memory and disk limits. The defaults follow `memoryBytes` and the free disk. */
   readonly tuning?: Partial<Tuning>
@@ -140,6 +146,10 @@ export type ServerOptions = {
   readonly isEmbedded?: boolean
   /** The Unix sockets for other processes that have opened the directory, and whether those await a restore. @internal */
   readonly sharing?: { readonly clients: Address; readonly status: Address; readonly awaitsRestore: boolean }
+  /** With `backup`: a `guest` refuses an empty directory, and one that `awaits-restore` starts on it. @internal */
+  readonly onEmptyDirectory?: 'guest' | 'awaits-restore' | undefined
+  /** Set by `startServer`. @internal */
+  readonly archiveHooks?: ArchiveHooks
   /** For simulation tests: observes this server's replica of the home group, to check invariants. @internal */
   readonly witness?: ReplicaObserver | undefined
   /** For simulation tests: supplies an observer for each space replica that the server `self` opens. @internal */
@@ -308,10 +318,18 @@ export type ServerEvent =
         | 'quota-exceeded'
         | 'data-corrupt'
         | 'server-log'
+        | 'backup-behind'
+        | 'backup-stopped'
+        | 'backup-missing'
+        | 'backup-incomplete'
     }
+  /** With `backup`: the empty directory is being restored. `message` says how far that is. */
+  | { readonly type: 'restoring'; readonly message: string }
+  /** With `backup`: the directory was restored as it was at `atMs`. Later writes are lost, unless `isHandover`. */
+  | { readonly type: 'restored'; readonly atMs: number; readonly isHandover: boolean; readonly message: string }
   /**
-   * The server stops: it was removed (`member-removed`), its directory is empty or outdated (`wrong-instance`), or it
-   * would found a second cluster (`wrong-cluster`).
+   * The server stops: it was removed (`member-removed`), its directory is empty or outdated (`wrong-instance`), it
+   * would found a second cluster (`wrong-cluster`), or another server has its archive now (`handed-over`).
    */
   | { readonly type: 'removed'; readonly reason: Failure }
   | { readonly type: 'failed'; readonly violation: InvariantViolation }

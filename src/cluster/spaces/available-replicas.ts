@@ -163,6 +163,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         engine: storage.engine,
         recovered: groups.recovered(number),
         ...(beforeStart && { beforeStart }),
+        ...(options.archiveHooks && { beforeMerge: options.archiveHooks.beforeMerge }),
         peers: () => peersOf(number),
         acceptsDataFrom: (peer: MemberId) => acceptsDataFrom(home(), peersOf(number), peer),
         onStall: (sinceMs: number | undefined) => recordStall(eventHistory, number, copies.get(number), sinceMs),

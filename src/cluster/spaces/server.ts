@@ -12,6 +12,7 @@ import {
   historyOf,
   openMember,
   historyViewOf,
+  type ArchiveSource,
   type JoinCluster,
   type Closings,
   type Discovery,
@@ -32,6 +33,7 @@ import {
   type Keyring,
 } from '../member/index.ts'
 import { isSelfReplaced, replicaView, type ReplicaView } from './failure-margins.ts'
+import { archiveSourceOf } from './archive-source.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import type { PeerCalls, SpacesContext } from './context.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
@@ -61,6 +63,7 @@ import { startVoteRequest, type VoteRequest } from './vote-request.ts'
 export interface Server {
   readonly memberId: MemberId
   readonly keys: Keyring
+  readonly archiveSource: () => ArchiveSource
   /** The API of the space `default`. */
   readonly requests: Requests
   /** On a data server, where to forward calls for `default`, in order of preference. Undefined on a home server. */
@@ -247,6 +250,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
   onSpaces()
   return {
     ...basicsOf(member),
+    archiveSource: () => archiveSourceOf(context, hostedReplicas),
     requests: api.requests,
     homeServers: () => homeServersOf(member),
     spaces,

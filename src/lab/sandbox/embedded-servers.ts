@@ -11,9 +11,15 @@ export function hostEmbeddedServers({ put }: Replacer, inside: () => Guest | und
   })
 }
 
-/** A simulation has neither threads nor TLS, and its network is private. */
+/** A simulation has neither threads nor TLS, its network is private, and it must not touch a real archive. */
 function adapt<Options extends object>(options: Options): Options {
-  const { tls: _tls, peerTls: _peerTls, client, ...rest } = options as Readonly<Record<string, unknown>>
+  const {
+    tls: _tls,
+    peerTls: _peerTls,
+    backup: _backup,
+    client,
+    ...rest
+  } = options as Readonly<Record<string, unknown>>
   const plainClient = typeof client === 'object' && client !== null ? { ...client, tls: undefined } : client
   return { ...rest, client: plainClient, insecure: true, thread: false } as Options
 }

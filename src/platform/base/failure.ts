@@ -80,6 +80,7 @@ export type FailureCode =
   | 'folder-full'
   | 'data-corrupt'
   | 'backup-damaged'
+  | 'handed-over'
   | 'object-damaged'
   | 'not-found'
   | 'already-exists'
@@ -210,6 +211,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     false,
     'Compare the servers (etcdctl endpoint hashkv). If a majority agrees, replace the others, then disarm the alarm.',
   ),
+  'handed-over': kind(false, 'Let this process exit: its successor serves the store. Run one instance at a time.'),
   'backup-damaged': kind(false, 'Use another backup. `skein backup verify FILE` checks whether one is complete.'),
   'object-damaged': kind(
     false,

@@ -9,6 +9,7 @@ const MAX_BYTES = 1_048_576
 
 /** Globs for all that a server or `skein up` may ever write into its directory. Many names appear only later. */
 const OWN_NAMES: readonly string[] = [
+  'archive',
   'backfilled',
   'cluster-key',
   'cluster.json',

@@ -126,12 +126,16 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
     const { index, peerVector, vector, restore } = merge
     if (merge.hasTtls) restore.add(recordKey(options, 'time'), encodeTime(state.nowMs(), false))
     isReplacing = true
-    writes.pause(() => {
+    const { beforeMerge = (proceed) => proceed(() => undefined) } = state.environment
+    const whenReady = (proceed: (onMerged: () => void) => void): void => writes.pause(() => beforeMerge(proceed))
+    whenReady((onMerged) => {
       if (state.isClosed) {
         restore.abort()
+        onMerged()
         return release(merge)
       }
       return restore.commit(index, ({ ok }) => {
+        onMerged()
         release(merge)
         if (state.isClosed) return
         if (ok) {

@@ -35,6 +35,8 @@ export type CrdtEnvironment = {
    * with undefined when it clears.
    */
   readonly onStall?: (sinceMs: number | undefined) => void
+  /** Called before a full-state merge, which the log does not record. It waits for `proceed`, and ends with `onMerged`. */
+  readonly beforeMerge?: (proceed: (onMerged: () => void) => void) => void
 }
 
 /** A replica's replication lag, as known to the reporting replica. */

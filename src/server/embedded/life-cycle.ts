@@ -47,7 +47,11 @@ export function startEmbedded(
 }
 
 /** A hot reload replaces `onEvent`. */
-export type Listeners = { readonly onEvent: OnEvent | undefined }
+export type Listeners = {
+  readonly onEvent: OnEvent | undefined
+  /** Receives what a server that restores itself is doing. */
+  readonly onProgress?: (progress: string) => void
+}
 
 export async function startLifeCycle(
   runtime: Runtime,
@@ -128,9 +132,11 @@ class LifeCycle {
     return { server: handle, clusterId, condition: readyHost.condition }
   }
 
-  #launch(server: ServerOptions, signal?: AbortSignal): Promise<Hosted> {
+  #launch(given: ServerOptions, signal?: AbortSignal): Promise<Hosted> {
     signal?.throwIfAborted()
-    const { thread } = this.#options
+    const { thread, awaitRestore, isGuest = false } = this.#options
+    const onEmptyDirectory = awaitRestore ? 'awaits-restore' : isGuest ? 'guest' : undefined
+    const server: ServerOptions = { ...given, onEmptyDirectory }
     const onEvent: OnEvent = (event) => this.#onServerEvent(withLibraryWording(event))
     const here = (): Promise<Hosted> => startInProcess(this.#runtime, server, onEvent, signal)
     const { startInThread } = this.#runtime
@@ -155,6 +161,7 @@ class LifeCycle {
 
   #onServerEvent(event: ServerEvent): void {
     if (event.type === 'peer-refused') this.#lastRefusal = event.reason
+    if (event.type === 'restoring') this.#listeners.onProgress?.(event.message)
     if (event.type !== 'failed' && event.type !== 'removed') return this.#emit(event)
     const { type } = this.#state
     if (event.type === 'removed' && type === 'running' && this.#options.replaceLostDisk && isReplaceable(event.reason))

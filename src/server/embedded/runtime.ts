@@ -27,6 +27,8 @@ export type Runtime = {
   ) => Promise<Hosted>
   /** Undefined loads the server's code on demand. A simulation provides it, because an import takes real time. */
   readonly startServer: typeof Server.startServer | undefined
+  /** Without it, the option `backup` is refused. */
+  readonly openArchiveTarget?: Server.OpenArchiveTarget
   /** The console's static files. */
   readonly pageFiles?: () => ReadonlyMap<string, Uint8Array> | undefined
   readonly connect: (options: ClientOptions) => Client
@@ -99,7 +101,8 @@ export function startInProcess(
         },
       })
     }
-    startServer(withLogWarnings(world, onEvent), options, onEvent, started, runtime.pageFiles?.())
+    const withTarget = { ...options, openArchiveTarget: runtime.openArchiveTarget }
+    startServer(withLogWarnings(world, onEvent), withTarget, onEvent, started, runtime.pageFiles?.())
   })
 }
 

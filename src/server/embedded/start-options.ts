@@ -49,6 +49,7 @@ export const START_OPTION_NAMES: OptionNames<StartOptions> = {
   httpHosts: true,
   access: true,
   console: true,
+  backup: true,
   expectBackups: true,
   tuning: true,
   dialOverrides: true,
@@ -96,6 +97,8 @@ export type ResolvedOptions = {
   readonly thread: boolean | undefined
   readonly replaceLostDisk: boolean
   readonly awaitRestore: boolean
+  /** Under `Skein.open`: whether this process has yet to call `start`. */
+  readonly isGuest?: boolean
 }
 
 export function resolveStartOptions(given: StartOptions | SingleServerOptions, warn: Warn): ResolvedOptions {

@@ -3,7 +3,10 @@ import type { Client, ClientOptions, WaitOptions } from '../../client/index.ts'
 import type { ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
 
 /** The options of `Skein.start` for a member of a cluster. */
-export type StartOptions = Omit<ServerOptions, 'listeners' | 'isEmbedded' | 'sharing'> & {
+export type StartOptions = Omit<
+  ServerOptions,
+  'listeners' | 'isEmbedded' | 'sharing' | 'onEmptyDirectory' | 'archiveHooks'
+> & {
   /**
    * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.
    * False runs it in this thread, which saves a second heap. Default: a worker thread, unless Skein was bundled and

@@ -79,6 +79,8 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   readonly isBlank?: boolean
   /** This founder's last process met another cluster before any write, so `join` may discard the directory. */
   readonly isAbandoned?: boolean
+  /** Whether a server with continuous backup has run on this directory. */
+  readonly isArchived?: boolean
   /**
    * The cluster feature level (platform/base/feature-levels.ts), including uncommitted raises. Older versions must reject this
    * directory, as they cannot read its WAL.
@@ -102,7 +104,7 @@ export type ExpectedIdentity = {
 
 export const IDENTITY_FILE = 'identity.json'
 /** The identity file's content until a restore completes. */
-const RESTORING = 'an unfinished restore'
+export const RESTORING_IDENTITY = 'an unfinished restore'
 const FORMAT = 2
 /**
  * The identity file's format once the feature level is above 0. Versions that predate feature levels reject it as too
@@ -145,7 +147,7 @@ export function readIdentity(
 ): void {
   const path = `${directory}/${IDENTITY_FILE}`
   world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
-    if (read.ok) return done(parse(world, read.value, path))
+    if (read.ok) return done(parseIdentity(world, read.value, path))
     return done(read.error.code === 'not-found' ? ok(undefined) : read)
   })
 }
@@ -274,6 +276,7 @@ export function saveIdentity(
     lostDisk: identity.lostDisk,
     ...(identity.isBlank === true && { isBlank: true }),
     ...(identity.isAbandoned === true && { isAbandoned: true }),
+    ...(identity.isArchived === true && { isArchived: true }),
     ...(identity.level > 0 && { level: identity.level }),
     ...(identity.appliedLevel !== undefined && { appliedLevel: identity.appliedLevel }),
     ...(identity.foundedLevel !== undefined && { foundedLevel: identity.foundedLevel }),
@@ -288,7 +291,7 @@ export function saveIdentity(
 
 /** Writes a placeholder identity file, so that no server starts in the directory before `saveIdentity`. */
 export function reserveIdentity(world: World, directory: string, done: (result: Result<void>) => void): void {
-  world.disk.replace(`${directory}/${IDENTITY_FILE}`, [utf8(`${RESTORING}\n`)], done)
+  world.disk.replace(`${directory}/${IDENTITY_FILE}`, [utf8(`${RESTORING_IDENTITY}\n`)], done)
 }
 
 /** Checksums the identity file's fields in their written order, to detect manual edits. */
@@ -298,7 +301,7 @@ function checksumOf(world: World, fields: object): number {
 
 /** The fields of an identity file whose format is known and whose checksum is right. */
 function verifiedFields(world: World, bytes: Uint8Array, path: string): Result<ReadonlyMap<string, unknown>> {
-  if (text(bytes).startsWith(RESTORING)) {
+  if (text(bytes).startsWith(RESTORING_IDENTITY)) {
     const hint = 'Delete the data directory, and restore it again.'
     return err({ ...damaged(path, 'the restore into its directory was interrupted'), hint })
   }
@@ -320,7 +323,7 @@ function verifiedFields(world: World, bytes: Uint8Array, path: string): Result<R
   return ok(fields)
 }
 
-function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> {
+export function parseIdentity(world: World, bytes: Uint8Array, path: string): Result<Identity> {
   const verified = verifiedFields(world, bytes, path)
   if (!verified.ok) return verified
   const fields = verified.value
@@ -380,7 +383,11 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
 /** The fields that only some servers write, and that older versions ignore. */
 const optionalFields = (
   fields: ReadonlyMap<string, unknown>,
-): Pick<Identity, 'isData' | 'hasHostedReplicas' | 'appliedLevel' | 'foundedLevel' | 'isBlank' | 'isAbandoned'> => ({
+): Pick<
+  Identity,
+  'isData' | 'hasHostedReplicas' | 'appliedLevel' | 'foundedLevel' | 'isBlank' | 'isAbandoned' | 'isArchived'
+> => ({
+  ...(fields.get('isArchived') === true && { isArchived: true }),
   ...(fields.get('isData') === true && { isData: true }),
   ...(fields.get('isAbandoned') === true && { isAbandoned: true }),
   ...(fields.get('isBlank') === true && { isBlank: true }),

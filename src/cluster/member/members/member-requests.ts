@@ -1,5 +1,5 @@
 /** Membership requests: list, change, and leader transfer. */
-import type { FailureCode, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
+import type { Done, FailureCode, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { MEMBER_LIST_RESPONSE, type Member } from '../../../protocol/etcd/index.ts'
 import { encodeMemberChange, encodeSpaceChange, type MemberChange } from '../../../protocol/wire/index.ts'
@@ -33,7 +33,15 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
       home.linearizable(capDeadline(deadlineMs), (confirmed) => (confirmed.ok ? respond() : done(confirmed)))
     },
     changeMembers(request, session, deadlineMs, done) {
-      const change = (onResult: typeof done): void => {
+      const change = (onResult: typeof done): void =>
+        afterArchive(member, home, request, capDeadline(deadlineMs), (allowed) => {
+          if (!allowed.ok) return onResult(allowed)
+          return propose((result) => {
+            allowed.value()
+            onResult(result)
+          })
+        })
+      const propose = (onResult: typeof done): void => {
         const resolved = applySlotPolicy(member, home, changeOf(member, request))
         if (!resolved.ok) return onResult(resolved)
         const bytes = encodeMemberChange(resolved.value)
@@ -86,6 +94,20 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
       })
     },
   }
+}
+
+/** A single server that has grown must not restore itself alone, so its archive records that first (ARCHIVE-20). */
+function afterArchive(
+  { options: { archiveHooks } }: MemberState,
+  home: Metadata,
+  request: MemberChangeRequest,
+  deadlineMs: number,
+  done: Done<() => void>,
+): void {
+  const isFirstJoin =
+    request.type === 'add' && request.replaces === undefined && home.status().membership.members.length === 1
+  if (archiveHooks !== undefined && isFirstJoin) archiveHooks.beforeGrowth(deadlineMs, done)
+  else done(ok(() => undefined))
 }
 
 /** Creates the request that transfers the leadership of a space's group. */

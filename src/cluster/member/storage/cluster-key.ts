@@ -9,7 +9,7 @@ import type { World } from '../../../platform/world/index.ts'
 
 export const CLUSTER_KEY_BYTES = 32
 /** The cluster key's file in the data directory, in the same hex format that `skein keygen` writes. */
-const FILE = 'cluster-key'
+export const CLUSTER_KEY_FILE = 'cluster-key'
 const MAX_FILE_BYTES = 4096
 
 export type ClusterKey = {
@@ -40,7 +40,7 @@ export function findClusterKey(
   { configured, accepted, fetchKey, isAlone }: KeySources,
   done: (result: Result<ClusterKey>) => void,
 ): void {
-  const path = `${directory}/${FILE}`
+  const path = `${directory}/${CLUSTER_KEY_FILE}`
   disk.readWhole(path, MAX_FILE_BYTES, (read) => {
     if (!read.ok && read.error.code !== 'not-found')
       return done(configured === undefined ? read : ok(useConfigured(configured)))
@@ -63,7 +63,7 @@ export function saveClusterKey(
   key: Uint8Array,
   done: (saved: Result<void>) => void,
 ): void {
-  disk.replace(`${directory}/${FILE}`, [utf8(`${toHex(key)}\n`)], done)
+  disk.replace(`${directory}/${CLUSTER_KEY_FILE}`, [utf8(`${toHex(key)}\n`)], done)
 }
 
 export const SAME_KEYS: Failure = {
@@ -75,7 +75,7 @@ export const SAME_KEYS: Failure = {
 export function keyMissing(): Failure {
   return {
     ...failure('invalid-request', 'a server of a cluster with several members needs the option clusterKey'),
-    hint: `Give it the key of the other members. A server that started alone keeps it in its data directory, in the file ${FILE}.`,
+    hint: `Give it the key of the other members. A server that started alone keeps it in its data directory, in the file ${CLUSTER_KEY_FILE}.`,
   }
 }
 

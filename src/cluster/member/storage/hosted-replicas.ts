@@ -45,6 +45,16 @@ export function openHostedReplicas(
   })
 }
 
+/** Replaces the list, in a directory that no server has opened. */
+export function saveHostedReplicas(
+  world: World,
+  directory: string,
+  list: readonly HostedReplica[],
+  done: (saved: Result<void>) => void,
+): void {
+  replaceWithin(world.disk, `${directory}/${FILE}`, [serialise(world, list)], MAX_FILE_BYTES, done)
+}
+
 function createHostedReplicas(
   world: World,
   path: string,

@@ -9,6 +9,7 @@ import type { DiskSpace, World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
 import { dirtyBudgetBytes, hasRoomToStage, walBudgetBytes, type DiskUsage } from './disk-budget.ts'
+import type { ArchiveHooks } from './archive-hooks.ts'
 import { createDiskMeter } from './disk-meter.ts'
 import { ReserveFile } from './reserve-file.ts'
 import type { ServerOptions } from '../types.ts'
@@ -56,11 +57,11 @@ export interface Storage {
 
 export function openStorage(
   world: World,
-  options: Pick<ServerOptions, 'dataDirectory' | 'tuning' | 'memoryBytes'>,
+  options: Pick<ServerOptions, 'dataDirectory' | 'tuning' | 'memoryBytes' | 'archiveHooks'>,
   engineKind: 'lmdb' | 'memory',
   done: (result: Result<Storage>) => void,
 ): void {
-  const { dataDirectory, tuning } = options
+  const { dataDirectory, tuning, archiveHooks } = options
   const listeners = new Set<StorageListener>()
   let isLogFull = false
   const memory = memoryBudgetOf(options, world)
@@ -107,16 +108,27 @@ export function openStorage(
     return () => listeners.delete(listener)
   }
   const events: StorageEvents = { listen, isFull: () => isLogFull, reportTo: (receiver) => void (record = receiver) }
-  openEngine(engineKind, world, engineOptions, (engine) => {
+  const openEngineAfterHooks = (onEngine: Done<Engine>): void => {
+    const open = (): void => openEngine(engineKind, world, engineOptions, onEngine)
+    if (archiveHooks === undefined) open()
+    else archiveHooks.beforeOpen((ready) => (ready.ok ? open() : done(ready)))
+  }
+  openEngineAfterHooks((engine) => {
     if (!engine.ok) return done(engine)
     openLog(world, logOptions, (log) => {
       if (!log.ok) return engine.value.close(() => done(log))
       const reserve = new ReserveFile(world, dataDirectory)
-      opened = storageOf({ log: log.value, engine: engine.value, reserve }, events, listeners, diskSpace)
-      done(ok(opened))
+      const files = { log: archiveHooks?.tapLog(log.value) ?? log.value, engine: engine.value, reserve }
+      opened = storageOf(files, events, listeners, diskSpace)
+      done(ok(archiveHooks === undefined ? opened : closingAfter(archiveHooks, opened)))
     })
   })
 }
+
+const closingAfter = ({ beforeClose }: ArchiveHooks, storage: Storage): Storage => ({
+  ...storage,
+  close: (done) => beforeClose(() => storage.close(done)),
+})
 
 type StorageEvents = Pick<Storage, 'listen' | 'isFull' | 'reportTo'>
 

@@ -5,6 +5,7 @@
  * Guarantees: (1) those of `Target`; (2) an idle target does not keep its process alive. Never: handles signals, or
  * puts a secret in an error.
  */
+export { ARCHIVE_TARGET_SETTINGS, openArchiveTarget } from './archive-target.ts'
 export { createCipher, HEADER_BYTES, keyIdIn, type FileCipher } from './cipher.ts'
 export type { StorageOptions } from './directory-target.ts'
 export { parseKeyFile } from './key-file.ts'

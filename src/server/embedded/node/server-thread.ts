@@ -4,6 +4,7 @@ import { startServer } from '../../index.ts'
 import type { DependentSpace, ServerEvent, ServerOptions } from '../../../cluster/member/index.ts'
 import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../../platform/world/node/index.ts'
 import { withLogWarnings } from '../index.ts'
+import { openArchiveTarget, RemoteCredentials } from './archive-target.ts'
 import { createStatusReporter, type StatusReporter } from './status-reporter.ts'
 
 const host = insideThread()
@@ -28,9 +29,14 @@ function run(port: NonNullable<typeof host>): void {
     reporter?.flush()
     send({ type: 'event', event })
   }
+  const credentials = new RemoteCredentials(send)
+  port.onMessage((data) => {
+    const message = data as ToThread
+    if (message.type === 'credentials') credentials.onResponse(message)
+  })
   startServer(
     withLogWarnings(world, onEvent),
-    port.data as ServerOptions,
+    { ...credentials.into(port.data as ServerOptions), openArchiveTarget },
     onEvent,
     (result) => {
       if (!result.ok) {
@@ -49,8 +55,9 @@ function run(port: NonNullable<typeof host>): void {
         port.close()
       }
       port.onMessage((message) => {
-        if ((message as ToThread).type === 'stop') running.stop(onStopped, (spaces) => void (lost = spaces))
-        else send({ type: 'condition', condition: running.condition() })
+        const { type } = message as ToThread
+        if (type === 'stop') running.stop(onStopped, (spaces) => void (lost = spaces))
+        if (type === 'condition') send({ type: 'condition', condition: running.condition() })
       })
     },
     readPageFiles(import.meta.url),

@@ -16,6 +16,7 @@ import {
 } from '../../../platform/world/node/index.ts'
 import { startEmbedded, startShared, type ReloadHost, type SharedServers } from '../index.ts'
 import type { EmbeddedServer, OnEvent, Runtime, SingleServerOptions, StartOptions } from '../index.ts'
+import { openArchiveTarget } from './archive-target.ts'
 import { startInThread } from './thread.ts'
 
 /** Global, because each of an application's bundles may have a copy of this file. */
@@ -27,6 +28,7 @@ export function nodeRuntime(connect: Runtime['connect']): Runtime {
       sandboxWorld() ??
       openNodeWorld(onFail ? { tracing: loadTracing(), walThread: true, onFail } : { onFail: () => undefined }),
     startInThread,
+    openArchiveTarget,
     startServer: currentSandbox()?.startServer as Runtime['startServer'],
     // In a CommonJS bundle `import.meta.url` is undefined, so the files cannot be located.
     pageFiles: () => (currentSandbox() ? undefined : readPageFiles(import.meta.url)),

@@ -4,6 +4,12 @@ import { memoryBudgetOf, type DependentSpace, type ServerCondition } from '../..
 import type { ServerEvent, ServerOptions, ServerStatus } from '../../../cluster/member/index.ts'
 import { memoryLimitBytes, startThread, type ThreadHandlers } from '../../../platform/world/node/index.ts'
 import { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent } from '../index.ts'
+import {
+  answerCredentials,
+  withoutFunctions,
+  type CredentialsRequest,
+  type CredentialsResponse,
+} from './archive-target.ts'
 
 /** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
 export type FromThread =
@@ -14,8 +20,9 @@ export type FromThread =
   | { readonly type: 'failed'; readonly invariant: string; readonly message: string }
   | { readonly type: 'condition'; readonly condition: ServerCondition | undefined }
   | { readonly type: 'stopped'; readonly lost: readonly DependentSpace[] }
+  | CredentialsRequest
 
-export type ToThread = { readonly type: 'stop' | 'condition' }
+export type ToThread = { readonly type: 'stop' | 'condition' } | CredentialsResponse
 
 /** Starts a server in a worker thread, or calls `otherwise` if the worker's code cannot be loaded. */
 export function startInThread(
@@ -79,6 +86,10 @@ export function startInThread(
             return
           case 'event':
             return onEvent(message.event)
+          case 'credentials':
+            return void answerCredentials(options.backup ?? { to: '' }, message).then((response) =>
+              thread.send(response),
+            )
           case 'failed':
             fail(new InvariantViolation(message.invariant, message.message))
             void thread.end()
@@ -101,7 +112,7 @@ export function startInThread(
       },
     }
     const { youngGenerationBytes, oldGenerationBytes } = memoryBudgetOf(options, { memoryBytes: memoryLimitBytes() })
-    const thread = startThread(new URL('./server-thread.js', moduleUrl), options, handlers, {
+    const thread = startThread(new URL('./server-thread.js', moduleUrl), withoutFunctions(options), handlers, {
       usesAddon: true,
       youngGenerationBytes,
       oldGenerationBytes,

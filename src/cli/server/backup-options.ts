@@ -1,0 +1,49 @@
+/** The flags of `skein server` for continuous backup. */
+import type { BackupOptions } from '../../cluster/member/index.ts'
+import { ENCRYPTION_OPTION } from '../backup/encryption-key.ts'
+import { S3_OPTIONS } from '../backup/s3-settings.ts'
+import { usage } from '../exit.ts'
+import { readOptionBytes } from '../option-files.ts'
+import { duration, flag, isGiven, option, type OptionSpecs, type Parsed } from '../options.ts'
+
+const WITH_TARGET: OptionSpecs = {
+  'backup-interval': duration('time between two uploads to the archive (default 1s)'),
+  'backup-keep': duration('how long each moment of the archive can be restored (default 7d)'),
+  'backup-hand-over': flag('stop when a server with an empty directory asks for the archive'),
+  'backup-single-writer': flag(
+    'promise that no two servers use the target at once, so that it needs no conditional writes',
+  ),
+  ...ENCRYPTION_OPTION,
+  ...S3_OPTIONS,
+}
+
+export const BACKUP_OPTIONS: OptionSpecs = {
+  'backup-to': option(
+    'TARGET',
+    'back up continuously to this directory or s3://BUCKET/PREFIX, and restore an empty --data from it (default: none)',
+  ),
+  ...WITH_TARGET,
+}
+
+export function backupOf(parsed: Parsed): { readonly backup?: BackupOptions } {
+  const to = parsed.text('backup-to')
+  if (to === undefined) {
+    const orphan = Object.keys(WITH_TARGET).find((name) => isGiven(parsed, name))
+    return orphan === undefined ? {} : usage(`--${orphan} needs --backup-to`)
+  }
+  const intervalMs = parsed.durationMs('backup-interval', 100, 3_600_000)
+  const keepMs = parsed.durationMs('backup-keep', 1_000, Number.MAX_SAFE_INTEGER)
+  const keyFile = parsed.text('encryption-key-file')
+  const [handOver, singleWriter] = [parsed.flag('backup-hand-over'), parsed.flag('backup-single-writer')]
+  if (handOver && singleWriter)
+    usage('--backup-hand-over needs conditional writes, so it excludes --backup-single-writer')
+  const backup = {
+    to,
+    handOver,
+    singleWriter,
+    ...(intervalMs !== undefined && { intervalMs }),
+    ...(keepMs !== undefined && { keepMs }),
+    ...(keyFile !== undefined && { key: readOptionBytes(keyFile, '--encryption-key-file') }),
+  }
+  return { backup }
+}

@@ -1,0 +1,77 @@
+/** `skein backup adopt`: makes a stopped server's directory the writer of its store's archive, as after a restore to a time. */
+import { amendLogs, readIdentity, type Identity, type StoredLogs } from '../../cluster/member/index.ts'
+import { refuse, toHex } from '../../platform/base/index.ts'
+import type { LogWrite } from '../../storage/wal/index.ts'
+import { withLock } from './data-directory.ts'
+import { LocalStateFile, readLocalState } from './local-state.ts'
+import { requireFencing, withoutImage } from './mark.ts'
+import { refuseCluster } from './restore.ts'
+import { archiveNameOf, type ServerArchive } from './server-archive.ts'
+import { revisionAfter, skipEntry } from './skip.ts'
+import { takeOver } from './takeover.ts'
+import { resultOf } from './waits.ts'
+
+export type AdoptRequest = {
+  /** The archives of the store's members. */
+  readonly members: readonly ServerArchive[]
+  readonly store: string
+  readonly dataDirectory: string
+  readonly onWait?: () => void
+}
+
+/** The server's next start sends an image. Until then, and afterwards, the archive keeps the moments of the old history. */
+export async function adopt({ members, store, dataDirectory, onWait = () => undefined }: AdoptRequest): Promise<void> {
+  const [{ files }] = members as [ServerArchive]
+  const { world, of } = files
+  const readOwn = async (): Promise<Identity> =>
+    (await resultOf<Identity | undefined>((done) => readIdentity(world, dataDirectory, done))) ??
+    refuse(
+      'not-found',
+      `${dataDirectory} is no data directory of a server`,
+      'Name the directory that has identity.json.',
+    )
+  // Locking would create a mistyped directory.
+  await readOwn()
+  await requireFencing(files)
+  await withLock(world, dataDirectory, async () => {
+    const identity = await readOwn()
+    const archive =
+      members.find(({ name }) => name === archiveNameOf(identity)) ??
+      refuse(
+        'data-mismatch',
+        `${dataDirectory} is not of the store whose archive ${of.location} has`,
+        'Give it a target of its own.',
+      )
+    if (identity.peers.size > 0) refuseCluster(of.location)
+    const head = await archive.head(await archive.images())
+    if (head === undefined) throw withoutImage(of.location)
+    const id = toHex(world.random.bytes(8))
+    const known = await readLocalState(world, dataDirectory)
+    const local = new LocalStateFile(world, dataDirectory, {
+      ...known,
+      store,
+      writers: [{ id }],
+      awaitsTarget: undefined,
+    })
+    const prepare: Parameters<typeof takeOver>[0]['prepare'] = async ({ number, state }) => {
+      if (!state.isAlone) refuseCluster(of.location)
+      const revision = revisionAfter(state)
+      // Both are harmless if the claim fails, and must be durable if it succeeds.
+      const logs = await resultOf<StoredLogs>((done) => amendLogs(world, dataDirectory, [], done))
+      await resultOf((done) => amendLogs(world, dataDirectory, skipsOf(logs, revision), done))
+      await local.change({ writers: [...(known?.writers ?? []), { id }] })
+      return { revision, lastBreak: number + 1, logs: [] }
+    }
+    await takeOver({ archive, id, onRecord: async () => undefined, onWait, prepare }, head)
+  })
+}
+
+/** An available space's log has no term of its own. */
+function skipsOf(logs: StoredLogs, revision: number): readonly LogWrite[] {
+  return logs
+    .filter(({ hardState }) => hardState.term > 0)
+    .map(({ group, base, termRuns, lastIndex }) => {
+      const last = { index: lastIndex, term: termRuns.at(-1)?.term ?? base.term }
+      return { group, entries: [skipEntry(group, last, revision)] }
+    })
+}

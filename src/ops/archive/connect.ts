@@ -1,0 +1,115 @@
+/** Proves that a data directory is the one that writes an archive, and makes this process its owner. */
+import type { ArchiveSource } from '../../cluster/member/index.ts'
+import { refuse, SkeinError } from '../../platform/base/index.ts'
+import type { ArchiveState } from '../../protocol/wire/index.ts'
+import type { Image } from './image.ts'
+import { logKey, withWriter, type LocalState, type LocalStateFile } from './local-state.ts'
+import { registerMember, requireFencing, useMark } from './mark.ts'
+import { ADOPT_HINT } from './record-log.ts'
+import { chunkOf, NO_CONTENT, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
+import { resultOf, stopwatch } from './waits.ts'
+
+/** The codes with which `connect` refuses for good. */
+export const REFUSALS: readonly string[] = ['data-mismatch', 'data-newer', 'invalid-request', 'wrong-instance']
+
+const NO_RECORD: Head = {
+  number: 0,
+  checksum: 0,
+  state: {
+    owner: '',
+    isClosed: true,
+    isAlone: false,
+    atMs: 0,
+    logs: [],
+    revision: 0,
+    lastBreak: 1,
+    lastHoles: 0,
+    replayBytes: 0,
+  },
+}
+
+export type ConnectRequest = {
+  readonly archive: ServerArchive
+  readonly source: ArchiveSource
+  readonly local: LocalStateFile
+  readonly id: string
+  readonly store: string
+  readonly isAlone: () => boolean
+}
+
+export type Connection = {
+  readonly head: Head
+  readonly sinceHeadMs: () => number
+  readonly images: readonly ImageName[]
+  /** Whether the last owner stopped cleanly. */
+  readonly wasClosed: boolean
+  /** Whether the directory has written an archive before, and this target had none. */
+  readonly hasLostArchive: boolean
+}
+
+/** Ends with an empty record, after which no request of an earlier process can take effect. */
+export async function connect({ archive, source, local, id, store, isAlone }: ConnectRequest): Promise<Connection> {
+  const { files } = archive
+  await requireFencing(files)
+  const hasLostArchive = (await useMark(files, store)) === 'created' && local.current.writers.length > 0
+  await registerMember(archive)
+  if (source.identity().isArchived !== true) await resultOf<void>((done) => source.setArchived(true, done))
+  for (;;) {
+    const images = await archive.images()
+    const found = await archive.head(images)
+    if (found !== undefined) requireOwner(found.state, local.current, files.of.location)
+    const before = found ?? NO_RECORD
+    await local.change({ store, writers: withWriter(local.current, before.state.owner, id) })
+    const sinceHeadMs = stopwatch(files.world)
+    const state = { ...before.state, owner: id, isClosed: false, isAlone: (found?.state.isAlone ?? true) && isAlone() }
+    const record = { ...NO_CONTENT, type: 'data', writer: id, state } as const
+    const head = await (found === undefined ? archive.append(before, record) : archive.appendFirst(before, record))
+    if (head.writer === id) return { head, sinceHeadMs, images, wasClosed: before.state.isClosed, hasLostArchive }
+  }
+}
+
+function requireOwner({ owner, logs }: ArchiveState, { writers }: LocalState, location: string): void {
+  const left = writers.find((writer) => writer.id === owner)?.left
+  if (left === undefined)
+    refuse(
+      'wrong-instance',
+      `another data directory writes the archive in ${location}: this one is a copy, or was replaced`,
+      ADOPT_HINT,
+    )
+  if (logs.some((log) => (left[logKey(log)] ?? log.index) < log.index))
+    refuse(
+      'wrong-instance',
+      `the archive in ${location} is ahead of this data directory, which is a copy or was rolled back`,
+      ADOPT_HINT,
+    )
+}
+
+export type Inheritance = {
+  /** Undefined if there is no image, or it is damaged. */
+  readonly image: Image | undefined
+  /** The labels of the local chunks that need no upload. */
+  readonly uploaded: Map<string, number>
+}
+
+/** Reads what earlier processes have uploaded. Older chunks that the newest image lacks may be pruned at any time. */
+export async function readInheritance(
+  archive: ServerArchive,
+  newest: ImageName | undefined,
+  isLocal: (path: string) => boolean,
+): Promise<Inheritance> {
+  const uploaded = new Map<string, number>()
+  let image: Image | undefined
+  try {
+    const manifest = newest && (await archive.manifest(newest))
+    for (const [path, label] of await archive.inventory(manifest?.inventory ?? []))
+      if (isLocal(path)) uploaded.set(path, label)
+    image = newest && manifest && { ...newest, sizeBytes: manifest.sizeBytes, replayBytes: manifest.state.replayBytes }
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.code !== 'backup-damaged') throw error
+  }
+  for (const listed of await archive.list('chunks', (newest?.number ?? 0) + 1)) {
+    const { path, label } = chunkOf(listed)
+    if (isLocal(path)) uploaded.set(path, label)
+  }
+  return { image, uploaded }
+}

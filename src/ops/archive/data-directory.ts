@@ -1,0 +1,62 @@
+/** Tells an empty data directory from one with data, and empties one that a restore has begun to fill. */
+import { IDENTITY_FILE, RESTORING_IDENTITY } from '../../cluster/member/index.ts'
+import { text } from '../../platform/base/index.ts'
+import type { DirectoryLock, World } from '../../platform/world/index.ts'
+import { chunkDirectory, listChunks, listNames } from './local-chunks.ts'
+import { readLocalState, STATE_FILE } from './local-state.ts'
+import { METADATA_FILES } from './record-sender.ts'
+import { resultOf, unlessMissing } from './waits.ts'
+
+const STORES: readonly string[] = ['log', 'engine']
+/** What an earlier server or attempt may have left beside them. */
+const SERVER_FILES: readonly string[] = ['copies.json', 'incarnation', 'lineage', ...METADATA_FILES]
+const MAX_IDENTITY_BYTES = 256 * 1024 * 1024
+
+/** `half-restored`: a restore from an archive was interrupted, and no server has run since. */
+export type Content = 'empty' | 'half-restored' | 'data'
+
+export async function contentOf(world: World, directory: string): Promise<Content> {
+  const path = `${directory}/${IDENTITY_FILE}`
+  const read = resultOf<Uint8Array>((done) => world.disk.readWhole(path, MAX_IDENTITY_BYTES, done))
+  const identity = await read.catch(unlessMissing)
+  if (identity === undefined) {
+    for (const name of STORES) if ((await listNames(world, `${directory}/${name}`)).length > 0) return 'data'
+    return 'empty'
+  }
+  const isPlaceholder = text(identity).startsWith(RESTORING_IDENTITY)
+  return isPlaceholder && (await readLocalState(world, directory)) !== undefined ? 'half-restored' : 'data'
+}
+
+export async function withLock<T>(world: World, directory: string, use: () => Promise<T>): Promise<T> {
+  await resultOf((done) => world.disk.makeDirectory(directory, done))
+  const lock = await resultOf<DirectoryLock>((done) => world.disk.lock(directory, done))
+  try {
+    return await use()
+  } finally {
+    lock.release()
+  }
+}
+
+export async function removeFiles({ disk }: World, directory: string, names: readonly string[]): Promise<void> {
+  for (const name of names) await resultOf((done) => disk.remove(`${directory}/${name}`, done)).catch(unlessMissing)
+}
+
+async function removeDurably(world: World, directory: string, names: readonly string[]): Promise<void> {
+  await removeFiles(world, directory, names)
+  await resultOf((done) => world.disk.syncDirectory(directory, done)).catch(unlessMissing)
+}
+
+/** Call it only for a directory that has no `data`. The chunks stay, since the next attempt can use them. */
+export async function removeStores(world: World, directory: string): Promise<void> {
+  for (const name of STORES)
+    await removeDurably(world, `${directory}/${name}`, await listNames(world, `${directory}/${name}`))
+  await removeDurably(world, directory, SERVER_FILES)
+}
+
+/** Undoes a half-finished restore. The placeholder goes last, so that an interrupted call leaves it half-restored. */
+export async function removeRestored(world: World, directory: string): Promise<void> {
+  await removeStores(world, directory)
+  await removeFiles(world, chunkDirectory(directory), await listChunks(world, directory))
+  await removeDurably(world, directory, [IDENTITY_FILE])
+  await removeDurably(world, directory, [STATE_FILE])
+}

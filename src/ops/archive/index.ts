@@ -1,0 +1,19 @@
+/**
+ * Continuous backup. An archive has images of the engine, the applied log entries and the chunk files. A restore writes
+ * a directory as a crash would have left it, and ordinary recovery replays it, so no feature needs code of its own here.
+ * Start with `server-archive.ts` for the layout, then `writer.ts` and `restore.ts`.
+ *
+ * Guarantees (docs/rules/archive.md): (1) a single server's restore is a causally consistent prefix of its writes; (2)
+ * two histories never mix; (3) no revision is issued twice; (4) an outage of the target neither stops writes nor fills
+ * the disk. Never: does I/O except through `World` and `Target`, so it runs in the simulator.
+ */
+export { adopt } from './adopt.ts'
+export { describeProgress } from './empty-directory.ts'
+export { initTarget, readMark, requireFencing, withoutImage } from './mark.ts'
+export type { RestoreProgress } from './replay.ts'
+export { restoreCopy, type RestoreReport } from './restore.ts'
+export { noteMissingBackup, openServerBackup, type ServerBackup } from './server-backup.ts'
+export { ARCHIVE_DEFAULTS, settingsOf, type ArchiveSettings } from './settings.ts'
+export { rangesOf, soleMember, survey, type MemberSurvey, type Ranges, type Survey } from './survey.ts'
+export { TargetFiles, type ArchiveTarget } from './target-files.ts'
+export { CLOSE_LIMITS, WARN_AFTER_MS, type WriterStatus } from './writer.ts'

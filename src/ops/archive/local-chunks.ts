@@ -1,0 +1,166 @@
+/** Follows the chunk files of a data directory, and keeps deleted ones readable until the archive has them. */
+import type { Done } from '../../platform/base/index.ts'
+import type { Disk, DiskFile, World } from '../../platform/world/index.ts'
+import { CHUNK_PATH } from './server-archive.ts'
+import { resultOf, unlessMissing } from './waits.ts'
+
+/** Each takes a file descriptor, and up to 8 MiB of the disk. */
+const MAX_HELD = 256
+const MAX_CHUNK_BYTES = 256 * 1024 * 1024
+
+export const chunkDirectory = (dataDirectory: string): string => `${dataDirectory}/files`
+
+export const listNames = async ({ disk }: World, path: string): Promise<readonly string[]> =>
+  (await resultOf<string[]>((done) => disk.list(path, done)).catch(unlessMissing)) ?? []
+
+/** The paths of a data directory's chunks. */
+export async function listChunks(world: World, dataDirectory: string): Promise<readonly string[]> {
+  const root = chunkDirectory(dataDirectory)
+  const below = async (path: string, pattern: RegExp): Promise<readonly string[]> =>
+    (await listNames(world, path)).filter((name) => pattern.test(name))
+  const paths: string[] = []
+  for (const generation of await below(root, /^[\w-]+$/))
+    for (const group of await below(`${root}/${generation}`, /^[0-9a-f]{2}$/))
+      for (const name of await listNames(world, `${root}/${generation}/${group}`))
+        paths.push(`${generation}/${group}/${name}`)
+  return paths.filter((path) => CHUNK_PATH.test(path))
+}
+
+export class LocalChunks {
+  readonly #world: World
+  readonly #dataDirectory: string
+  readonly #onChange: () => void
+  /** The changes since the last cut. */
+  #changes = new Map<string, boolean>()
+  /** The chunks on disk that are not uploaded. */
+  readonly #unsent = new Set<string>()
+  /** Deleted chunks that a cut needs. Otherwise a steady stream of short-lived objects would spoil every cut. */
+  readonly #held = new Map<string, DiskFile>()
+  #state: 'holding' | 'not-holding' | 'closed' = 'holding'
+
+  constructor(world: World, dataDirectory: string, onChange: () => void) {
+    this.#world = world
+    this.#dataDirectory = dataDirectory
+    this.#onChange = onChange
+  }
+
+  /** The disk for the blob store, which completes a chunk by renaming it. */
+  observe(disk: Disk): Disk {
+    const prefix = `${chunkDirectory(this.#dataDirectory)}/`
+    const chunkAt = (file: string): string | undefined => {
+      const path = file.slice(prefix.length)
+      return this.#state !== 'closed' && file.startsWith(prefix) && CHUNK_PATH.test(path) ? path : undefined
+    }
+    return {
+      ...disk,
+      rename: (from, to, done) =>
+        disk.rename(from, to, (renamed) => {
+          const path = renamed.ok ? chunkAt(to) : undefined
+          if (path !== undefined) this.#add(path)
+          done(renamed)
+        }),
+      remove: (file, done) => {
+        const path = chunkAt(file)
+        return path === undefined ? disk.remove(file, done) : this.#remove(path, done)
+      },
+    }
+  }
+
+  /** Call it before the blob store starts. */
+  async load(): Promise<void> {
+    for (const path of await listChunks(this.#world, this.#dataDirectory)) this.#add(path)
+  }
+
+  get hasChanges(): boolean {
+    return this.#changes.size > 0
+  }
+
+  takeChanges(): Map<string, boolean> {
+    const changes = this.#changes
+    this.#changes = new Map()
+    return changes
+  }
+
+  /** Whether a chunk that is not uploaded can still be read. */
+  isReadable(path: string): boolean {
+    return this.#unsent.has(path) || this.#held.has(path)
+  }
+
+  markSent(path: string): void {
+    this.#unsent.delete(path)
+  }
+
+  /** Undefined if the chunk is gone. */
+  async read(path: string): Promise<Uint8Array | undefined> {
+    const { disk } = this.#world
+    const onDisk = resultOf<Uint8Array>((done) => disk.readWhole(this.#fileOf(path), MAX_CHUNK_BYTES, done))
+    const bytes = await onDisk.catch(unlessMissing)
+    const held = this.#held.get(path)
+    if (bytes !== undefined || held === undefined) return bytes
+    this.#held.delete(path)
+    try {
+      const sizeBytes = await resultOf<number>((done) => held.size(done))
+      return await resultOf<Uint8Array>((done) => held.read(0, sizeBytes, done))
+    } finally {
+      held.close(() => undefined)
+    }
+  }
+
+  /** Treats a chunk that cannot be read as deleted, so that it holds up no later cut. */
+  giveUp(path: string): void {
+    this.#unsent.delete(path)
+    this.#change(path, false)
+  }
+
+  /** Frees the disk of the deleted chunks that `isNeeded` rejects. */
+  release(isNeeded: (path: string) => boolean): void {
+    for (const [path, file] of this.#held) {
+      if (isNeeded(path)) continue
+      this.#held.delete(path)
+      file.close(() => undefined)
+    }
+  }
+
+  /** Deleted chunks must not fill the disk during an outage. */
+  setHolding(isHolding: boolean): void {
+    if (this.#state !== 'closed') this.#state = isHolding ? 'holding' : 'not-holding'
+    if (!isHolding) this.release(() => false)
+  }
+
+  close(): void {
+    this.setHolding(false)
+    this.#state = 'closed'
+    this.#changes.clear()
+    this.#unsent.clear()
+  }
+
+  #fileOf(path: string): string {
+    return `${chunkDirectory(this.#dataDirectory)}/${path}`
+  }
+
+  #change(path: string, exists: boolean): void {
+    this.#changes.set(path, exists)
+    this.#onChange()
+  }
+
+  #add(path: string): void {
+    this.#unsent.add(path)
+    this.#change(path, true)
+  }
+
+  #remove(path: string, done: Done<void>): void {
+    const { disk } = this.#world
+    const remove = (): void => {
+      this.#unsent.delete(path)
+      this.#change(path, false)
+      disk.remove(this.#fileOf(path), done)
+    }
+    const canHold = (): boolean => this.#state === 'holding' && this.#held.size < MAX_HELD && !this.#held.has(path)
+    if (!this.#unsent.has(path) || !canHold()) return remove()
+    return disk.open(this.#fileOf(path), { create: false }, (opened) => {
+      if (opened.ok && canHold()) this.#held.set(path, opened.value)
+      else if (opened.ok) opened.value.close(() => undefined)
+      remove()
+    })
+  }
+}

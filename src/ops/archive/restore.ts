@@ -1,0 +1,244 @@
+/** Restores a data directory from one member's archive: as a copy, or as the archive's next writer. */
+import { reserveIdentity, type Identity } from '../../cluster/member/index.ts'
+import { refuse, SkeinError, toHex } from '../../platform/base/index.ts'
+import type { EngineKind } from '../../storage/engine/index.ts'
+import { contentOf, removeRestored, removeStores, withLock } from './data-directory.ts'
+import { LocalStateFile } from './local-state.ts'
+import { withoutImage } from './mark.ts'
+import { Replay, type RestoreProgress } from './replay.ts'
+import type { Head, ImageName, ServerArchive } from './server-archive.ts'
+import { revisionAfter } from './skip.ts'
+import { StoreBuilder } from './store-builder.ts'
+import { takeOver } from './takeover.ts'
+import { resultOf } from './waits.ts'
+
+/** A restore starts again if its image is pruned, or superseded by a break. */
+const MAX_ATTEMPTS = 4
+
+export type RestoreRequest = {
+  readonly archive: ServerArchive
+  /** That of the target's mark. */
+  readonly store: string
+  readonly dataDirectory: string
+  readonly engine?: EngineKind | undefined
+  readonly onProgress?: (progress: RestoreProgress) => void
+}
+
+export type CopyRequest = RestoreRequest & {
+  /** Default: the newest moment. */
+  readonly atMs?: number | undefined
+  /** For checkers: keeps the revisions and the history. */
+  readonly keepsRevisions?: boolean
+}
+
+export type RestoreReport = {
+  /** The moment that was reached. */
+  readonly atMs: number
+  /** Whether the archive lacks moments between that and the requested one. */
+  readonly isInHole: boolean
+  /** Whether the last writer has handed over, so that nothing is lost and no revision was skipped. */
+  readonly isHandover: boolean
+  /** Whether the server was its cluster's only member. Otherwise only a rescue can read the directory. */
+  readonly isAlone: boolean
+  /** The revision from which all spaces continue, if they skip to it. */
+  readonly revision: number | undefined
+  readonly name: string
+  readonly hasClusterKey: boolean
+  readonly imageBytes: number
+  readonly records: number
+  readonly entries: number
+  readonly chunks: number
+}
+
+type Attempt = {
+  readonly replay: Replay
+  readonly head: Head
+  readonly image: ImageName
+  readonly local: LocalStateFile
+}
+/** How the directory differs from the archived one. */
+type Ending = {
+  readonly revision: number | undefined
+  readonly isHandover: boolean
+  readonly identity: Partial<Identity>
+}
+
+/** Only reads the target. The directory cannot write to the archive until `adopt`. */
+export async function restoreCopy(request: CopyRequest): Promise<RestoreReport> {
+  const { atMs = Infinity, keepsRevisions = false } = request
+  return restore(request, atMs, undefined, async ({ replay, head }) => ({
+    revision: replay.isAlone && !keepsRevisions ? revisionAfter(head.state) : undefined,
+    isHandover: false,
+    // A member has voted and acknowledged more than its archive has, so it must never meet its peers.
+    identity: { isArchived: false, ...(!replay.isAlone && { lostDisk: true }) },
+  }))
+}
+
+/** Restores the newest moment, and takes the archive over. `check` may refuse the archived server before that. */
+export async function restoreAndClaim(
+  request: RestoreRequest,
+  check: (identity: Identity) => void,
+): Promise<RestoreReport> {
+  const { archive, onProgress } = request
+  const id = toHex(archive.files.world.random.bytes(8))
+  return restore(request, Infinity, check, async ({ replay, head, image, local }) => {
+    let ending: Omit<Ending, 'identity'> = { revision: undefined, isHandover: false }
+    await local.change({ writers: [{ id }] })
+    await takeOver(
+      {
+        archive,
+        id,
+        onRecord: async (record) => replay.add(record),
+        onWait: () => onProgress?.({ step: 'takeover', done: 0, total: 0 }),
+        async prepare({ number, state }, hasHandedOver) {
+          if (!state.isAlone) refuseCluster(archive.files.of.location)
+          const isBroken = replay.end === 'break'
+          if (isBroken && ((await archive.images()).at(-1)?.number ?? 0) > image.number) throw new Superseded()
+          await replay.fetchChunks()
+          const isHandover = hasHandedOver && !isBroken
+          ending = { isHandover, revision: isHandover ? undefined : revisionAfter(state) }
+          // The records behind the break are of no use, and the directory does not continue them.
+          return { revision: ending.revision ?? state.revision, ...(isBroken && { lastBreak: number + 1, logs: [] }) }
+        },
+      },
+      head,
+    )
+    return { ...ending, identity: {} }
+  })
+}
+
+export function refuseCluster(location: string): never {
+  return refuse(
+    'wrong-instance',
+    `${location} has the archive of a cluster, and a single server must not come back alone`,
+    `If the cluster runs, join it, with \`replaceLostDisk\` or after skein member replace. If it is lost: skein restore ${location} --whole-cluster`,
+  )
+}
+
+class Superseded extends Error {}
+
+async function restore(
+  request: RestoreRequest,
+  untilMs: number,
+  check: ((identity: Identity) => void) | undefined,
+  conclude: (attempt: Attempt) => Promise<Ending>,
+): Promise<RestoreReport> {
+  const { archive, dataDirectory } = request
+  const { world, of } = archive.files
+  return withLock(world, dataDirectory, async () => {
+    if ((await contentOf(world, dataDirectory)) === 'data')
+      refuse('already-exists', `cannot restore: ${dataDirectory} has data`, 'Name an empty directory.')
+    for (let attempts = 1; ; attempts++) {
+      const images = await archive.images()
+      const image = chooseImage(images, untilMs, of.location)
+      try {
+        return await attempt(request, { image, images, untilMs, check }, conclude)
+      } catch (error) {
+        if (await hasArchiveChanged(archive, image, error)) {
+          if (attempts < MAX_ATTEMPTS) continue
+          refuse(
+            'contended',
+            `the archive in ${of.location} changes faster than it can be restored`,
+            'Stop its writer.',
+          )
+        }
+        // After any other error the next attempt can reuse the chunks. A refused copy should keep nothing.
+        if (error instanceof SkeinError && REFUSALS.includes(error.code)) await removeRestored(world, dataDirectory)
+        throw error
+      }
+    }
+  })
+}
+
+const REFUSALS: readonly string[] = ['data-in-use', 'data-mismatch', 'wrong-instance']
+
+function chooseImage(images: readonly ImageName[], untilMs: number, location: string): ImageName {
+  const [oldest] = images
+  if (oldest === undefined) throw withoutImage(location)
+  return (
+    images.findLast(({ atMs }) => atMs <= untilMs) ??
+    refuse(
+      'not-found',
+      `the archive in ${location} starts at ${new Date(oldest.atMs).toISOString()}, after the requested time`,
+      '`skein backup list` shows what can be restored.',
+    )
+  )
+}
+
+async function hasArchiveChanged(archive: ServerArchive, image: ImageName, error: unknown): Promise<boolean> {
+  if (error instanceof Superseded) return true
+  if (!(error instanceof SkeinError) || error.code !== 'backup-damaged') return false
+  return (await archive.images()).every(({ number }) => number !== image.number)
+}
+
+type Plan = {
+  readonly image: ImageName
+  readonly images: readonly ImageName[]
+  readonly untilMs: number
+  readonly check: ((identity: Identity) => void) | undefined
+}
+
+async function attempt(
+  request: RestoreRequest,
+  { image, images, untilMs, check }: Plan,
+  conclude: (attempt: Attempt) => Promise<Ending>,
+): Promise<RestoreReport> {
+  const { archive, store, dataDirectory, engine = 'lmdb', onProgress = () => undefined } = request
+  const { world } = archive.files
+  const manifest = await archive.manifest(image)
+  const local = new LocalStateFile(world, dataDirectory, { store, writers: [] })
+  await local.change({})
+  await resultOf<void>((done) => reserveIdentity(world, dataDirectory, done))
+  await removeStores(world, dataDirectory)
+  const builder = await StoreBuilder.open(world, dataDirectory, engine)
+  const replay = new Replay({ archive, builder, dataDirectory, image, manifest, untilMs, onProgress })
+  let ending: Ending
+  try {
+    const identity = replay.identity()
+    check?.(identity)
+    await replay.loadImage()
+    let head: Head = { number: image.number, checksum: manifest.record, state: manifest.state }
+    // A writer continues meanwhile. A takeover should have few records left to read, since it reads them one by one.
+    for (let isBehind = true; isBehind;) {
+      const last = await lastRecord(archive, images, head)
+      for await (const record of archive.recordsAfter(head, last.number)) {
+        await replay.add(record)
+        if (replay.end !== undefined) break
+        onProgress({ step: 'log', done: record.number - head.number, total: last.number - head.number })
+      }
+      await replay.fetchChunks()
+      isBehind = check !== undefined && replay.end === undefined && last.number - head.number > CAUGHT_UP_RECORDS
+      head = last
+    }
+    ending = await conclude({ replay, head, image, local })
+    await builder.commit(ending.revision)
+  } catch (error) {
+    await builder.close().catch(() => undefined)
+    throw error
+  }
+  await builder.close()
+  await replay.writeFiles(ending.identity)
+  const { atMs, isInHole, isAlone, hasClusterKey, chunkCount: chunks, counts } = replay
+  const { revision, isHandover } = ending
+  const { name } = replay.identity()
+  return {
+    atMs,
+    isInHole,
+    isHandover,
+    isAlone,
+    revision,
+    name,
+    hasClusterKey,
+    imageBytes: manifest.sizeBytes,
+    chunks,
+    ...counts,
+  }
+}
+
+const CAUGHT_UP_RECORDS = 10
+
+async function lastRecord(archive: ServerArchive, images: readonly ImageName[], known: Head): Promise<Head> {
+  const from = Math.max(known.number, images.at(-1)?.number ?? 0)
+  const last = (await archive.list('log', from)).at(-1)?.label ?? from
+  return last <= known.number ? known : archive.needRecord(last)
+}

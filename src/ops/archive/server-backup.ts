@@ -1,0 +1,228 @@
+/** Continuous backup as a server sees it: before it opens its directory, before it listens, and while it runs. */
+import { CLUSTER_KEY_FILE, type ArchiveHooks, type ArchiveSource } from '../../cluster/member/index.ts'
+import { failure, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { contentOf } from './data-directory.ts'
+import { fillEmptyDirectory, restoresItself, type StartContext } from './empty-directory.ts'
+import { listNames } from './local-chunks.ts'
+import { LocalStateFile, readLocalState, STATE_FILE, withLogEnds } from './local-state.ts'
+import type { RestoreReport } from './restore.ts'
+import type { ArchiveSettings } from './settings.ts'
+import { resultOf, settle, sleep } from './waits.ts'
+import { ArchiveWriter, needsUpgrade, type WarningCode, type WriterStatus } from './writer.ts'
+
+/** A directory with data serves after this long without the target, and checks later. */
+const CONNECT_MS = 5_000
+/** One that must reach the target fails after this long. */
+const REQUIRED_CONNECT_MS = 30_000
+const REPLAY_POLL_MS = 10
+const REPLAY_STALLED_MS = 10_000
+const REPLAY_REPORT_MS = 500
+
+export type ServerBackup = {
+  readonly hooks: ArchiveHooks
+  /** The World for the blob store. */
+  readonly blobWorld: World
+  /** Call it once the member is open. If it fails, close the member. */
+  attach(source: ArchiveSource, done: Done<void>): void
+  /** Calls back once a restore would have every write that this server has applied. */
+  flush(deadlineMs: number, done: Done<void>): void
+  status(): WriterStatus
+}
+
+/** Restores an empty directory if that is due. The caller opens the member next. */
+export function openServerBackup(context: StartContext, settings: ArchiveSettings, done: Done<ServerBackup>): void {
+  const { world, options } = context
+  const open = async (): Promise<ServerBackup> => {
+    const isEmpty = restoresItself(options) && (await contentOf(world, options.dataDirectory)) !== 'data'
+    const hadKey = isEmpty && (await listNames(world, options.dataDirectory)).includes(CLUSTER_KEY_FILE)
+    const restored = isEmpty ? await fillEmptyDirectory(context) : undefined
+    if (restored !== undefined && !restored.hasClusterKey && !hadKey && options.clusterKey === undefined)
+      context.onEvent({ type: 'warning', code: 'backup-incomplete', message: NEW_CLUSTER_KEY })
+    return new Backup(context, settings, restored)
+  }
+  settle(world, open(), done)
+}
+
+const NEW_CLUSTER_KEY =
+  'the restored store has a new cluster key, so its S3 access keys, presigned links and tokens must be issued again. To keep them, set `clusterKey`, or encrypt the archive with `backup.key`'
+
+class Backup implements ServerBackup {
+  readonly hooks: ArchiveHooks
+  readonly blobWorld: World
+  readonly #context: StartContext
+  readonly #restored: RestoreReport | undefined
+  readonly #writer: ArchiveWriter
+  readonly #local: LocalStateFile
+  #isServing = false
+
+  constructor(context: StartContext, settings: ArchiveSettings, restored: RestoreReport | undefined) {
+    const { world, options, target, onEvent } = context
+    this.#context = context
+    this.#restored = restored
+    const local = (this.#local = new LocalStateFile(world, options.dataDirectory, { writers: [] }))
+    const writer = (this.#writer = new ArchiveWriter({
+      world,
+      options,
+      settings,
+      target,
+      local,
+      warn: (code, message) => this.#warn(code, message),
+      onYield: (reason) => world.endOfTurn(() => onEvent({ type: 'removed', reason })),
+      onRefused: (reason) => this.#onRefused(reason, settings.handOver),
+    }))
+    this.blobWorld = { ...world, disk: writer.chunks.observe(world.disk) }
+    const leftMs = (deadlineMs: number): number => deadlineMs - world.clock.monotonicMs()
+    this.hooks = {
+      beforeOpen: (done) => settle(world, local.load(), done),
+      tapLog: (log) => writer.tapLog(log),
+      beforeMerge: (proceed) =>
+        settle(world, writer.beginMerge(), (begun) => proceed(begun.ok ? begun.value : () => undefined)),
+      beforeGrowth: (deadlineMs, done) =>
+        settle(world, writer.recordGrowth(leftMs(deadlineMs)), (recorded) =>
+          done(recorded.ok ? recorded : { ok: false, error: cannotGrow(recorded.error) }),
+        ),
+      beforeClose: (proceed) => settle(world, writer.close(), () => local.whenIdle(proceed)),
+    }
+  }
+
+  attach(source: ArchiveSource, done: Done<void>): void {
+    settle(this.#context.world, this.#attach(source), (attached) => {
+      if (attached.ok) this.#isServing = true
+      else this.#writer.stop(attached.error)
+      done(attached)
+    })
+  }
+
+  flush(deadlineMs: number, done: Done<void>): void {
+    const { world } = this.#context
+    settle(world, this.#writer.flush(deadlineMs - world.clock.monotonicMs()), done)
+  }
+
+  status(): WriterStatus {
+    return this.#writer.status()
+  }
+
+  async #attach(source: ArchiveSource): Promise<void> {
+    const writer = this.#writer
+    await writer.attach(source)
+    if (this.#restored !== undefined) return this.#finishRestore(this.#restored)
+    const { store, awaitsTarget } = this.#local.current
+    // The feature level may be in the entries that are yet to be replayed.
+    if (store === undefined && source.isAlone() && (await this.#replay(false))) {
+      const level = source.level()
+      if (typeof level !== 'string') throw new SkeinError(needsUpgrade(level))
+    }
+    if (awaitsTarget !== undefined) return this.#requireTarget(awaitsTarget)
+    // A member gets the cluster's identity from its peers, which cannot reach it yet.
+    if (store === undefined && !source.isAlone() && (source.level() !== 'reached' || source.storeId() === undefined))
+      return undefined
+    if (await this.#until(() => writer.isConnected, CONNECT_MS)) return undefined
+    return this.#warn('backup-behind', `the server starts without its archive, and keeps trying: ${this.#problem()}`)
+  }
+
+  /** A new store acknowledges nothing before the mark has its id, nor leaves a mark without an image. */
+  async #requireTarget(why: 'new' | 'handed-over'): Promise<void> {
+    const writer = this.#writer
+    if (await this.#until(() => (why === 'new' ? writer.isRestorable : writer.isConnected), REQUIRED_CONNECT_MS))
+      return this.#local.change({ awaitsTarget: undefined })
+    const what = why === 'new' ? 'the new store has no archive yet' : 'another server may have taken over the archive'
+    throw new SkeinError({
+      ...failure('unreachable', `cannot start: ${what}, and ${this.#problem()}`),
+      hint: 'Start it again once the target answers.',
+    })
+  }
+
+  #problem(): string {
+    return this.#writer.status().problem?.message ?? `${this.#context.target.location} has not answered`
+  }
+
+  /** Throws if the target refuses this directory. */
+  async #until(holds: () => boolean, timeoutMs: number): Promise<boolean> {
+    const writer = this.#writer
+    const hasHeld = await writer.progress.until(() => writer.stopReason !== undefined || holds(), timeoutMs)
+    if (writer.stopReason !== undefined) throw new SkeinError(writer.stopReason)
+    return hasHeld
+  }
+
+  /** Resolves with false if the replay is stuck, as on a full disk, which must not keep the server from starting. */
+  async #replay(isReported: boolean): Promise<boolean> {
+    const { world, target, onEvent } = this.#context
+    const total = this.#writer.unreplayedEntries()
+    let [left, movedMs, reportedMs] = [total, world.clock.monotonicMs(), -Infinity]
+    while (left > 0) {
+      const nowMs = world.clock.monotonicMs()
+      if (nowMs - movedMs > REPLAY_STALLED_MS) return false
+      if (isReported && nowMs - reportedMs >= REPLAY_REPORT_MS) {
+        reportedMs = nowMs
+        const percent = Math.floor((100 * (total - left)) / total)
+        onEvent({ type: 'restoring', message: `restoring from ${target.location}: replaying the log, ${percent}%` })
+      }
+      await sleep(world, REPLAY_POLL_MS)
+      if (this.#writer.unreplayedEntries() < left) movedMs = world.clock.monotonicMs()
+      left = this.#writer.unreplayedEntries()
+    }
+    return true
+  }
+
+  async #finishRestore({ atMs, isHandover, isInHole }: RestoreReport): Promise<void> {
+    const { world, target, onEvent } = this.#context
+    await this.#replay(true)
+    await this.#until(() => true, 0)
+    const moment = new Date(atMs).toISOString()
+    const loss = isInHole
+      ? 'The archive had later writes without an image, which are lost'
+      : 'Any later writes are lost'
+    const message = isHandover
+      ? `took over the store in ${target.location} from its last server, with all writes`
+      : `restored the store in ${target.location} as it was at ${moment}. ${loss}`
+    world.diagnostics.log('info', 'restored', { target: target.location, moment, isHandover })
+    onEvent({ type: 'restored', atMs, isHandover, message })
+  }
+
+  #warn(code: WarningCode, message: string): void {
+    const { world, onEvent } = this.#context
+    world.diagnostics.log('warn', code, { message })
+    world.endOfTurn(() => onEvent({ type: 'warning', code, message }))
+  }
+
+  /** Before the server serves, its start fails instead. */
+  #onRefused({ code, message, hint }: Failure, handsOver: boolean): void {
+    const { world, onEvent } = this.#context
+    if (!this.#isServing) return
+    if (!handsOver || code !== 'wrong-instance')
+      return this.#warn('backup-stopped', `this server is no longer backed up: ${message}. ${hint}`)
+    return world.endOfTurn(() =>
+      onEvent({ type: 'removed', reason: failure('handed-over', `${message}, so this one stops`) }),
+    )
+  }
+}
+
+const cannotGrow = ({ message, hint }: Failure): Failure => ({
+  ...failure(
+    'unhealthy-cluster',
+    `cannot add a member before the archive has recorded that this server is not alone: ${message}`,
+  ),
+  hint,
+})
+
+/**
+ * For a server without `backup` on a directory that has had it. The archive's logs will not continue, and its next
+ * writer must still see whether the directory was rolled back before this start.
+ */
+export function noteMissingBackup(
+  { world, options: { dataDirectory }, onEvent }: Omit<StartContext, 'target'>,
+  source: ArchiveSource,
+  done: () => void,
+): void {
+  const note = async (): Promise<void> => {
+    const state = await readLocalState(world, dataDirectory)
+    if (state === undefined) return resultOf((saved) => source.setArchived(false, saved))
+    const message = `${dataDirectory} has had continuous backup, but this server runs without it, so its archive gets no more writes. Set \`backup\` in every process that opens the directory. To end the backup for good, delete ${dataDirectory}/${STATE_FILE}`
+    world.diagnostics.log('warn', 'backup-missing', { message })
+    onEvent({ type: 'warning', code: 'backup-missing', message })
+    const writers = withLogEnds(state, source.replicas(), source.recovered)
+    return new LocalStateFile(world, dataDirectory, state).change({ writers, needsBreak: true, needsImage: true })
+  }
+  settle(world, note(), done)
+}

@@ -1,0 +1,72 @@
+/** Checks the option `backup`, and applies its defaults. */
+import type { BackupOptions } from '../../cluster/member/index.ts'
+import { refuse, unknownOption, type OptionNames } from '../../platform/base/index.ts'
+
+export const ARCHIVE_DEFAULTS: { readonly intervalMs: number; readonly keepMs: number } = {
+  intervalMs: 1_000,
+  keepMs: 7 * 86_400_000,
+}
+const MIN_INTERVAL_MS = 100
+const MAX_INTERVAL_MS = 3_600_000
+const MIN_KEEP_MS = 1_000
+const MIN_IMAGE_BYTES = 64 * 1024 * 1024
+
+export type ArchiveSettings = Required<Pick<BackupOptions, 'handOver' | 'intervalMs' | 'keepMs' | 'minImageBytes'>>
+
+const NAMES: OptionNames<BackupOptions> = {
+  to: true,
+  key: true,
+  handOver: true,
+  singleWriter: true,
+  intervalMs: true,
+  keepMs: true,
+  endpoint: true,
+  region: true,
+  addressing: true,
+  credentials: true,
+  minImageBytes: true,
+}
+
+const invalid = (message: string, hint?: string): never => refuse('invalid-request', message, hint)
+
+/** Throws `invalid-request`. */
+export function settingsOf(backup: BackupOptions): ArchiveSettings {
+  if (typeof backup !== 'object' || backup === null || Array.isArray(backup))
+    invalid("the option backup must be an object, such as { to: 's3://bucket/prefix' }")
+  const unknown = unknownOption('backup', backup, Object.keys(NAMES))
+  if (unknown !== undefined) invalid(unknown)
+  checkTarget(backup)
+  const { handOver = false, singleWriter = false, minImageBytes = MIN_IMAGE_BYTES } = backup
+  const { intervalMs = ARCHIVE_DEFAULTS.intervalMs, keepMs = ARCHIVE_DEFAULTS.keepMs } = backup
+  // The string 'false' of an environment variable must not pass for either value.
+  for (const [name, value] of Object.entries<unknown>({ handOver, singleWriter }))
+    if (typeof value !== 'boolean') invalid(`backup.${name} must be true or false`)
+  if (handOver && singleWriter)
+    invalid('backup.handOver needs a target with conditional writes, so it excludes backup.singleWriter')
+  if (typeof intervalMs !== 'number' || !(intervalMs >= MIN_INTERVAL_MS && intervalMs <= MAX_INTERVAL_MS))
+    invalid(
+      `backup.intervalMs must be a number from ${MIN_INTERVAL_MS} to ${MAX_INTERVAL_MS}, not ${JSON.stringify(intervalMs)}`,
+    )
+  if (typeof keepMs !== 'number' || !(keepMs >= MIN_KEEP_MS))
+    invalid(`backup.keepMs must be a number of at least ${MIN_KEEP_MS}, not ${JSON.stringify(keepMs)}`)
+  return { handOver, intervalMs, keepMs, minImageBytes }
+}
+
+function checkTarget(backup: BackupOptions): void {
+  const { to, key, credentials } = backup
+  if (typeof to !== 'string' || to.trim() === '')
+    invalid('backup.to must be s3://BUCKET/PREFIX, or the path of a directory')
+  if (/^\w{2,}:\//.test(to) && !to.startsWith('s3://'))
+    invalid(
+      'backup.to must be s3://BUCKET/PREFIX, or the path of a directory, but it is another URL',
+      'For a provider other than AWS, also set `backup.endpoint`.',
+    )
+  // An unset environment variable must not turn encryption off.
+  if ('key' in backup && typeof key !== 'string' && !ArrayBuffer.isView(key))
+    invalid(
+      `backup.key is ${key === undefined ? 'undefined' : 'no string'}`,
+      'For an archive without encryption, leave the option out.',
+    )
+  if (credentials !== undefined && typeof credentials !== 'function')
+    invalid('backup.credentials must be a function that resolves with { accessKeyId, secretAccessKey }')
+}

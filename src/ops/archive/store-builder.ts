@@ -1,0 +1,146 @@
+/** Writes an engine and a WAL as a crash at a cut would have left them. The server's ordinary recovery replays the entries. */
+import { HOME_GROUP, LIMITS } from '../../cluster/member/index.ts'
+import { failure, logIndex, SkeinError, spaceId, term, type GroupId, type Term } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { ArchivedLog } from '../../protocol/wire/index.ts'
+import { encodeConfig, type Config } from '../../raft/index.ts'
+import { readPosition, restoredInterval } from '../../replication/replica/index.ts'
+import { openEngine, type Engine, type EngineKind } from '../../storage/engine/index.ts'
+import { openLog, type GroupEntries, type LogWrite, type WriteAheadLog } from '../../storage/wal/index.ts'
+import { readPairs } from './pieces.ts'
+import { skipEntry } from './skip.ts'
+import { resultOf } from './waits.ts'
+
+const NO_CONFIG: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+const MAX_UNSYNCED_BYTES = 8 * 1024 * 1024
+const ENTRY_OVERHEAD_BYTES = 100
+
+/** The end of a group's log. An available space's log has no Raft state. */
+type LogEnd = { index: number; term: Term; isRaft: boolean }
+
+export class StoreBuilder {
+  readonly #engine: Engine
+  readonly #log: WriteAheadLog
+  /** Rejects once the WAL finds the disk full. It would wait for room. */
+  readonly #onFull: Promise<never>
+  readonly #ends = new Map<GroupId, LogEnd>()
+  #checkpoint: Promise<void> = Promise.resolve()
+  #unsyncedBytes = 0
+
+  private constructor(engine: Engine, log: WriteAheadLog, onFull: Promise<never>) {
+    this.#engine = engine
+    this.#log = log
+    this.#onFull = onFull
+  }
+
+  static async open(world: World, directory: string, kind: EngineKind): Promise<StoreBuilder> {
+    const { checkpointBytes, checkpointDelayMs, maxOverlayBytes, segmentBytes, markerDelayMs, fullRetryMs } = LIMITS
+    const ignore = (): void => undefined
+    const engineOptions = { checkpointBytes, checkpointDelayMs, maxOverlayBytes, onPressure: ignore, onDurable: ignore }
+    const engine = await resultOf<Engine>((done) =>
+      openEngine(kind, world, { ...engineOptions, directory: `${directory}/engine` }, done),
+    )
+    let onFull = ignore
+    const full = new Promise<never>((_, reject) => {
+      onFull = () => reject(new SkeinError(failure('disk-full', `the disk of ${directory} is full`)))
+    })
+    full.catch(ignore)
+    const logOptions = {
+      directory: `${directory}/log`,
+      segmentBytes,
+      markerDelayMs,
+      fullRetryMs,
+      onFull: () => onFull(),
+    }
+    try {
+      return new StoreBuilder(engine, await resultOf((done) => openLog(world, logOptions, done)), full)
+    } catch (error) {
+      await new Promise((done) => engine.close(done))
+      throw error
+    }
+  }
+
+  /** Resolves with false if the piece is malformed. One piece is written while the next is added. */
+  async addPairs(piece: Uint8Array): Promise<boolean> {
+    let isValid = false
+    this.#engine.applyBatch(HOME_GROUP, logIndex(0), (writer) => {
+      isValid = readPairs(piece, (key, value) => writer.put(key, value))
+    })
+    await this.#checkpoint
+    this.#checkpoint = resultOf((done) => this.#engine.checkpoint(done))
+    this.#checkpoint.catch(() => undefined)
+    return isValid
+  }
+
+  /** Starts the logs at the image's cut. */
+  async endImage(logs: readonly ArchivedLog[]): Promise<void> {
+    await this.#checkpoint
+    for (const { group, index } of logs) {
+      this.#engine.applyBatch(group, logIndex(index), () => undefined)
+      this.#beginLog(group, index)
+    }
+    await resultOf((done) => this.#engine.checkpoint(done))
+  }
+
+  lastIndex(group: GroupId): number {
+    return this.#ends.get(group)?.index ?? 0
+  }
+
+  /** The entries must continue the group's log. A group that is not in the image starts with its first. */
+  async addEntries({ group, entries }: GroupEntries): Promise<void> {
+    const last = entries.at(-1)
+    if (last === undefined) return
+    const end = this.#ends.get(group) ?? this.#beginLog(group, 0)
+    Object.assign(end, { index: last.index, term: last.term, isRaft: end.isRaft || entries[0]?.type === 'config' })
+    this.#append({ group, entries })
+    for (const { data } of entries) this.#unsyncedBytes += data.length + ENTRY_OVERHEAD_BYTES
+    if (this.#unsyncedBytes > MAX_UNSYNCED_BYTES) await this.#sync()
+  }
+
+  async removeGroup(group: GroupId): Promise<void> {
+    if (!this.#ends.delete(group)) return
+    const { start, end } = restoredInterval(spaceId(group))
+    await this.#unlessFull((done) => this.#engine.erase(group, start, end, () => this.#log.removeGroup(group, done)))
+  }
+
+  /** Commits all entries. With a `revision`, each Raft group then skips to it. */
+  async commit(revision: number | undefined): Promise<void> {
+    for (const [group, end] of this.#ends) {
+      if (!end.isRaft) continue
+      const entries = revision === undefined ? [] : [skipEntry(group, end, revision)]
+      const hardState = { term: end.term, vote: undefined, commit: logIndex(end.index + entries.length) }
+      this.#append({ group, entries, hardState })
+    }
+    await this.#sync()
+    await resultOf((done) => this.#engine.checkpoint(done))
+  }
+
+  async close(): Promise<void> {
+    await new Promise<void>((done) => this.#log.close(done))
+    await resultOf((done) => this.#engine.close(done))
+  }
+
+  #beginLog(group: GroupId, index: number): LogEnd {
+    const position = index === 0 ? undefined : readPosition(this.#engine, spaceId(group))
+    const end = { index, term: position?.term ?? term(Math.min(1, index)), isRaft: position !== undefined }
+    this.#ends.set(group, end)
+    this.#append({
+      group,
+      base: { index: logIndex(index), term: end.term, config: encodeConfig(position?.config ?? NO_CONFIG) },
+    })
+    return end
+  }
+
+  #append(write: LogWrite): void {
+    this.#log.append([write], () => undefined)
+  }
+
+  async #sync(): Promise<void> {
+    this.#unsyncedBytes = 0
+    await this.#unlessFull((done) => this.#log.append([], done))
+  }
+
+  async #unlessFull(call: (done: () => void) => void): Promise<void> {
+    await Promise.race([this.#onFull, new Promise<void>(call)])
+  }
+}

@@ -1,0 +1,220 @@
+/** Decides what a connected archive gets next: a record, a break, an image or a prune. */
+import type { ArchiveSource } from '../../cluster/member/index.ts'
+import { refuse, SkeinError } from '../../platform/base/index.ts'
+import type { Cutter } from './cutter.ts'
+import { ImageUpload, type Image } from './image.ts'
+import type { LocalChunks } from './local-chunks.ts'
+import type { LocalStateFile } from './local-state.ts'
+import type { LogTap } from './log-tap.ts'
+import type { Needs } from './needs.ts'
+import type { Cut } from './pending-cuts.ts'
+import { prune, pruneMembers } from './prune.ts'
+import type { RecordLog } from './record-log.ts'
+import type { RecordSender } from './record-sender.ts'
+import type { ServerArchive } from './server-archive.ts'
+import type { ArchiveSettings } from './settings.ts'
+
+/** A record ends at the last cut within these limits, so that a backlog reaches the archive in steps. */
+const RECORD_BYTES = 8 * 1024 * 1024
+const RECORD_CHUNKS = 64
+const IMAGE_RETRY_MS = 10_000
+
+export type UploaderHost = {
+  readonly settings: ArchiveSettings
+  readonly archive: ServerArchive
+  readonly source: ArchiveSource
+  readonly local: LocalStateFile
+  readonly tap: LogTap
+  readonly chunks: LocalChunks
+  readonly cutter: Cutter
+  readonly needs: Needs
+  readonly records: RecordLog
+  readonly sender: RecordSender
+  readonly nextCount: () => number
+  readonly maxLogBytes: () => number
+  /** Runs work beside the records. Its failure is reported. */
+  readonly inBackground: (work: Promise<void>) => void
+  readonly onProgress: () => void
+  readonly onImage: () => void
+}
+
+export class Uploader {
+  /** The serial of the last archived cut. */
+  archivedSerial: number = 0
+  readonly counts: { records: number; images: number; breaks: number } = { records: 0, images: 0, breaks: 0 }
+  readonly #host: UploaderHost
+  #image: Image | undefined
+  #upload: ImageUpload | undefined
+  #sending: readonly Cut[] = []
+  #sentMs = -Infinity
+  #sentBytes = 0
+  #imageNotBeforeMs = 0
+  /** The number of the last record with cuts. */
+  #lastChange = 0
+
+  constructor(host: UploaderHost, image: Image | undefined) {
+    this.#host = host
+    this.#image = image
+  }
+
+  /** Whether a restore would reach the last archived cut. */
+  get isRestorable(): boolean {
+    return this.#host.needs.unrestorableSinceMs === undefined
+  }
+
+  get isIdle(): boolean {
+    const { pending } = this.#host.cutter
+    return this.#sending.length === 0 && pending.sinceMs === undefined && this.isRestorable
+  }
+
+  /** The monotonic time of the oldest write in the record that is being sent. */
+  get sendingSinceMs(): number | undefined {
+    return this.#sending[0]?.sinceMs
+  }
+
+  get lastImage(): Image | undefined {
+    return this.#image
+  }
+
+  /** Gives up a running image, whose snapshot makes the database grow. */
+  releaseSnapshot(): void {
+    this.#upload?.release()
+  }
+
+  /** Sends what is due. Resolves with the time until that is next the case, unless something changes. */
+  async step(isUrgent: boolean, isStopping: boolean): Promise<number> {
+    const { cutter, needs, settings, tap, maxLogBytes } = this.#host
+    const nowMs = this.#nowMs()
+    if (cutter.serial === 0) return Infinity
+    const wantsImage = !this.isRestorable || (!isStopping && this.#isImageDue())
+    if (wantsImage && this.#upload === undefined && !needs.isMerging) {
+      const waitMs = Math.max(this.#imageNotBeforeMs, needs.isBroken ? this.#sentMs + settings.intervalMs : 0) - nowMs
+      if (waitMs <= 0) return this.#beginImage().then(() => 0)
+      if (needs.isBroken || cutter.pending.sinceMs === undefined) return waitMs
+    }
+    if (needs.isBroken || cutter.pending.sinceMs === undefined) return Infinity
+    const hasBacklog = tap.appendedBytes - this.#sentBytes > Math.min(RECORD_BYTES, maxLogBytes() / 4)
+    const waitMs = isUrgent || hasBacklog ? 0 : this.#sentMs + settings.intervalMs - nowMs
+    if (waitMs > 0) return waitMs
+    cutter.take()
+    await this.#send(this.#cutsOfOneRecord(), false)
+    return 0
+  }
+
+  /** Resolves with false if the target has lost the image on which the records build. */
+  async prune(): Promise<boolean> {
+    const { archive, settings, source, sender } = this.#host
+    const expected = this.#image?.number ?? 0
+    const sinceMs = archive.files.world.clock.wallMs() - settings.keepMs
+    const images = await archive.images()
+    if ((images.at(-1)?.number ?? 0) < expected) return false
+    await prune(archive, images, sinceMs, (chunk) => sender.isLive(chunk))
+    await pruneMembers(archive, sinceMs, (member) => source.isRemoved(member))
+    return true
+  }
+
+  #nowMs(): number {
+    return this.#host.archive.files.world.clock.monotonicMs()
+  }
+
+  /** Images bound the time of a restore. The age does so for deleted data, which leaves with the image before it. */
+  #isImageDue(): boolean {
+    const { archive, local, records, settings } = this.#host
+    if (this.#image === undefined || local.current.needsImage === true) return true
+    const { number, atMs, sizeBytes, replayBytes } = this.#image
+    const isOld = this.#lastChange > number && atMs < archive.files.world.clock.wallMs() - settings.keepMs
+    return isOld || records.head.state.replayBytes - replayBytes > Math.max(sizeBytes, settings.minImageBytes)
+  }
+
+  #cutsOfOneRecord(): number {
+    const { cuts } = this.#host.cutter.pending
+    let chunks = 0
+    const tooMany = cuts.findIndex((cut) => {
+      chunks += cut.chunks.size
+      return chunks > RECORD_CHUNKS || cut.appendedBytes - this.#sentBytes > RECORD_BYTES
+    })
+    return tooMany < 0 ? cuts.length : Math.max(1, tooMany)
+  }
+
+  /** Resolves with whether the cuts are archived. */
+  async #send(count: number, isBreak: boolean): Promise<boolean> {
+    const { cutter, sender, needs, tap, chunks, records, onProgress } = this.#host
+    const cuts = (this.#sending = cutter.pending.take(count))
+    const last = cuts.at(-1)
+    if (last === undefined) return false
+    const isComplete = cutter.pending.cuts.length === 0
+    const startMs = this.#nowMs()
+    let outcome: Awaited<ReturnType<RecordSender['send']>> | undefined
+    try {
+      outcome = await sender.send(cuts, isBreak)
+    } finally {
+      this.#sending = []
+      if (outcome !== 'sent') cutter.pending.putBack(cuts)
+    }
+    if (outcome === 'broken') needs.noteBreak()
+    if (outcome === 'incomplete') cutter.pending.dropNeeding(sender)
+    if (outcome !== 'sent') return false
+    if (isComplete) this.#sentMs = startMs
+    this.#sentBytes = last.appendedBytes
+    this.#lastChange = records.head.number
+    this.archivedSerial = last.serial
+    this.counts.records++
+    if (!needs.isBroken) tap.retainAfter((group) => sender.archivedIndex(group))
+    chunks.release((path) => cutter.pending.adds(path))
+    onProgress()
+    return true
+  }
+
+  /** Ends a record at the cut of a new snapshot, and starts the upload of that. */
+  async #beginImage(): Promise<void> {
+    const { archive, source, cutter, sender, needs, nextCount, inBackground } = this.#host
+    // Objects may take hours, during which no snapshot should be open.
+    if (needs.isBroken) cutter.pending.collapse()
+    const backlog = cutter.pending.cuts.slice()
+    if (backlog.reduce((sum, { chunks }) => sum + chunks.size, 0) > 0) await sender.uploadChunks(backlog)
+    archive.files.throwIfClosed()
+    if (needs.isMerging) return
+    const isBreak = needs.isBroken
+    this.#imageNotBeforeMs = this.#nowMs() + IMAGE_RETRY_MS
+    if (source.isDiskFull()) refuse('disk-full', 'cannot take an image: the disk is full')
+    cutter.take(true)
+    // A member that has restarted may not have replayed what is archived.
+    if (!isBreak && Array.from(cutter.logs).some(([group, { index }]) => index < sender.archivedIndex(group))) return
+    if (isBreak) cutter.pending.collapse()
+    else cutter.pending.dropNeeding(sender)
+    const snapshot = source.engine.openSnapshot()
+    if (!snapshot.ok) throw new SkeinError(snapshot.error)
+    const upload = (this.#upload = new ImageUpload(archive, snapshot.value, nextCount))
+    const mark = needs.beginImage(cutter.logs)
+    const serial = cutter.serial
+    try {
+      await this.#send(cutter.pending.cuts.length, isBreak)
+    } finally {
+      const isSent = this.archivedSerial === serial
+      if (isSent) needs.onImageRecorded(mark)
+      else {
+        upload.release()
+        this.#upload = undefined
+        this.#imageNotBeforeMs = 0
+        if (isBreak) needs.noteBreak()
+      }
+    }
+    if (this.#upload === undefined) return
+    if (isBreak) this.counts.breaks++
+    inBackground(this.#sendImage(upload, mark))
+  }
+
+  async #sendImage(upload: ImageUpload, mark: ReturnType<Needs['beginImage']>): Promise<void> {
+    const { sender, needs, records, onProgress, onImage } = this.#host
+    try {
+      this.#image = await upload.send(sender.imageContent())
+      this.#imageNotBeforeMs = 0
+      this.counts.images++
+      needs.onImageSent(mark, this.#image.number >= records.head.state.lastBreak)
+      onImage()
+    } finally {
+      this.#upload = undefined
+      onProgress()
+    }
+  }
+}
