@@ -5,6 +5,8 @@ export interface Timer {
   cancel(): void
   /** Lets the process exit while the timer is pending, as in Node.js. Absent where no timer keeps one alive. */
   readonly unref?: () => void
+  /** Undoes `unref`. */
+  readonly ref?: () => void
 }
 
 export interface Clock {

@@ -85,6 +85,8 @@ export interface Connection {
   resume(): void
   /** Exempts this connection from the throttling of bulk reads. Only for a sender that bounds its bytes in flight. */
   prioritize?(): void
+  /** Lets the process exit while the connection is open, as in Node.js. */
+  unref?(): void
   /**
    * Flushes and closes gracefully. `onClose(undefined)` follows when the peer closes too, or after a few seconds. No
    * more `onData` or `onDrain`.
@@ -103,6 +105,8 @@ export type Validity = {
 }
 
 export interface Listener {
+  /** Lets the process exit while it listens, as in Node.js. */
+  unref?(): void
   /** The bound address, with the assigned port if port 0 was requested. */
   readonly address: Address
   /** Validity periods of the certificates for new connections. Undefined without TLS and in the simulator. */

@@ -7,12 +7,13 @@
  *
  * Never: exits the application's process.
  */
+export { inBackground, observed, type ConnectionChange, type OnConnection } from './background.ts'
 export { startShared, type ReloadHost, type SharedServers } from './hot-reload/shared-server.ts'
 export { startEmbedded } from './life-cycle.ts'
 export { withLogWarnings } from './log-warnings.ts'
 export { openSkein } from './open/open.ts'
 export type { OpenedDirectory } from './open/opened-directory.ts'
-export type { OpenHost } from './open/host.ts'
+export type { OpenHost, ServerObserver } from './open/host.ts'
 export type { OpenedSkein, OpenOptions } from './open/types.ts'
 export { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent, type Runtime } from './runtime.ts'
 export type {

@@ -26,6 +26,10 @@ export function createClock(turns: Turns, onTimer: (dueMs: number) => void): Clo
         timeout = time().setTimeout(wait, Math.min(Math.ceil(ms), MAX_TIMEOUT_MS))
         if (!holdsProcess) timeout.unref()
       }
+      function ref(): void {
+        holdsProcess = true
+        timeout?.ref()
+      }
       function unref(): void {
         holdsProcess = false
         timeout?.unref()
@@ -47,7 +51,7 @@ export function createClock(turns: Turns, onTimer: (dueMs: number) => void): Clo
       // A timer that is due already also calls back in a turn of its own.
       if (delayMs > 0) waitFor(delayMs)
       else immediate = time().setImmediate(wait)
-      return { cancel, unref }
+      return { cancel, ref, unref }
     },
   }
 }

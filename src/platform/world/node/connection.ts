@@ -105,6 +105,7 @@ export function adoptSocket(
     prioritize() {
       hasPriority = true
     },
+    unref: () => void socket.unref(),
     close() {
       if (ending || socket.destroyed) return
       ending = true

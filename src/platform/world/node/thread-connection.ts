@@ -123,6 +123,10 @@ class ThreadConnection implements Connection {
     this.#isPaused = false
   }
 
+  unref(): void {
+    this.#end.port.unref()
+  }
+
   close(): void {
     if (this.#state.type === 'draining') this.#finish(undefined)
     if (this.#state.type !== 'open') return

@@ -2,11 +2,13 @@
  * Runs a module in a worker thread and exchanges messages with it. An error that the module throws ends the thread and
  * is passed to `onEnd`. It never reaches the thread that started it.
  */
+import { writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isMainThread, MessageChannel, type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads'
 import { isError } from '../../base/index.ts'
 import { routeToThread } from './thread-listeners.ts'
+import { time } from './time.ts'
 
 export type ThreadHandlers = {
   readonly onMessage: (message: unknown) => void
@@ -24,6 +26,10 @@ export interface Thread {
   send(message: unknown): void
   /** Terminates the thread, and resolves when it has exited. */
   end(): Promise<void>
+  /** Like `end`. False if the thread is still there after this time, which means that it hangs in native code. */
+  endWithin(limitMs: number): Promise<boolean>
+  /** Lets the process exit while the thread runs. */
+  unref(): void
 }
 
 export type ThreadOptions = {
@@ -68,7 +74,7 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
   const requestExit = (): void => exitRequests.postMessage(undefined, [])
   const whenExited = new Promise((resolve) => worker.once('exit', resolve))
   if (options.usesAddon === true) {
-    const stopListening = onProcessExit(() => {
+    const stopListening = onProcessEnd('exit', () => {
       requestExit()
       Atomics.wait(exited, 0, 0, EXIT_TIMEOUT_MS)
     })
@@ -90,30 +96,50 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
   worker.on('exit', (code) =>
     handlers.onEnd(thrown ?? new Error(`the thread ended with exit code ${code}`), hasStarted),
   )
+  const end = async (): Promise<void> => {
+    if (options.usesAddon === true) {
+      requestExit()
+      await Promise.race([whenExited, sleep(EXIT_TIMEOUT_MS, undefined, { ref: false })])
+    }
+    await worker.terminate()
+  }
   return {
     send: (message) => worker.postMessage(message, []),
-    async end() {
-      if (options.usesAddon === true) {
-        requestExit()
-        await Promise.race([whenExited, sleep(EXIT_TIMEOUT_MS, undefined, { ref: false })])
-      }
-      await worker.terminate()
-    },
+    unref: () => worker.unref(),
+    end,
+    endWithin: async (limitMs) =>
+      new Promise((resolve) => {
+        // If this thread was blocked, the exit may be waiting behind the timer.
+        const timer = time().setTimeout(() => time().setImmediate(() => resolve(false)), limitMs)
+        void end().then(() => {
+          time().clearTimeout(timer)
+          return resolve(true)
+        })
+      }),
   }
 }
 
-/**
- * Adds a process `exit` listener and raises the listener limit, so that many embedded servers cause no leak warning.
- */
-function onProcessExit(listener: () => void): () => void {
+/** Ends the process without joining its threads, which `process.exit` would wait for. A warning would come too late. */
+export function abandonThreads(message: string): never {
+  try {
+    writeSync(2, `${message}\n`)
+  } finally {
+    process.kill(process.pid, 'SIGKILL')
+    // The first process of a container cannot kill itself.
+    process.abort()
+  }
+}
+
+/** Adds a listener and raises the listener limit, so that many embedded servers cause no leak warning. */
+export function onProcessEnd(event: 'exit' | 'beforeExit', listener: () => void): () => void {
   const adjustLimit = (by: number): void => {
     const limit = process.getMaxListeners()
     if (limit > 0) process.setMaxListeners(Math.max(1, limit + by))
   }
   adjustLimit(1)
-  process.on('exit', listener)
+  process.on(event, listener)
   return () => {
-    process.off('exit', listener)
+    process.off(event, listener)
     adjustLimit(-1)
   }
 }

@@ -2,10 +2,17 @@
 import type { Client, ClientOptions } from '../../../client/index.ts'
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Network, SharedDirectory, StopSignal, World } from '../../../platform/world/index.ts'
+import type { OnConnection } from '../background.ts'
 import type { Runtime } from '../runtime.ts'
 
 /** The kinds of the application's functions that Skein calls. */
 export type Callee = 'job' | 'onStart' | 'onDrain'
+
+export type ServerObserver = {
+  readonly onConnection: OnConnection
+  /** The server's thread cannot be ended, so no process can take over while this one lives. */
+  readonly onHung: (why: string) => void
+}
 
 export type OpenHost = {
   readonly runtime: Runtime
