@@ -324,7 +324,9 @@ export class Write {
     const value = revisionValue(key, lease === undefined)
     // Move the key's previous version to an engine key that includes its revision.
     const superseded = before && supersededKey(record, storedMain(before), storedSub(before))
-    if (before !== undefined && superseded !== undefined) writer.put(superseded, before)
+    // A small value moves after its replacement: a page that held it twice for a moment would split, and stay split.
+    const movesFirst = before !== undefined && isLarge(before)
+    if (before !== undefined && superseded !== undefined && movesFirst) writer.put(superseded, before)
     this.#addedBytes += (superseded ?? record).length + stored.length + index.length + value.length
     if (before !== undefined && superseded !== undefined && !isTombstone(before))
       this.#supersededBytes += superseded.length + before.length + index.length + value.length
@@ -332,6 +334,7 @@ export class Write {
     // one's pages.
     if (before !== undefined && isLarge(before) && stored.length < before.length / 2) writer.remove(record)
     writer.put(record, stored)
+    if (before !== undefined && superseded !== undefined && !movesFirst) writer.put(superseded, before)
     writer.put(index, value)
     this.#parts.queues.follow(writer, key, before, stored)
     this.#addedBytes += this.#parts.indexes.follow(this.#slice(), key, before, stored)
