@@ -78,18 +78,19 @@ async function restoreByServer(t: TestContext, { read, before }: FilledCluster, 
 
 async function followRunbook(t: TestContext, { read, before }: FilledCluster, saved: string): Promise<void> {
   const steps = commandsOf('backup-and-restore', 'Restore a cluster')
-  const check = steps.at(-1) ?? []
-  assert.equal(steps.length, 4)
+  const [check = [], resume = []] = steps.slice(-2)
+  assert.equal(steps.length, 5)
 
   const fresh = await startCluster(1, { bcryptCost: 4, zone: 'east', clusterToken: 'restored' })
   t.after(async () => fresh.close())
   await allReady(fresh.endpoints)
-  for (const step of steps.slice(0, -1)) await runFromManual(saved, step, fresh.endpoints)
+  for (const step of steps.slice(0, -2)) await runFromManual(saved, step, fresh.endpoints)
 
-  // The restored replication factors exceed this one server, which the last step must point out.
+  // The restored replication factors exceed this one server, which the check must point out.
   const findings = await runFromManual(saved, check, fresh.endpoints, 1)
   assert.match(findings, /orders has 1 of 5 replicas/)
   assert.doesNotMatch(findings, /unfinished/)
+  await runFromManual(saved, resume, fresh.endpoints)
 
   assert.deepEqual(await read(fresh.endpoints[0] ?? ''), before)
   await runFromManual(saved, BACKUP, fresh.endpoints)

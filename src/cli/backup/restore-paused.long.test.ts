@@ -60,6 +60,8 @@ test('a new cluster starts with its queues paused, and one command resumes them 
     assert.equal(await client.queue('mails').tryTake(), undefined)
     const restored = await client.range({ prefix: '' })
     assert.deepEqual([restored.header?.revision, restored.count], [(header?.revision ?? 0) + 1, count + 1])
+    const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
+    assert.match(metrics, new RegExp(`^etcd_debugging_mvcc_keys_total ${count + 1}$`, 'm'))
     const rest = ['restore', backup, '--all-spaces', '--pause-queues', ...at]
     assert.match(await run(...rest, '--dry-run'), /app has 1 queue: 1 due job[^]*would pause 1 queue/)
     await run(...rest)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BackupStore, createSimulation, WELL, type Simulation, type CallerLife } from '../../lab/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { BackupContext } from './context.ts'
 import { takeLock } from './lock.ts'
@@ -92,11 +93,14 @@ test('a delete that has timed out is not repeated once another command has the l
     const laptop = machine(simulation, store, 'laptop', { ...WELL, pausedMs: SLEEP })
     const holder = await takeLock(laptop, 'laptop')
     await laptop.target.put('pieces/a', Uint8Array.of(1))
-    await simulation.sleep(SLEEP[0] - simulation.nowMs)
-    const rejected = assert.rejects(holder.guard(async () => laptop.target.delete('pieces/a')))
+    const remove = async (): Promise<void> => {
+      if (simulation.nowMs >= SLEEP[1]) return laptop.target.delete('pieces/a')
+      await simulation.sleep(SLEEP[1] - simulation.nowMs)
+      throw new SkeinError(failure('timed-out', 'no response', { party: 'storage' }))
+    }
+    const rejected = assert.rejects(holder.guard(remove), { code: 'data-in-use' })
     const other = await takeLock(machine(simulation, store, 'server', WELL), 'server')
     await rejected
-    await simulation.sleep(SLEEP[1])
     assert.ok(store.files.has('pieces/a'))
     await other.release()
   })
