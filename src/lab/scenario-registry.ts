@@ -27,6 +27,7 @@ import { WAITING } from './scenarios/long-lock-wait.ts'
 import { WATCH } from './scenarios/watch.ts'
 import { APPEND } from './scenarios/list-append.ts'
 import { APPLICATION } from './scenarios/application.ts'
+import { ARCHIVE } from './scenarios/archive/scenario.ts'
 import { AVAILABLE } from './scenarios/crdt.ts'
 import { BACKUPS } from './scenarios/backups.ts'
 import { BULLMQ } from './scenarios/bullmq.ts'
@@ -124,6 +125,7 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(QUEUE_INSTANCES),
   STEPS_SCENARIO,
   AGEING,
+  ARCHIVE,
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

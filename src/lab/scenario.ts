@@ -46,7 +46,7 @@ export type Workload = {
   readonly trustsClocks?: boolean
   /** What runs in the scenario `mixed`. */
   readonly mix?: Mix
-  /** What the platform does in the scenario `deploys`, in order. */
+  /** What the platform does in the scenarios `deploys` and `archive`, in order. */
   readonly steps?: readonly string[]
   /** Restricts the run to these operations, each as `client:number`. Default: all. */
   readonly only?: readonly string[]

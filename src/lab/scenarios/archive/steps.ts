@@ -1,0 +1,331 @@
+/** What happens to the archived store and its bucket, while the application writes. */
+import type { Client } from '../../../client/index.ts'
+import { adopt, survey } from '../../../ops/archive/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
+import { Halt, type Application } from './application.ts'
+import { SHARDED } from './lanes.ts'
+import { DATA, type Machine, type Site } from './site.ts'
+
+const ARCHIVED_MS = 90_000
+/** A healthy archive loses less: an interval, and the upload of a few chunks. */
+const MAX_LOSS_MS = 2_500
+const IDLE_MS = 60_000
+/** Sweeps and expiries that the last writes have left. */
+const MAX_IDLE_PUTS = 6
+const MAX_IDLE_GETS = 30
+
+export type Stage = {
+  readonly site: Site
+  readonly application: Application
+  /** The machine that serves. */
+  machine: Machine
+  /** The positions that no restore may fall behind. */
+  safe: readonly number[]
+  /** The spans of wall time in which the machine that served was paused, or ran without its archive. */
+  readonly blindSpots: [fromMs: number, toMs: number][]
+  readonly below: (limit: number) => number
+  readonly count: (what: string) => void
+}
+
+export type Step = {
+  /** The option of `backup` that it needs, or excludes. */
+  readonly needs?: (backup: Site['backup']) => boolean
+  readonly run: (stage: Stage) => Promise<unknown>
+}
+
+const isFenced = ({ singleWriter }: Site['backup']): boolean => singleWriter !== true
+const sleep = async ({ site }: Stage, ms: number): Promise<void> => site.simulation.sleep(ms)
+
+async function withClient(stage: Stage, use: (client: Client) => Promise<unknown>): Promise<void> {
+  const client = stage.site.connect(stage.machine)
+  await use(client).finally(() => client.close())
+}
+
+/** Starts an operator's command, whose outcome does not matter. */
+function attempt(stage: Stage, use: (client: Client) => Promise<unknown>): void {
+  void withClient(stage, use).catch((error: unknown) => {
+    if (!(error instanceof SkeinError)) throw error
+  })
+}
+
+export async function awaitArchived(stage: Stage): Promise<void> {
+  const before = [...stage.application.positions]
+  await withClient(stage, async ({ maintenance }) => maintenance.archived({ timeoutMs: ARCHIVED_MS })).catch(
+    (error: unknown) => {
+      throw error instanceof SkeinError ? new Halt(`catches-up: ${error.message}`) : error
+    },
+  )
+  stage.safe = before
+}
+
+/** The promises about other servers hold while the writer reaches the target. */
+async function heal(stage: Stage): Promise<void> {
+  stage.site.bucket.failureOdds = 0
+  await sleep(stage, 2_500)
+  await awaitArchived(stage)
+}
+
+/** Checks a machine that has restored the store, and lets the application continue there. */
+async function moveTo(stage: Stage, machine: Machine, least: readonly number[], check: string): Promise<void> {
+  const { application } = stage
+  await application.halt(true)
+  const most = application.positions.map((position) => position + 1)
+  stage.safe = await application.check(machine, least, most, check)
+  application.positions = [...stage.safe]
+  stage.machine = machine
+  application.run(machine)
+}
+
+async function expectRefusal({ site }: Stage, machine: Machine, code: string, check: string): Promise<void> {
+  const started = await site.launch(machine)
+  site.kill(machine)
+  if (started.ok || started.error.code !== code)
+    throw new Halt(
+      `${check}: ${machine.process.name} ${started.ok ? 'has started' : `failed: ${started.error.message}`}`,
+    )
+}
+
+async function crash(stage: Stage): Promise<void> {
+  stage.site.kill(stage.machine, stage.below(2) === 0)
+  await sleep(stage, stage.below(300))
+  await stage.site.start(stage.machine)
+}
+
+async function outage(stage: Stage, durationMs: number, meanwhile?: (stage: Stage) => Promise<void>): Promise<void> {
+  stage.site.bucket.isDown = true
+  await sleep(stage, durationMs)
+  await meanwhile?.(stage)
+  stage.site.bucket.isDown = false
+}
+
+async function loseDisk(
+  stage: Stage,
+  least: readonly number[] = stage.safe,
+  check = 'archived-is-kept',
+): Promise<void> {
+  const { site, below, count } = stage
+  site.kill(stage.machine, false)
+  const next = site.addMachine()
+  if (below(2) === 0) {
+    void site.launch(next)
+    // During the download, or around the claim.
+    await sleep(stage, below(2) === 0 ? below(900) : 7_200 + below(1_500))
+    site.kill(next, false)
+    await sleep(stage, 1_000)
+    count('crashed restores')
+  }
+  await site.start(next)
+  await moveTo(stage, next, least, check)
+}
+
+async function deploy(stage: Stage): Promise<void> {
+  const { site, application } = stage
+  await heal(stage)
+  const [old, next] = [stage.machine, site.addMachine()]
+  await site.start(next)
+  await application.halt(true)
+  if (!next.events.some((event) => event.type === 'restored' && event.isHandover) || old.running !== undefined)
+    throw new Halt('handover: the old server has not handed over')
+  await moveTo(stage, next, application.positions, 'handover-loses-nothing')
+  await expectRefusal(stage, old, 'wrong-instance', 'one-history')
+}
+
+async function race(stage: Stage): Promise<void> {
+  const { site } = stage
+  await heal(stage)
+  site.kill(stage.machine)
+  const rivals = [site.addMachine(), site.addMachine()]
+  const launches = rivals.map(async (machine) =>
+    sleep(stage, stage.below(2_000)).then(async () => site.launch(machine)),
+  )
+  const winners = (await Promise.all(launches)).flatMap(({ ok }, at) => (ok ? [rivals[at] as Machine] : []))
+  if (winners.length !== 1) throw new Halt(`one-history: ${winners.length} of two empty servers have started`)
+  await moveTo(stage, winners[0] as Machine, stage.safe, 'archived-is-kept')
+}
+
+/** The old server is paused while another takes over, and perhaps prunes all that it has written. */
+async function zombie(stage: Stage): Promise<void> {
+  const { site } = stage
+  await heal(stage)
+  const [old, next] = [stage.machine, site.addMachine()]
+  const resume = old.process.pause()
+  await site.start(next)
+  await moveTo(stage, next, stage.safe, 'archived-is-kept')
+  const { keepMs = Infinity } = site.backup
+  await sleep(stage, keepMs < IDLE_MS ? 2.5 * keepMs : 2_000)
+  const client = site.connect(old, 8_000)
+  const written = client.put('zombie', 'write').then(
+    () => true,
+    () => false,
+  )
+  await sleep(stage, 100)
+  resume()
+  const isAcknowledged = await written
+  const isArchived = await client.maintenance.archived().then(
+    () => true,
+    () => false,
+  )
+  client.close()
+  site.kill(old)
+  if (isArchived) throw new Halt('one-history: a displaced server says that its write is archived')
+  if (isAcknowledged && site.backup.handOver === true)
+    throw new Halt('one-history: a displaced server has acknowledged a write')
+}
+
+async function rollBack(stage: Stage): Promise<void> {
+  const { site, machine } = stage
+  await heal(stage)
+  const putBack = machine.process.disk.image()
+  await sleep(stage, 1_000)
+  await awaitArchived(stage)
+  site.kill(machine)
+  putBack()
+  await stage.application.halt(true)
+  await expectRefusal(stage, machine, 'wrong-instance', 'one-history')
+  await loseDisk(stage)
+}
+
+/** An operator returns to an earlier moment, and makes that the store. */
+async function rewind(stage: Stage): Promise<void> {
+  const { site, application, machine: old } = stage
+  await heal(stage)
+  await sleep(stage, 1_500)
+  await application.halt(false)
+  await site.stop(old)
+  const { machine, atMs } = await site.restore(application.wallMs - 1_000)
+  await expectRefusal(stage, machine, 'wrong-instance', 'one-history')
+  machine.process.restart()
+  const { mark, members } = await survey(site.filesOn(machine))
+  await adopt({
+    members: members.map(({ archive }) => archive),
+    store: mark.type === 'used' ? mark.store : '',
+    dataDirectory: DATA,
+  })
+  await site.start(machine)
+  await moveTo(
+    stage,
+    machine,
+    application.positionsAt(old, atMs).map((position) => position ?? 0),
+    'moment-has-its-writes',
+  )
+  await awaitArchived(stage)
+  await expectRefusal(stage, old, 'wrong-instance', 'one-history')
+}
+
+async function idle(stage: Stage): Promise<void> {
+  const { site, application } = stage
+  await application.halt(false)
+  await heal(stage)
+  await sleep(stage, 20_000)
+  const requests = { puts: 0, gets: 0 }
+  site.bucket.intercept = (method, name) => {
+    if (name.includes('/log/') && method === 'put') requests.puts++
+    if (name.includes('/log/') && method === 'get') requests.gets++
+    return undefined
+  }
+  await sleep(stage, IDLE_MS)
+  site.bucket.intercept = undefined
+  if (requests.puts > MAX_IDLE_PUTS || requests.gets > MAX_IDLE_GETS)
+    throw new Halt(`idle: an idle minute took ${requests.puts} records and ${requests.gets} polls`)
+  application.run(stage.machine)
+}
+
+async function blind(stage: Stage, run: () => Promise<void>): Promise<void> {
+  const fromMs = stage.application.wallMs
+  await run()
+  stage.blindSpots.push([fromMs, stage.application.wallMs])
+}
+
+export const STEPS: Readonly<Record<string, Step>> = {
+  crash: { run: crash },
+  restart: { run: async (stage) => stage.site.stop(stage.machine).then(async () => stage.site.start(stage.machine)) },
+  'short-outage': { run: async (stage) => outage(stage, stage.below(8_000)) },
+  'long-outage': { run: async (stage) => outage(stage, 12_000 + stage.below(10_000)) },
+  'crash-in-outage': { run: async (stage) => outage(stage, stage.below(4_000), crash) },
+  flaky: { run: async ({ site, below }) => void (site.bucket.failureOdds = [5, 15, 40][below(3)] as number) },
+  archived: { run: awaitArchived },
+  split: {
+    run: async (stage) => attempt(stage, async ({ spaces }) => spaces.split(SHARDED, `${'bcdnvw'[stage.below(6)]}/`)),
+  },
+  'split-and-lose-disk': {
+    async run(stage) {
+      attempt(stage, async ({ spaces }) => spaces.split(SHARDED, `${'bcdnvw'[stage.below(6)]}/`))
+      await sleep(stage, stage.below(60))
+      // A record ends in the middle of the split, and the lost tail has the child's first revisions.
+      attempt(stage, async ({ maintenance }) => maintenance.archived())
+      await sleep(stage, 900)
+      await loseDisk(stage)
+    },
+  },
+  'brief-space': {
+    run: async (stage) =>
+      attempt(stage, async (client) => {
+        await client.spaces.create('brief', { ifNotExists: true })
+        await client.space('brief').put('key', 'value')
+        await sleep(stage, stage.below(1_500))
+        await client.spaces.delete('brief')
+      }),
+  },
+  reclaim: {
+    run: async (stage) =>
+      attempt(stage, async (client) => {
+        await client.compact((await client.put('reclaimed', '')).revision, { physical: true })
+        await client.maintenance.defragment(stage.machine.address)
+      }),
+  },
+  pause: {
+    run: async (stage) =>
+      blind(stage, async () => sleep(stage, stage.below(9_000)).then(stage.machine.process.pause())),
+  },
+  'full-disk': {
+    async run(stage) {
+      const { disk } = stage.machine.process
+      await sleep(stage, stage.below(5_000)).then(disk.impair({ capacityBytes: disk.usedBytes }))
+    },
+  },
+  'without-backup': {
+    run: async (stage) =>
+      blind(stage, async () => {
+        const { site, machine } = stage
+        await site.start(machine, { backup: undefined })
+        await sleep(stage, 1_000)
+        if (!machine.events.some((event) => event.type === 'warning' && event.code === 'backup-missing'))
+          throw new Halt('warns: a server runs without `backup` on an archived directory, and says nothing')
+        await site.start(machine)
+      }),
+  },
+  'lose-disk': { run: loseDisk },
+  'lose-healthy-disk': {
+    async run(stage) {
+      const { application, machine } = stage
+      await heal(stage)
+      await sleep(stage, 2 * MAX_LOSS_MS)
+      const least = application.positionsAt(machine, application.wallMs - MAX_LOSS_MS)
+      await loseDisk(
+        stage,
+        least.map((position) => position ?? 0),
+        'loses-an-interval',
+      )
+    },
+  },
+  'stop-and-lose-disk': {
+    async run(stage) {
+      await heal(stage)
+      await sleep(stage, stage.below(1_000))
+      await stage.site.stop(stage.machine)
+      await stage.application.halt(true)
+      await loseDisk(stage, stage.application.positions, 'stop-loses-nothing')
+    },
+  },
+  deploy: { needs: ({ handOver }) => handOver === true, run: deploy },
+  staging: {
+    needs: (backup) => isFenced(backup) && backup.handOver !== true,
+    run: async (stage) =>
+      heal(stage).then(async () => expectRefusal(stage, stage.site.addMachine(), 'data-in-use', 'refuses-copy')),
+  },
+  race: { needs: isFenced, run: race },
+  zombie: { needs: isFenced, run: zombie },
+  'roll-back': { run: rollBack },
+  rewind: { run: rewind },
+  idle: { run: idle },
+}
