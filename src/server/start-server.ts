@@ -36,7 +36,7 @@ import { conditionOf, startGuards, type Guards } from './condition.ts'
 import { dependentsIn } from './data-risks.ts'
 import { startDiscovery } from './discovery.ts'
 import type { PageFiles } from './console.ts'
-import { startObjectStorage } from './object-storage.ts'
+import { startObjectStorage, type ObjectStorage } from './object-storage.ts'
 import { historyService } from './history.ts'
 import { admissionOf } from './peer-port.ts'
 import { createPeerRefresh } from './peer-refresh.ts'
@@ -147,15 +147,8 @@ function serve(
     callShard: createShardCalls(world, server.spaces, services),
     refreshPeer: createPeerRefresh(pool, server.spaces),
   })
-  const objectStorage: MetricSources['objectStorage'] = startObjectStorage(
-    backup?.blobWorld ?? world,
-    options,
-    server,
-    {
-      routes: services,
-      supportsChecksums,
-    },
-  )
+  const routes = { routes: services, supportsChecksums }
+  const objectStorage: ObjectStorage = startObjectStorage(backup?.blobWorld ?? world, options, server, routes)
   const guards: Guards = startGuards(world, options, server, objectStorage.replicaSets, warn)
   const portOptions = portOptionsOf(options)
   const refuse = (error: Failure): void => server.close(() => started(err(error)))

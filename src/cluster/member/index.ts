@@ -43,13 +43,7 @@ export { explainLostDisk, type Directory } from './members/directory.ts'
 export type { AccessRules, JwtOptions, RunningServer, ServerEvent, ServerOptions, ServerStatus } from './types.ts'
 export type { KeyHandover, Listeners, ListenUrl, PeerListener, Tuning } from './types.ts'
 export { CLUSTER_KEY_BYTES, CLUSTER_KEY_FILE, type FetchKey } from './storage/cluster-key.ts'
-export type {
-  ArchiveHooks,
-  ArchiveSource,
-  BackupCredentials,
-  BackupOptions,
-  LocalReplica,
-} from './storage/archive-hooks.ts'
+export type { ArchiveHooks, ArchiveSource, SourceReplica } from './storage/archive-hooks.ts'
 export type { BootstrapMember } from './members/identity.ts'
 export type { MemberState, MemberContext } from './member.ts'
 export type { Metadata } from './metadata/metadata.ts'
@@ -87,3 +81,4 @@ export type { DependentSpace, ServerCondition } from './types.ts'
 export { memoryBudgetOf } from './memory-budget.ts'
 export { createWarnings, warnIfQuotaFills } from './storage/warnings.ts'
 export { isIndexDefinition } from '../../replication/replica/index.ts'
+export type { BackupCredentials, BackupOptions } from '../../platform/base/index.ts'

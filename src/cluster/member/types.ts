@@ -1,10 +1,10 @@
 /** A server's options, events and status. */
-import type { Failure, GroupId, InvariantViolation, MemberId } from '../../platform/base/index.ts'
+import type { BackupOptions, Failure, GroupId, InvariantViolation, MemberId } from '../../platform/base/index.ts'
 import type { Address, TlsOptions } from '../../platform/world/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import type { CreateLinks } from '../../replication/transport/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import type { ArchiveHooks, BackupOptions } from './storage/archive-hooks.ts'
+import type { ArchiveHooks } from './storage/archive-hooks.ts'
 import type { AutoCompaction } from './storage/compactor.ts'
 import type { BootstrapMember } from './members/identity.ts'
 import type { Levels } from './members/feature-levels.ts'

@@ -1,7 +1,7 @@
 /** Gives continuous backup its view of a member. */
 import { LEVELS, ok, whenAll, type Done, type Result } from '../../platform/base/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
-import { HOME_GROUP, type ArchiveSource, type HostedReplicas, type LocalReplica } from '../member/index.ts'
+import { HOME_GROUP, type ArchiveSource, type HostedReplicas, type SourceReplica } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
 
 type Context = Pick<SpacesContext, 'member' | 'home'>
@@ -21,7 +21,7 @@ export function archiveSourceOf(context: Context, hosted: Pick<HostedReplicas, '
       return levels.awaitsInitialLevel() ? 'rising' : levels.missingFeatureError('archive')
     },
     replicas() {
-      const replicas: LocalReplica[] = [{ group: HOME_GROUP, replica: member.self }]
+      const replicas: SourceReplica[] = [{ group: HOME_GROUP, replica: member.self }]
       for (const { space, copy, isLeaving } of hosted.list)
         if (!isLeaving) replicas.push({ group: space, replica: copy })
       return replicas

@@ -3,15 +3,16 @@
  * a directory as a crash would have left it, and ordinary recovery replays it, so no feature needs code of its own here.
  * Start with `server-archive.ts` for the layout, then `writer.ts` and `restore.ts`.
  *
- * Guarantees (docs/rules/archive.md): (1) a single server's restore is a causally consistent prefix of its writes; (2)
+ * Guarantees: (1) a single server's restore is a causally consistent prefix of its writes; (2)
  * two histories never mix; (3) no revision is issued twice; (4) an outage of the target neither stops writes nor fills
- * the disk. Never: does I/O except through `World` and `Target`, so it runs in the simulator.
+ * the disk. Never: does I/O except through `World` and `Target`, so it runs in the simulator. Source: docs/rules/archive.md.
  */
 export { adopt } from './adopt.ts'
 export { describeProgress } from './empty-directory.ts'
 export { initTarget, readMark, requireFencing, withoutImage } from './mark.ts'
 export type { RestoreProgress } from './replay.ts'
 export { restoreCopy, type RestoreReport } from './restore.ts'
+export { ServerArchive } from './server-archive.ts'
 export { noteMissingBackup, openServerBackup, type ServerBackup } from './server-backup.ts'
 export { ARCHIVE_DEFAULTS, settingsOf, type ArchiveSettings } from './settings.ts'
 export { rangesOf, soleMember, survey, type MemberSurvey, type Ranges, type Survey } from './survey.ts'

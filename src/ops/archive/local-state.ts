@@ -1,6 +1,6 @@
 /** The file `archive` in a data directory: what the directory knows of its archive. */
 import { createSaver } from '../../cluster/member/index.ts'
-import type { LocalReplica } from '../../cluster/member/index.ts'
+import type { SourceReplica } from '../../cluster/member/index.ts'
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { RecoveredGroup } from '../../storage/wal/index.ts'
@@ -30,12 +30,12 @@ export type LocalState = {
   readonly awaitsTarget?: 'new' | 'handed-over' | undefined
 }
 
-export const logKey = ({ group, replica }: LocalReplica): string => `${group}:${replica.toString(16)}`
+export const logKey = ({ group, replica }: SourceReplica): string => `${group}:${replica.toString(16)}`
 
 /** Records where the last process has left the logs, unless an earlier start has. */
 export function withLogEnds(
   { writers }: LocalState,
-  replicas: readonly LocalReplica[],
+  replicas: readonly SourceReplica[],
   recovered: readonly RecoveredGroup[],
 ): readonly KnownWriter[] {
   const lastIndexes = new Map(recovered.map(({ group, lastIndex }) => [group, lastIndex]))

@@ -11,7 +11,7 @@ import type { LogTap } from './log-tap.ts'
 import type { Cut, Losses } from './pending-cuts.ts'
 import { PIECE_BYTES, PieceUpload, sendInventory } from './pieces.ts'
 import type { RecordLog } from './record-log.ts'
-import { chunkName, pieceName, type ServerArchive } from './server-archive.ts'
+import { pieceName, type ServerArchive } from './server-archive.ts'
 import { inParallel, resultOf, unlessMissing } from './waits.ts'
 
 /** A record stays small, because it is also the answer to another server's request. */
@@ -144,7 +144,7 @@ export class RecordSender implements Losses {
       return false
     }
     const label = records.head.number + 1
-    await archive.files.put(archive.pathOf('chunks', chunkName({ path, label })), bytes)
+    await archive.files.put(archive.pathOfChunk({ path, label }), bytes)
     this.#uploaded.set(path, label)
     chunks.markSent(path)
     return true

@@ -15,7 +15,7 @@ import { decodeEntries } from '../../storage/wal/index.ts'
 import { removeFiles } from './data-directory.ts'
 import { chunkDirectory, listChunks, listNames } from './local-chunks.ts'
 import { METADATA_FILES } from './record-sender.ts'
-import { CHUNK_PATH, chunkName, type ImageName, type ServerArchive, type StoredRecord } from './server-archive.ts'
+import { CHUNK_PATH, type ImageName, type ServerArchive, type StoredRecord } from './server-archive.ts'
 import type { StoreBuilder } from './store-builder.ts'
 import { inOrder, inParallel, resultOf } from './waits.ts'
 
@@ -133,7 +133,7 @@ export class Replay {
       await resultOf((done) => disk.makeDirectory(`${root}/${folder}`, done))
     let done = 0
     await inParallel(missing, PARALLEL_CHUNKS, async ([path, label]) => {
-      const bytes = await archive.files.need(archive.pathOf('chunks', chunkName({ path, label })))
+      const bytes = await archive.files.need(archive.pathOfChunk({ path, label }))
       await resultOf((saved) => disk.replace(`${root}/${path}`, [bytes], saved))
       this.#fetched.set(path, label)
       onProgress({ step: 'objects', done: ++done, total: missing.length })

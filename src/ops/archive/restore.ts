@@ -1,6 +1,7 @@
 /** Restores a data directory from one member's archive: as a copy, or as the archive's next writer. */
 import { reserveIdentity, type Identity } from '../../cluster/member/index.ts'
 import { refuse, SkeinError, toHex } from '../../platform/base/index.ts'
+import { isoDate } from '../../protocol/http/index.ts'
 import type { EngineKind } from '../../storage/engine/index.ts'
 import { contentOf, removeRestored, removeStores, withLock } from './data-directory.ts'
 import { LocalStateFile } from './local-state.ts'
@@ -159,7 +160,7 @@ function chooseImage(images: readonly ImageName[], untilMs: number, location: st
     images.findLast(({ atMs }) => atMs <= untilMs) ??
     refuse(
       'not-found',
-      `the archive in ${location} starts at ${new Date(oldest.atMs).toISOString()}, after the requested time`,
+      `the archive in ${location} starts at ${isoDate(oldest.atMs)}, after the requested time`,
       '`skein backup list` shows what can be restored.',
     )
   )

@@ -60,7 +60,6 @@ export const archiveNameOf = ({ member, instance }: Identity): string =>
 
 export const pieceName = (label: number, writer: string, count: number): string =>
   `${labelText(label)}-${writer}-${count}`
-export const chunkName = ({ label, path }: ArchivedChunk): string => `${labelText(label)}-${path.replaceAll('/', '.')}`
 export const chunkOf = ({ label, name }: Listed): ArchivedChunk => ({
   label,
   path: name.slice(DIGITS + 1).replaceAll('.', '/'),
@@ -84,6 +83,10 @@ export class ServerArchive {
     const path = `servers/${this.name}/${folder}/${name}`
     // Records and manifests name pieces and chunks, and must not reach outside the archive.
     return name === '' || NAMES[folder].test(name) ? path : this.files.damaged(path, 'is no name of an archive')
+  }
+
+  pathOfChunk({ label, path }: ArchivedChunk): string {
+    return this.pathOf('chunks', `${labelText(label)}-${path.replaceAll('/', '.')}`)
   }
 
   /** The files whose label is at least `from`, in order. Foreign ones are left out. */

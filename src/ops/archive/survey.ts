@@ -68,7 +68,7 @@ export async function rangesOf({ archive, images, head }: MemberSurvey): Promise
     // Nothing after a break can be restored until the next complete image.
     const nextImageMs = images.find((image) => image.number >= record.number)?.atMs ?? Infinity
     const isBreak = record.state.lastBreak === number
-    holes.unshift(...record.holes.map((hole) => (isBreak ? { ...hole, toMs: nextImageMs } : hole)))
+    holes.unshift(...record.holes.map(({ fromMs, toMs }) => ({ fromMs, toMs: isBreak ? nextImageMs : toMs })))
     number = before.state.lastHoles
   }
   const lacksImage = (images.at(-1)?.number ?? 0) < head.state.lastBreak

@@ -228,13 +228,14 @@ export class ArchiveWriter {
     const canFinish = this.#cutter?.take() === true && (this.isConnected || this.#storeId() !== undefined)
     this.#work.notify()
     const leftMs = (): number => {
+      if (!canFinish) return 0
       const { silentMs, idleMs, totalMs } = CLOSE_LIMITS
       const isAwaited = this.#phase.type === 'closing' && this.#phase.isAwaited
       const patienceMs = this.#oldestMs() === undefined && !isAwaited ? idleMs : silentMs
       const silentEndMs = Math.max(startMs, this.#answeredMs) + patienceMs
       return Math.min(silentEndMs, isAwaited ? Infinity : startMs + totalMs) - this.#nowMs()
     }
-    while (canFinish && this.stopReason === undefined && leftMs() > 0) await this.progress.wait(leftMs())
+    while (this.stopReason === undefined && leftMs() > 0) await this.progress.wait(leftMs())
     if (this.stopReason !== undefined) return
     if (this.#oldestMs() !== undefined)
       this.#host.warn('backup-behind', `the server stops, and ${this.#describeLag()}. Its data directory has them`)

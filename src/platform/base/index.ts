@@ -8,6 +8,7 @@
  */
 export { resolveAlias } from './aliases.ts'
 export { fromBase64, toBase64 } from './base64.ts'
+export type { BackupCredentials, BackupOptions } from './backup-options.ts'
 export type { Brand, ClusterId, GroupId, LogIndex, MemberId, SpaceId, Term } from './brands.ts'
 export { clusterId, groupId, logIndex, memberId, spaceId, term } from './brands.ts'
 export {

@@ -91,11 +91,8 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
     case 'doPacked':
     case 'doCounted':
       return queueTxnOf(command, decode(DO_REQUEST, command.body, known))
-    case 'doUnpack': {
-      const features = { withBatches: true, withFlowControl: true, withJobOrder: true, withPacking: true }
-      const request = unpackingStep(command.body)
-      return ok({ type: 'do', request, timeMs: command.timeMs ?? 0, ...features, isAutomatic: true })
-    }
+    case 'doUnpack':
+      return ok(unpackingOf(command))
     case 'clock': {
       const request = decodeClockNote(command.body)
       return request.ok ? ok({ type: 'clock', request: request.value, timeMs: command.timeMs ?? 0 }) : request
@@ -141,12 +138,16 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
       return request.ok ? ok({ type: 'follow', request: request.value, timeMs: command.timeMs ?? 0 }) : request
     }
     case 'member':
-      return err(failure('protocol-error', 'the store does not apply membership changes'))
     case 'skip':
-      return err(failure('protocol-error', 'a skip is no request'))
+      return err(failure('protocol-error', `the store does not apply the command ${command.kind}`))
     default:
       return command.kind satisfies never
   }
+}
+
+function unpackingOf({ body, timeMs = 0 }: Logged): Operation {
+  const features = { withBatches: true, withFlowControl: true, withJobOrder: true, withPacking: true }
+  return { type: 'do', request: unpackingStep(body), timeMs, ...features, isAutomatic: true }
 }
 
 function autoCompactionOf(body: Uint8Array): Result<Operation> {
