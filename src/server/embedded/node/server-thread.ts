@@ -3,7 +3,7 @@ import type { FromThread, ToThread } from './thread.ts'
 import { startServer } from '../../index.ts'
 import type { DependentSpace, ServerEvent, ServerOptions } from '../../../cluster/member/index.ts'
 import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../../platform/world/node/index.ts'
-import { withLogWarnings } from '../index.ts'
+import { observed, withLogWarnings } from '../index.ts'
 import { openArchiveTarget, RemoteCredentials } from './archive-target.ts'
 import { createStatusReporter, type StatusReporter } from './status-reporter.ts'
 
@@ -34,8 +34,9 @@ function run(port: NonNullable<typeof host>): void {
     const message = data as ToThread
     if (message.type === 'credentials') credentials.onResponse(message)
   })
+  const network = observed(world.network, (change) => send({ type: 'connection', change }))
   startServer(
-    withLogWarnings(world, onEvent),
+    withLogWarnings({ ...world, network }, onEvent),
     { ...credentials.into(port.data as ServerOptions), openArchiveTarget },
     onEvent,
     (result) => {

@@ -10,6 +10,7 @@ import {
   type CredentialsRequest,
   type CredentialsResponse,
 } from './archive-target.ts'
+import type { ConnectionChange, ServerObserver } from '../index.ts'
 
 /** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
 export type FromThread =
@@ -19,17 +20,25 @@ export type FromThread =
   | { readonly type: 'event'; readonly event: Exclude<ServerEvent, { readonly type: 'failed' }> }
   | { readonly type: 'failed'; readonly invariant: string; readonly message: string }
   | { readonly type: 'condition'; readonly condition: ServerCondition | undefined }
+  | { readonly type: 'connection'; readonly change: ConnectionChange }
   | { readonly type: 'stopped'; readonly lost: readonly DependentSpace[] }
   | CredentialsRequest
 
 export type ToThread = { readonly type: 'stop' | 'condition' } | CredentialsResponse
 
-/** Starts a server in a worker thread, or calls `otherwise` if the worker's code cannot be loaded. */
+/** After a disk error, LMDB can deadlock in a thread's clean-up. Nothing can end that thread, or free its locks. */
+const HUNG_AFTER_MS = 12_000
+
+/**
+ * Starts a server in a worker thread, or calls `fallback` if the worker's code cannot be loaded. With an `observer`, the
+ * thread does not keep the process alive.
+ */
 export function startInThread(
   options: ServerOptions,
   onEvent: OnEvent,
   fallback: (why: string) => Promise<Hosted> = rejectWithoutThread,
   signal?: AbortSignal,
+  observer?: ServerObserver,
 ): Promise<Hosted> {
   // In a CommonJS bundle `import.meta.url` is undefined, so the worker's file cannot be located.
   const moduleUrl = import.meta.url as string | undefined
@@ -49,7 +58,16 @@ export function startInThread(
     }
     const cancel = (): void => {
       isExitExpected = true
-      void thread.end().then(() => reject(startError(CANCELLED)))
+      void end().then(() => reject(startError(CANCELLED)))
+    }
+    const end = async (): Promise<void> => {
+      if (await thread.endWithin(HUNG_AFTER_MS)) return
+      observer?.onHung(`the server's thread has not exited ${HUNG_AFTER_MS / 1_000} s after its end`)
+      onEnded()
+    }
+    const onEnded = (): void => {
+      for (const answer of asking.splice(0)) answer(undefined)
+      stopped.open(lost)
     }
     signal?.addEventListener('abort', cancel)
     const handlers: ThreadHandlers = {
@@ -79,7 +97,7 @@ export function startInThread(
           case 'refused':
             isExitExpected = true
             reject(startError(message.error))
-            void thread.end()
+            void end()
             return
           case 'status':
             lastStatus = message.status
@@ -90,14 +108,16 @@ export function startInThread(
             return void answerCredentials(options.backup ?? { to: '' }, message).then((response) =>
               thread.send(response),
             )
+          case 'connection':
+            return observer?.onConnection(message.change)
           case 'failed':
             fail(new InvariantViolation(message.invariant, message.message))
-            void thread.end()
+            void end()
             return
           case 'stopped':
             lost = message.lost
             isExitExpected = true
-            void thread.end()
+            void end()
             return
           default:
             message satisfies never
@@ -107,8 +127,7 @@ export function startInThread(
         signal?.removeEventListener('abort', cancel)
         if (!hasStarted && !isExitExpected) return resolve(fallback(why.message))
         fail(new InvariantViolation('thread-runs', why.message))
-        for (const answer of asking.splice(0)) answer(undefined)
-        stopped.open(lost)
+        onEnded()
       },
     }
     const { youngGenerationBytes, oldGenerationBytes } = memoryBudgetOf(options, { memoryBytes: memoryLimitBytes() })
@@ -117,6 +136,7 @@ export function startInThread(
       youngGenerationBytes,
       oldGenerationBytes,
     })
+    if (observer !== undefined) thread.unref()
   })
 }
 
