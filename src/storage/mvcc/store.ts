@@ -5,10 +5,11 @@
 import { invariant, type Result, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
-import type { IndexRecord } from '../../protocol/wire/index.ts'
+import type { IndexDefinition, IndexRecord } from '../../protocol/wire/index.ts'
 import { applySlice, type ApplyResponse, type MvccOperation, type StoreOptions, type StoreState } from './apply.ts'
 import { readCompaction } from './compaction.ts'
 import { CreationIndexes } from './creation-index.ts'
+import { scanDeletion, type DeletionTarget, type DeletionVisitor } from './deletion-scan.ts'
 import { DeadIntervals } from './dead-intervals.ts'
 import { openEtcdHash } from './etcd-hash.ts'
 import { openHash, type Checksum, type HashCursor, type HashScope } from './hash.ts'
@@ -126,6 +127,7 @@ export interface MvccStore {
   sample(keys: TransferRange, fraction: () => number): readonly SampledKey[]
   /** Samples up to `count` writes after revision `after` and returns one key of each, oldest first. */
   sampleWrites(after: number, count: number, fraction: () => number): readonly Uint8Array[]
+  scanDeletion(targets: readonly DeletionTarget[], visit: DeletionVisitor): Work<void>
   /** Transfers key ranges between stores during a shard split. */
   readonly handover: RangeTransfer
   /** Loads the records of a backup into this store. */
@@ -141,6 +143,7 @@ export interface MvccStore {
   >
   /** The secondary indexes, including failed and dropped ones. */
   indexes(): readonly IndexRecord[]
+  findIndex(definition: IndexDefinition): IndexRecord | undefined
   /** Grows whenever one is added, removed or changes its phase. */
   indexChangeCount(): number
   /** Estimates what a put would add to them. */
@@ -258,6 +261,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
       writeUnfinished(slice.writer, space, undefined)
       state.leftover = undefined
     },
+    scanDeletion: (targets, visit) => scanDeletion(state, targets, visit),
     sample: (keys, fraction) => sampleKeys(state, keys, fraction),
     sampleWrites: (after, count, fraction) => sampleWrites(state, after, count, fraction),
     handover,
@@ -268,6 +272,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     indexes: () => state.indexes.all(),
+    findIndex: (definition) => state.indexes.find(definition),
     indexChangeCount: () => state.indexes.changeCount,
     sizeOfEntries: (key, value) => state.indexes.sizeOfEntries(key, value),
     checkIndexes: () => checkIndexes(state.indexes),
