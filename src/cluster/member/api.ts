@@ -10,14 +10,14 @@ import {
   versionsFrom,
 } from '../../replication/replica/index.ts'
 import { COMPACTION_REQUEST } from '../../protocol/etcd/index.ts'
-import { OBJECT_METADATA_SPACE, FREES_METADATA } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { startCompactor, type AutoCompaction, type CompactorHost } from './storage/compactor.ts'
 import { createQuotaCompactor, type QuotaCompactor } from './storage/quota-compactor.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
 import { createJwtTokens } from './users/jwt.ts'
 import { startIndexBuilder } from './requests/index-builder.ts'
 import { startJobUnpacker } from './requests/job-unpacker.ts'
-import { createKeyRequests } from './requests/key-requests.ts'
+import { createKeyRequests, type KeyRequests } from './requests/key-requests.ts'
 import { createJobWaiters } from './requests/job-waiters.ts'
 import { createLeaseRequests } from './requests/lease-requests.ts'
 import { makesLarger } from './requests/write-growth.ts'
@@ -26,8 +26,10 @@ import type { MemberState } from './member.ts'
 import { createMemberRequests, createMoveLeader } from './members/member-requests.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import { measureServer, serverMetrics } from './metrics.ts'
+import { admitWrite, type AdmissionHost } from './storage/admission.ts'
+import { keptHistoryBytes } from './storage/deletion-gate.ts'
 import { createShardQuota } from './storage/shard-quota.ts'
-import { createQuota, freesOf, type Quota, quotaOf, quotaOptionOf } from './storage/quota.ts'
+import { createQuota, type Quota, quotaOf, quotaOptionOf } from './storage/quota.ts'
 import { forecastQuota, type QuotaForecastHost } from './storage/quota-forecast.ts'
 import { QuotaMonitor } from './storage/quota-monitor.ts'
 import { createReadiness } from './members/readiness.ts'
@@ -71,6 +73,8 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const autoCompaction = startAutoCompaction(member, copy, ownSize)
   const ownQuota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
   const quota = withStorageGuard(member, copy, ownQuota, ownSize, autoCompaction)
+  let isClosed = false
+  const admission = createAdmissionHost(member, copy, { quota, keys, users, isOpen: () => !isClosed })
   const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
   const builder = startIndexBuilder(member, replica, (done) => checkRoomForIndex(member, copy, ownSize(), done))
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
@@ -80,19 +84,9 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     memberId: self,
     contact: member.contact,
     write: (write, done) =>
-      checkSession(write.session, write.deadlineMs, (stale) => {
-        if (stale !== undefined) return done(err(stale))
-        // A write sent to the wrong shard skips the quota check, so that even a full shard redirects a client with a
-        // stale shard map.
-        const admitted = (refusal: Failure | undefined): void =>
-          refusal === undefined || isMisplacedWrite(replica, write)
-            ? keys.write(write, member.storageGuard.track(write.costBytes ?? 0, done))
-            : done(err(refusal))
-        return quota.admit(write.costBytes ?? 0, admitted, {
-          grows: () => makesLarger(replica.store, write),
-          frees: freesOf(write.caller.metadata.get(FREES_METADATA)),
-        })
-      }),
+      checkSession(write.session, write.deadlineMs, (stale) =>
+        stale === undefined ? admitWrite(admission, write, done) : done(err(stale)),
+      ),
     sizeOfEntries: (key, value) => replica.store.sizeOfEntries(key, value),
     forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),
@@ -129,6 +123,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       builder.onLeader()
     },
     close() {
+      isClosed = true
       member.traffic.groups.delete(replica.group)
       autoCompaction.stop()
       quota.close()
@@ -278,7 +273,34 @@ function trackStoredBytes(
   })
 }
 
-/** Adds the limit of the disk to a space's quota, and has both monitored. */
+type AdmissionParts = Pick<AdmissionHost, 'quota' | 'users'> & {
+  readonly keys: KeyRequests
+  readonly isOpen: () => boolean
+}
+
+function createAdmissionHost(
+  member: MemberState,
+  { name, replica }: ServedSpace,
+  { quota, keys, users, isOpen }: AdmissionParts,
+): AdmissionHost {
+  return {
+    clock: member.world.clock,
+    quota,
+    users,
+    guard: member.storageGuard,
+    isObjectMetadata: name === OBJECT_METADATA_SPACE,
+    store: () => (isOpen() ? replica.store : undefined),
+    keptHistoryBytes: () =>
+      keptHistoryBytes(replica.store, name !== OBJECT_METADATA_SPACE && member.options.autoCompaction !== undefined),
+    findIndex: (definition) => replica.store.findIndex(definition),
+    read: (read, done) => keys.read(read, done),
+    grows: (write) => makesLarger(replica.store, write),
+    isMisplaced: (write) => isMisplacedWrite(replica, write),
+    propose: (write, isExempt, done) => keys.write(write, done, isExempt && member.levels.current >= LEVELS.fullStores),
+  }
+}
+
+/** Has a space's quota and disk monitored. */
 function withStorageGuard(
   member: MemberState,
   served: ServedSpace,
@@ -318,9 +340,8 @@ function withStorageGuard(
     limitBytes,
     admit(costBytes, done, write) {
       const onChecked = (refusal: Failure | undefined): void => {
-        if (refusal === undefined) return storageGuard.admit(write?.frees === undefined ? costBytes : 0, done)
-        monitor.warnOfAlarms()
-        return done(refusal)
+        if (refusal !== undefined) monitor.warnOfAlarms()
+        done(refusal)
       }
       quota.admit(costBytes, onChecked, write)
     },

@@ -21,6 +21,7 @@ const HOUSEKEEPING: ReadonlySet<CommandKind> = new Set<CommandKind>([
   'autoCompact',
   'leaseCheckpoints',
   'leaseExpiry',
+  'partialExpiry',
   'member',
 ])
 const CATALOGUE_HOUSEKEEPING: readonly SpaceChange['type'][] = ['identify', 'fenced', 'prefer', 'mark']

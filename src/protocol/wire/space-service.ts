@@ -54,6 +54,8 @@ export const FORWARDED_METADATA = 'skein-passed-on'
 export const RELAY_METADATA = 'skein-relay'
 /** gRPC metadata that marks an object metadata write that frees storage, and so may use the quota's reserve. */
 export const FREES_METADATA = 'skein-frees'
+/** gRPC metadata of a write that a claimed job needs to finish. A full store has some room for it. Since 0.11.0. */
+export const CLAIMED_METADATA = 'skein-claimed'
 /** gRPC trailer of a delete that the disk has no room for: how many of its first keys would fit. */
 export const MAX_KEYS_METADATA = 'skein-max-keys'
 /** gRPC metadata that requests a lease read. Older servers ignore it and serve an ordinary read. */

@@ -317,6 +317,10 @@ function openLeases(
     now: nowMs,
     skips: () => replica().world.clock.skips,
     store: () => applier.store,
+    admitExpiry(lease, done) {
+      if (options.admitExpiry === undefined) return done({ release: () => undefined })
+      return options.admitExpiry(() => (replica().isClosed ? undefined : applier.store), lease, done)
+    },
     isExpirySuspended: () => isBeforeCutover(applier.follow) || isRestoring(applier.restoreRecord),
     transport,
     propose: (kind, bytes, done) =>

@@ -112,6 +112,7 @@ export function propose(replica: ReplicaState, request: ProposalRequest, done: (
     completedBelow,
     session: request.session,
     user: request.user,
+    isExempt: request.isExempt,
     body: request.bytes,
   })
   proposals.add({ sequence, command, decoded: request.decoded, deadlineMs: request.deadlineMs, done })

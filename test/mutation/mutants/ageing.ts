@@ -51,8 +51,8 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/storage/storage-guard.ts',
-        text: 'fitOnDisk(usage, costBytes, this.#inFlightBytes)',
-        replacement: 'fitOnDisk(usage, costBytes, 0)',
+        text: 'fitOnDisk(usage, costBytes, inFlightBytes, writeClass)',
+        replacement: 'fitOnDisk(usage, costBytes, 0 * inFlightBytes, writeClass)',
       },
     ],
     scenario: 'ageing',

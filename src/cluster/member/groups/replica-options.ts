@@ -3,6 +3,7 @@ import type { ReplicaOptions } from '../../../replication/replica/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
 import { dirtyBudgetBytes } from '../storage/disk-budget.ts'
+import { admitExpiry } from '../storage/admission.ts'
 import type { MemberState } from '../member.ts'
 
 type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
@@ -15,15 +16,10 @@ type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnati
 const LEADER_LOST_STEP = 1 / 2
 
 export function replicaOptions(
-  {
-    world,
-    options,
-    settings,
-    storage,
-    logAllowances,
-  }: Pick<MemberState, 'world' | 'options' | 'settings' | 'storage' | 'logAllowances'>,
+  member: Pick<MemberState, 'world' | 'options' | 'settings' | 'storage' | 'logAllowances' | 'storageGuard' | 'levels'>,
   group: GroupOptions,
 ): ReplicaOptions {
+  const { world, options, settings, storage, logAllowances } = member
   const { tuning, corruptCheckMs } = options
   const { electionTimeoutMs, heartbeatIntervalMs, spareCopyDelayMs } = settings
   const { maxTailBytes, cacheBytes } = memoryBudgetOf(options, world)
@@ -39,6 +35,7 @@ export function replicaOptions(
     freeDiskBytes: () => world.diskSpace?.(options.dataDirectory)?.freeBytes,
     logAllowances,
     maxSliceBytes: () => dirtyBudgetBytes(storage.diskUsage()),
+    admitExpiry: (store, lease, done) => admitExpiry(member, store, lease, done),
     snapshotTimeoutMs: tuning?.snapshotTimeoutMs ?? LIMITS.replica.snapshotTimeoutMs,
     ...(corruptCheckMs !== undefined && { compareIntervalMs: corruptCheckMs }),
     ...(tuning?.stepsPerSlice !== undefined && { stepsPerSlice: tuning.stepsPerSlice }),

@@ -12,7 +12,8 @@ import { Traffic } from './traffic.ts'
 const MAX_AUTH_RETRIES = 3
 
 export interface KeyRequests {
-  write(write: Write, done: (result: Result<Answer>) => void): void
+  /** `isExempt`: see `ProposalRequest`. */
+  write(write: Write, done: (result: Result<Answer>) => void, isExempt?: boolean): void
   read(read: Read, done: (result: Result<Answer>) => void): void
   watch(sink: WatchSink): WatchStream
   /** Range reads since startup, and the number queued or running. */
@@ -38,7 +39,7 @@ export function createKeyRequests(
   const reads = createKeyReads({ world, source: replica, users, deadline: capDeadline, traffic })
 
   return {
-    write(write, done) {
+    write(write, done, isExempt) {
       const { kind, bytes, decoded, session, caller: by } = write
       traffic.write()
       const deadlineMs = capDeadline(write.deadlineMs)
@@ -46,8 +47,8 @@ export function createKeyRequests(
         const caller = users.callerOf(by)
         if (!caller.ok) return done(caller)
         const user = caller.value
-        if (user === undefined) return replica.propose({ kind, bytes, decoded, session, deadlineMs }, done)
-        return replica.propose({ kind, bytes, decoded, session, user, deadlineMs }, (result) => {
+        if (user === undefined) return replica.propose({ kind, bytes, decoded, session, isExempt, deadlineMs }, done)
+        return replica.propose({ kind, bytes, decoded, session, user, isExempt, deadlineMs }, (result) => {
           // Users or roles changed after the proposal, so the write had no effect. Retry with the new auth revision.
           const isAuthOutdated = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'
           if (isAuthOutdated && attemptsLeft > 0 && !hasSameAuthRevision(users.callerOf(by), user))

@@ -3,6 +3,12 @@ import type { DiskSpace } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import type { Fit } from './quota-wait-queue.ts'
 
+/**
+ * How much of the room that ordinary writes leave a write may use: `claimed` if it finishes a worker's job, and
+ * `shrinking` if it frees more than it adds.
+ */
+export type WriteClass = 'ordinary' | 'claimed' | 'shrinking'
+
 const MIB = 2 ** 20
 /** The WAL's share of the space that it has or could take. */
 const WAL_FRACTION = 1 / 8
@@ -19,6 +25,18 @@ const DELETE_FACTOR = 3
 const DELETE_FRACTION = 1 / 8
 /** Small enough for the warning to come first. */
 const MAX_DELETE_BYTES = 512 * MIB
+/** What each class of writes leaves free, in reserves and in shares of what a delete of everything adds. */
+const FLOORS: Readonly<Record<WriteClass, { readonly reserves: number; readonly deleteShare: number }>> = {
+  ordinary: { reserves: 1.5, deleteShare: 1 },
+  claimed: { reserves: 1.25, deleteShare: 1 / 4 },
+  shrinking: { reserves: 1, deleteShare: 0 },
+}
+/** A delete adds a tombstone and an entry of the revision index. Each has the key, and both have this much more. */
+const TOMBSTONE_BYTES = 80
+/** A smaller record shares a page with others. One between these sizes may get a page of its own when it moves. */
+const SHARED_PAGE_BYTES = { surely: 1_900, perhaps: 2_100 } as const
+/** The pages that one commit of a delete copies, on a nearly full disk. */
+const MAX_COPIED_BYTES = MIB / 4
 /** A write is stored in the WAL and in the database, and must leave room for its own deletion. */
 const WRITE_FACTOR = 2 + DELETE_FACTOR
 /** Less than what objects leave free, so that they alone never block the writes of keys. */
@@ -85,9 +103,11 @@ export const reserveBytes = ({ sizeBytes }: DiskUsage): number =>
 const writableBytes = ({ freeBytes, reservedBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
   freeBytes + reservedBytes + reusableBytes / 2 - dirtyBytes
 
-/** Writes that add data leave this much: the reserve, half as much for the WAL, and what a delete of everything adds. */
-const floorBytes = (usage: DiskUsage): number =>
-  1.5 * reserveBytes(usage) + Math.min(usage.inUseBytes * DELETE_FRACTION, MAX_DELETE_BYTES)
+/** Ordinary writes leave this much: the reserve, half as much for the WAL, and what a delete of everything adds. */
+function floorBytes(usage: DiskUsage, writeClass: WriteClass = 'ordinary'): number {
+  const { reserves, deleteShare } = FLOORS[writeClass]
+  return reserves * reserveBytes(usage) + deleteShare * Math.min(usage.inUseBytes * DELETE_FRACTION, MAX_DELETE_BYTES)
+}
 
 const freeAfterCheckpoint = ({ freeBytes, reusableBytes, dirtyBytes }: DiskUsage): number =>
   freeBytes - Math.max(0, dirtyBytes - reusableBytes)
@@ -100,20 +120,53 @@ export function wantsReserveFile(usage: DiskUsage): boolean {
 }
 
 /** How a write fits beside the reserve, after the `inFlightBytes` of admitted writes that are not applied yet. */
-export function fitOnDisk(usage: DiskUsage, costBytes: number, inFlightBytes: number): Fit {
+export function fitOnDisk(
+  usage: DiskUsage,
+  costBytes: number,
+  inFlightBytes: number,
+  writeClass: WriteClass = 'ordinary',
+): Fit {
   const { freeBytes, dirtyBytes, reservedBytes } = usage
   const keptBytes = reserveBytes(usage)
   if (keptBytes === 0) return 'well'
   // What stays outside the database file, even if no write finds free pages there.
   const outsideBytes = freeBytes + reservedBytes - dirtyBytes - 2 * inFlightBytes
   const roomBytes = usage.arePagesPinned ? outsideBytes : writableBytes(usage) - 2 * inFlightBytes
-  const spareBytes = roomBytes - WRITE_FACTOR * costBytes - floorBytes(usage)
+  const spareBytes = roomBytes - WRITE_FACTOR * costBytes - floorBytes(usage, writeClass)
   if (spareBytes < 0) return 'full'
   // The WAL cannot use the reserve file's space before that is released.
   if (outsideBytes - reservedBytes - costBytes < APPEND_SLACK_BYTES) return 'full'
   const deleteBytes = costBytes > PAGE_BYTES ? APPEND_SLACK_BYTES + DELETE_FACTOR * costBytes : 0
   if (outsideBytes < keptBytes / 2 + deleteBytes) return 'full'
   return spareBytes < 2.5 * keptBytes || outsideBytes - costBytes < 2 * keptBytes ? 'tight' : 'well'
+}
+
+/** A key that is to be deleted. `entryBytes` is the size of its entries in secondary indexes. */
+export type DeletedRecord = { readonly keyBytes: number; readonly storedBytes: number; readonly entryBytes: number }
+
+/**
+ * A bound on what deleting a key adds to the database until the next compaction. New records may leave their pages half
+ * empty, and so count twice. A shared page that grows at all may split, which doubles its values. A large value is
+ * copied into the pages of earlier ones, unless a snapshot holds those.
+ */
+export function deleteCostBytes({ keyBytes, storedBytes, entryBytes }: DeletedRecord, arePagesPinned: boolean): number {
+  const addedBytes = 2 * (2 * keyBytes + TOMBSTONE_BYTES + entryBytes)
+  const recordBytes = keyBytes + storedBytes
+  if (arePagesPinned) return addedBytes + Math.min(3 * recordBytes, recordBytes + PAGE_BYTES) + keyBytes
+  if (recordBytes < SHARED_PAGE_BYTES.surely) return addedBytes + recordBytes
+  if (recordBytes < SHARED_PAGE_BYTES.perhaps) return addedBytes + PAGE_BYTES
+  return addedBytes + keyBytes + storedBytes * DELETE_FRACTION
+}
+
+/** What a delete takes beyond that while it runs: the copies of the last few commits. */
+export const deleteWorkingBytes = (keyCount: number, largestBytes: number): number =>
+  DELETE_FACTOR * Math.max(largestBytes, Math.min(keyCount * PAGE_BYTES, MAX_COPIED_BYTES))
+
+/** What deletes may take: all but the room of the WAL, which must still log the compaction that frees them. */
+export function deleteRoomBytes(usage: DiskUsage | undefined): number {
+  if (usage === undefined || reserveBytes(usage) === 0) return Number.POSITIVE_INFINITY
+  const { freeBytes, reservedBytes, reusableBytes, arePagesPinned, dirtyBytes } = usage
+  return freeBytes + reservedBytes + (arePagesPinned ? 0 : reusableBytes) - dirtyBytes - WAL_ROOM_BYTES
 }
 
 /**

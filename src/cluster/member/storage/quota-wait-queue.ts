@@ -34,6 +34,8 @@ export type WaitingHost = {
   readonly refuse: (costBytes: number, done: Admitted) => void
   /** The error of a write that has waited too long. Default: one that names the quota. */
   readonly busy?: Failure
+  /** For costs that are not the size of a request in memory. */
+  readonly maxWaitingBytes?: number
 }
 
 export interface WaitingWrites {
@@ -91,7 +93,8 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
   return {
     add(costBytes, done) {
       if (isClosed) return done(STOPPING)
-      if (waiting.length >= MAX_WAITING || waitingBytes + costBytes > MAX_WAITING_BYTES) return done(host.busy ?? BUSY)
+      if (waiting.length >= MAX_WAITING || waitingBytes + costBytes > (host.maxWaitingBytes ?? MAX_WAITING_BYTES))
+        return done(host.busy ?? BUSY)
       waiting.push({ costBytes, sinceMs: clock.monotonicMs(), done })
       waitingBytes += costBytes
       if (waiting.length === 1) processQueue()

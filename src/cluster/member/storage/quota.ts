@@ -11,8 +11,8 @@
  *
  * While a history pin holds that compaction back, writes are rejected without an alarm.
  *
- * The object metadata space has a quota of its own. It reserves the last sixteenth for deletes, which must also write
- * cleanup records. They may exceed the quota too.
+ * Writes that free space, now or by finishing a job, may exceed the quota by about a quarter (`admission.ts`). The object
+ * metadata space has a quota of its own, and also reserves the last sixteenth for them.
  *
  * In-flight writes are not counted and may overshoot the quota. Source: etcd 3.4 `etcdserver/quota.go`,
  * `etcdserver/api/v3rpc/quota.go`.
@@ -123,6 +123,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
 
   /** Creates the admission check for writes that may fill the space up to `maxBytes`. */
   const createGate = (maxBytes: number): Pick<Quota, 'admit' | 'close'> => {
+    const isStoppedByAlarm = (): boolean => maxBytes <= limitBytes && isRaised()
     const refuse = (subject: string, size: number, costBytes: number, done: Admitted): void => {
       const text = `the ${subject} has ${size} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`
       const reserveNote = maxBytes < limitBytes ? ', of which a sixteenth is for deletions' : ''
@@ -139,7 +140,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
       if (host.ignoresFreePages === true && host.usedBytes() + costBytes < maxBytes) return done(undefined)
       const own = host.own()
       // While the NOSPACE alarm is raised the write is rejected anyway, so skip measuring the space's size.
-      if (own === undefined || isRaised()) return refuse('database', sizeBytes, costBytes, done)
+      if (own === undefined || isStoppedByAlarm()) return refuse('database', sizeBytes, costBytes, done)
       return own.measure(maxBytes, costBytes, (size) =>
         size + costBytes < maxBytes ? done(undefined) : refuse('space', size, costBytes, done),
       )
@@ -178,7 +179,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     return {
       admit(costBytes, done) {
         if (costBytes === 0) return done(undefined)
-        if (waitQueue === undefined || isRaised()) return admit(costBytes, done)
+        if (waitQueue === undefined || isStoppedByAlarm()) return admit(costBytes, done)
         const sizeBytes = host.sizeBytes() + costBytes
         if (sizeBytes >= limitBytes / 2) history?.compactIfDue()
         if (sizeBytes < maxBytes * TIGHT_FRACTION) return done(undefined)
@@ -188,10 +189,11 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     }
   }
 
-  const fullGate = createGate(limitBytes)
-  const gate = (fraction: number): typeof fullGate =>
-    host.reservesForDeletes === true ? createGate(limitBytes * fraction) : fullGate
-  const gates = { now: gate(FREES_NOW_FRACTION), later: gate(FREES_LATER_FRACTION), never: gate(ORDINARY_FRACTION) }
+  const gates = {
+    now: createGate(limitBytes * FREES_NOW_FRACTION),
+    later: createGate(limitBytes * FREES_LATER_FRACTION),
+    never: createGate(host.reservesForDeletes === true ? limitBytes * ORDINARY_FRACTION : limitBytes),
+  }
   return {
     limitBytes,
     admit: (costBytes, done, write) => gates[write?.frees ?? 'never'].admit(costBytes, done),

@@ -8,6 +8,7 @@ import type { World } from '../../../platform/world/index.ts'
 import { describePin } from '../../../protocol/wire/index.ts'
 import { oldestPin } from '../../../replication/replica/index.ts'
 import { Defragmenter } from './defragmenter.ts'
+import { DeletionGate } from './deletion-gate.ts'
 import {
   availableBytes,
   fitOnDisk,
@@ -16,6 +17,7 @@ import {
   wantsReserveFile,
   warningBytes,
   type DiskUsage,
+  type WriteClass,
 } from './disk-budget.ts'
 import { DiskCompactor, type CompactableSpace } from './disk-compactor.ts'
 import { createWaitingWrites, type Admitted, type Fit, type WaitingWrites } from './quota-wait-queue.ts'
@@ -41,16 +43,19 @@ export type GuardedSpace = {
 
 export class StorageGuard {
   readonly defragmenter: Defragmenter
+  readonly deletions: DeletionGate
   readonly #world: World
   readonly #storage: Storage
   readonly #spaces = new Set<GuardedSpace>()
   readonly #warnings: StorageWarnings
   readonly #compactor: DiskCompactor
-  readonly #waiting: WaitingWrites
+  /** A write must not wait behind one that needs more room. */
+  readonly #waiting: Readonly<Record<WriteClass, WaitingWrites>>
   readonly #reserving: Task
   readonly #stopListening: () => void
   #waitingCount = 0
   #inFlightBytes = 0
+  #ordinaryInFlight = 0
   #lastWriteMs = Number.NEGATIVE_INFINITY
   /** The last rejected write, until such a write fits. */
   #rejected: { readonly costBytes: number; readonly atMs: number; readonly supersededBytes: number } | undefined
@@ -67,12 +72,24 @@ export class StorageGuard {
       budgetBytes: () => this.#historyBudgetBytes(),
       onCompacted: (name, revision) => this.onCompacted(name, revision),
     })
-    this.#waiting = createWaitingWrites(world, {
-      checkFit: (costBytes, done) => done(this.#fit(costBytes)),
-      makeRoom: (isFull) => this.#compactor.makeRoom() || this.#awaitsStorage(isFull),
+    const createQueue = (writeClass: WriteClass): WaitingWrites =>
+      createWaitingWrites(world, {
+        checkFit: (costBytes, done) => done(this.#fit(costBytes, writeClass)),
+        makeRoom: (isFull) => this.#compactor.makeRoom() || this.#awaitsStorage(isFull),
+        flush: (done) => this.#flush(done),
+        refuse: (costBytes, done) => done(this.#refuse(costBytes)),
+        busy: failure('disk-full', 'the write does not fit on the disk of this server yet'),
+      })
+    this.#waiting = {
+      ordinary: createQueue('ordinary'),
+      claimed: createQueue('claimed'),
+      shrinking: createQueue('shrinking'),
+    }
+    this.deletions = new DeletionGate(world, {
+      storage,
+      inFlightBytes: () => this.#inFlightBytes,
+      makeRoom: () => this.#compactor.makeRoom() || this.#awaitsStorage(false),
       flush: (done) => this.#flush(done),
-      refuse: (costBytes, done) => done(this.#refuse(costBytes)),
-      busy: failure('disk-full', 'the write does not fit on the disk of this server yet'),
     })
     this.#reserving = tasks.begin({
       name: 'reserve-disk',
@@ -91,28 +108,45 @@ export class StorageGuard {
   }
 
   /** Admission check for a write that adds `costBytes`. It may wait for a compaction or a checkpoint. */
-  admit(costBytes: number, done: Admitted): void {
+  admit(costBytes: number, done: Admitted, writeClass: WriteClass = 'ordinary'): void {
     if (costBytes === 0) return done(undefined)
-    return this.admitInOrder(costBytes, done)
+    if (writeClass === 'ordinary') return this.admitInOrder(costBytes, done)
+    // These are how room is made, so they are not throttled while it is tight.
+    return this.isFullFor(costBytes, writeClass) ? this.#waiting[writeClass].add(costBytes, done) : done(undefined)
+  }
+
+  isFullFor(costBytes: number, writeClass: WriteClass): boolean {
+    return this.#fit(costBytes, writeClass) === 'full'
+  }
+
+  /** Whether even the smallest ordinary write is throttled or rejected. */
+  isTight(): boolean {
+    return this.#fit(1) !== 'well'
   }
 
   /** The same, but a write that adds nothing does not overtake the waiting ones either. It is never rejected. */
   admitInOrder(costBytes: number, done: Admitted): void {
     if (this.#waitingCount === 0 && this.#fit(costBytes) === 'well') return done(undefined)
     this.#waitingCount++
-    return this.#waiting.add(costBytes, (refusal) => {
+    return this.#waiting.ordinary.add(costBytes, (refusal) => {
       this.#waitingCount--
       done(costBytes === 0 ? undefined : refusal)
     })
   }
 
   /** Counts an admitted write until it calls the returned callback, so that a burst cannot overrun the reserve. */
-  track<T>(costBytes: number, done: Done<T>): Done<T> {
+  track<T>(costBytes: number, done: Done<T>, writeClass: WriteClass = 'ordinary'): Done<T> {
     if (costBytes === 0) return done
+    // Workers keep writing to a full disk. If rejections waited for them to settle, none would come.
+    const isOrdinary = writeClass === 'ordinary'
     this.#inFlightBytes += costBytes
+    if (isOrdinary) this.#ordinaryInFlight++
     return (result) => {
       this.#inFlightBytes -= costBytes
-      this.#lastWriteMs = this.#world.clock.monotonicMs()
+      if (isOrdinary) {
+        this.#ordinaryInFlight--
+        this.#lastWriteMs = this.#world.clock.monotonicMs()
+      }
       done(result)
     }
   }
@@ -132,14 +166,17 @@ export class StorageGuard {
   close(): void {
     this.#stopListening()
     this.#compactor.close()
-    this.#waiting.close()
+    this.deletions.close()
+    for (const queue of Object.values(this.#waiting)) queue.close()
   }
 
-  #fit(costBytes: number): Fit {
+  #fit(costBytes: number, writeClass: WriteClass = 'ordinary'): Fit {
     if (costBytes === 0) return 'well'
     const usage = this.#storage.diskUsage()
     this.defragmenter.onMeasured()
-    return usage === undefined ? 'well' : fitOnDisk(usage, costBytes, this.#inFlightBytes)
+    // A write counts twice, for the WAL and the database. A delete's cost is only in the database.
+    const inFlightBytes = this.#inFlightBytes + this.deletions.inFlightBytes / 2
+    return usage === undefined ? 'well' : fitOnDisk(usage, costBytes, inFlightBytes, writeClass)
   }
 
   /** Whether earlier writes may still take room that a checkpoint and a truncation of the WAL will give back. */
@@ -147,7 +184,7 @@ export class StorageGuard {
     const { engine, log } = this.#storage
     if (engine.dirtyBytes() > MIN_FLUSHED_BYTES) return true
     if (!isFull) return false
-    const isSettled = this.#inFlightBytes === 0 && this.#world.clock.monotonicMs() >= this.#lastWriteMs + SETTLE_MS
+    const isSettled = this.#ordinaryInFlight === 0 && this.#world.clock.monotonicMs() >= this.#lastWriteMs + SETTLE_MS
     return !isSettled || log.sizeBytes() > log.budgetBytes()
   }
 

@@ -13,10 +13,11 @@ import type { Failure, MemberId, Result, Term } from '../../../platform/base/ind
 import type { TimeSkips } from '../../../platform/world/index.ts'
 import type { LeaseChange, MvccStore } from '../../../storage/mvcc/index.ts'
 import type { CommandKind, LeaseAnswer, LeaseQuery, PeerFrame } from '../../../protocol/wire/index.ts'
-import { encodeLeaseCheckpoints, encodeLeaseExpiry } from '../../../protocol/wire/index.ts'
+import { encodeLeaseCheckpoints, encodeLeaseExpiry, PARTIAL_EXPIRY } from '../../../protocol/wire/index.ts'
 import { createLeaseRequests, type LeaseTimes } from './lease-requests.ts'
 import { createLessor, type Lessor } from './lessor.ts'
 import type { Transport } from '../types.ts'
+import type { ExpiryPlan } from '../types.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 export const MAX_EXPIRING = 100
@@ -46,6 +47,7 @@ export type LeaseManagerEnvironment = {
   readonly store: () => Pick<MvccStore, 'leases'>
   /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
   readonly isExpirySuspended: () => boolean
+  readonly admitExpiry?: (lease: bigint, done: (plan: ExpiryPlan) => void) => void
   readonly transport: Pick<Transport, 'sendControl'>
   /** Proposes a command of this server. `done` is called once the outcome is known, or is certain to stay unknown. */
   readonly propose: (kind: CommandKind, bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
@@ -329,11 +331,15 @@ function respondToAll(
 function propose(
   manager: ManagerState,
   leading: LeadingLeases,
-  kind: CommandKind,
-  bytes: Uint8Array,
+  {
+    kind,
+    bytes,
+    release,
+  }: { readonly kind: CommandKind; readonly bytes: Uint8Array; readonly release?: (() => void) | undefined },
   done: (isApplied: boolean) => void,
 ): void {
   manager.propose(kind, bytes, (result) => {
+    release?.()
     if (manager.leading !== leading) return
     if (!result.ok) leading.retryMs = manager.now() + RETRY_MS
     done(result.ok)
@@ -352,9 +358,39 @@ function expire(manager: ManagerState, leading: LeadingLeases): void {
     ids.push(id)
     manager.store().leases.visitKeys(id, undefined, MAX_EXPIRING_KEYS, () => void budget.keys--)
   }
-  if (ids.length === 0) return
+  const last = ids.at(-1)
+  if (last === undefined) return
   leading.isExpiring = true
-  propose(manager, leading, 'leaseExpiry', encodeLeaseExpiry({ term: leading.term, ids }), (isApplied) => {
+  // Only the last lease can have many keys.
+  if (budget.keys > 0 || manager.admitExpiry === undefined) return expireWhole(manager, leading, ids)
+  return manager.admitExpiry(last, (plan) => {
+    if (manager.leading !== leading) return 'release' in plan ? plan.release() : undefined
+    if ('release' in plan) return expireWhole(manager, leading, ids, plan.release)
+    // The others must not wait for room: they may be locks.
+    if (ids.length > 1 || plan.maxKeys === 0) {
+      leading.lessor.retry(last, manager.now() + RETRY_MS)
+      return expireWhole(manager, leading, ids.slice(0, -1))
+    }
+    const bytes = PARTIAL_EXPIRY.encode({ term: leading.term, id: last, maxKeys: plan.maxKeys })
+    return propose(manager, leading, { kind: 'partialExpiry', bytes }, () => {
+      leading.isExpiring = false
+      leading.lessor.retry(last, manager.now() + RETRY_MS)
+    })
+  })
+}
+
+function expireWhole(
+  manager: ManagerState,
+  leading: LeadingLeases,
+  ids: readonly bigint[],
+  release?: () => void,
+): void {
+  if (ids.length === 0) {
+    leading.isExpiring = false
+    return manager.wake()
+  }
+  const command = { kind: 'leaseExpiry', bytes: encodeLeaseExpiry({ term: leading.term, ids }), release } as const
+  return propose(manager, leading, command, (isApplied) => {
     leading.isExpiring = false
     if (!isApplied) for (const id of ids) leading.lessor.retry(id, leading.retryMs)
   })
@@ -370,9 +406,14 @@ function checkpoint(manager: ManagerState, leading: LeadingLeases): void {
   )
   if (checkpoints.length === 0) return
   leading.isCheckpointing = true
-  propose(manager, leading, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: leading.term, checkpoints }), () => {
-    leading.isCheckpointing = false
-  })
+  propose(
+    manager,
+    leading,
+    { kind: 'leaseCheckpoints', bytes: encodeLeaseCheckpoints({ term: leading.term, checkpoints }) },
+    () => {
+      leading.isCheckpointing = false
+    },
+  )
 }
 
 /** Proposes clearing leases' TTL checkpoints, so that the keep-alives waiting for that can be acknowledged. */
@@ -385,8 +426,7 @@ function clearCheckpoints(manager: ManagerState, leading: LeadingLeases): void {
   propose(
     manager,
     leading,
-    'leaseCheckpoints',
-    encodeLeaseCheckpoints({ term: leading.term, checkpoints }),
+    { kind: 'leaseCheckpoints', bytes: encodeLeaseCheckpoints({ term: leading.term, checkpoints }) },
     (isApplied) => {
       for (const id of ids) {
         const waiting = leading.clearing.get(id) ?? []
