@@ -51,7 +51,7 @@ async function endAttempt<T>(
     tx.afterCommit(() => session.unwrittenLocks.delete(queue.native('jobs', id)))
     return end(tx, await requireJob(tx, queue, id, command))
   }
-  return changeJob(attempt, id, endIn, { persists })
+  return changeJob(attempt, id, endIn, { persists, isClaimed: true })
 }
 
 const truncated = (error: string): string =>
@@ -105,7 +105,9 @@ export async function finishJob(
       lock = job.record.lock
       await writeFinish(tx, job, token, outcome, finish)
     }
-    const claimed = await changeInGroup(attempt, id, finishIn, { persists, mayJoin, demand })
+    // A completed job that is kept would keep a full store from draining.
+    const isClaimed = outcome.state === 'failed' || !finish.isKept
+    const claimed = await changeInGroup(attempt, id, finishIn, { persists, mayJoin, demand, isClaimed })
     session.unwrittenLocks.delete(key)
     // Another client may have written the start. A successor with this id has a claim of its own.
     if (session.deferredStarts.get(key)?.lock.claim === lock?.claim) session.deferredStarts.delete(key)

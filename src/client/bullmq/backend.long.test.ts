@@ -4,6 +4,7 @@ import type { JobJson, JobsOptions, MinimalJob } from 'bullmq'
 import { refuse } from '../../platform/base/index.ts'
 import { ALARM_TYPE, type TxnRequest } from '../../protocol/etcd/index.ts'
 import type { Client } from '../index.ts'
+import { exhaustStore, freeStore, SMALL_QUOTA } from '../full-store.testkit.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import type { BackendOptions } from './connection.ts'
 import { openBackend, type SkeinBackend } from './index.ts'
@@ -91,34 +92,42 @@ clusterTest('a queue drains in a full store', async (scene) => {
   assert.ok(scene.warnings.some((warning) => warning.includes('keeps no completed jobs')))
 })
 
-clusterTest('a child that a full store cannot complete runs again, and does not fail', async (scene) => {
-  const [ann] = scene.clients
-  const backend = open(scene, ann)
-  await backend.addJob(jobOf(), 'parent')
-  await start(backend, 'parent')
-  for (const id of ['a', 'b']) await backend.addJob({ ...jobOf(), parent: { queueKey: 'bull:q', id: 'parent' } }, id)
-  await backend.moveToWaitingChildren('parent', 'parent')
-  await ann.maintenance.raise(FULL)
-  assert.equal(await start(backend, 'first'), 'a')
-  await assert.rejects(backend.moveToCompleted(named('a'), 1, true, 'first', false), { code: 'quota-exceeded' })
-  // As BullMQ's worker does after that error.
-  await assert.rejects(backend.moveToFailed(named('a'), 'full', true, 'first', false), { code: -2 })
-  await ann.maintenance.disarm()
-  await backend.moveStalledJobsToWait()
-  await scene.simulation.sleep(LOCK_MS)
-  assert.deepEqual(await backend.moveStalledJobsToWait(), ['a'])
-  assert.equal(await start(backend, 'second'), 'a')
-  await backend.moveToCompleted(named('a'), 1, true, 'second', false)
-  assert.deepEqual(await backend.getProcessedChildrenValues('parent'), { 'bull:q:a': '1' })
-})
+clusterTest(
+  'a child that a full store cannot complete runs again, and does not fail',
+  async (scene) => {
+    const [ann] = scene.clients
+    const backend = open(scene, ann)
+    await backend.addJob(jobOf(), 'parent')
+    await start(backend, 'parent')
+    for (const id of ['a', 'b']) await backend.addJob({ ...jobOf(), parent: { queueKey: 'bull:q', id: 'parent' } }, id)
+    await backend.moveToWaitingChildren('parent', 'parent')
+    await exhaustStore(ann)
+    assert.equal(await start(backend, 'first'), 'a')
+    await assert.rejects(backend.moveToCompleted(named('a'), 1, true, 'first', false), { code: 'quota-exceeded' })
+    // As BullMQ's worker does after that error.
+    await assert.rejects(backend.moveToFailed(named('a'), 'full', true, 'first', false), { code: -2 })
+    await freeStore(ann)
+    await backend.moveStalledJobsToWait()
+    await scene.simulation.sleep(LOCK_MS)
+    assert.deepEqual(await backend.moveStalledJobsToWait(), ['a'])
+    assert.equal(await start(backend, 'second'), 'a')
+    await backend.moveToCompleted(named('a'), 1, true, 'second', false)
+    assert.deepEqual(await backend.getProcessedChildrenValues('parent'), { 'bull:q:a': '1' })
+  },
+  SMALL_QUOTA,
+)
 
-clusterTest('a full store does not lift a rate limit', async (scene) => {
-  const backend = open(scene, scene.clients[0], { limiter: { max: 1, duration: 60_000 } })
-  await backend.addJob(jobOf(), 'a')
-  await scene.clients[0].maintenance.raise(FULL)
-  await assert.rejects(start(backend, 'token'), { code: 'quota-exceeded' })
-  assert.equal(await backend.getState('a'), 'waiting')
-})
+clusterTest(
+  'a full store does not lift a rate limit',
+  async (scene) => {
+    const backend = open(scene, scene.clients[0], { limiter: { max: 1, duration: 60_000 } })
+    await backend.addJob(jobOf(), 'a')
+    await exhaustStore(scene.clients[0])
+    await assert.rejects(start(backend, 'token'), { code: 'quota-exceeded' })
+    assert.equal(await backend.getState('a'), 'waiting')
+  },
+  SMALL_QUOTA,
+)
 
 clusterTest('due jobs are promoted before a retry, and while the limiter blocks', async (scene) => {
   const producer = open(scene, scene.clients[0])

@@ -1,7 +1,7 @@
 /**
- * A full store accepts only deletions and `take`, and a queue must drain there. So a worker keeps its locks in memory,
- * where the claim's lease backs them, and a completed job is removed instead of kept. An attempt whose end needs a write
- * leaves its job active, until a stall check finds room to requeue it.
+ * A queue must drain in a full store, which has room only for what an active job needs to finish. So a worker keeps its
+ * locks in memory, where the claim's lease backs them, and a completed job is removed instead of kept. Once that room is
+ * used up too, an attempt whose end needs a write leaves its job active, until a stall check can requeue it.
  */
 import { isStoreFull } from '../../platform/base/index.ts'
 import type { Session } from './session.ts'

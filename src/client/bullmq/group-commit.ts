@@ -96,6 +96,8 @@ export type GroupOptions = {
   /** Whether `body` needs no keys beside the job's own. A read would delay the whole group. */
   readonly mayJoin: (known: Snapshot) => boolean
   readonly demand?: Demand | undefined
+  /** See `TransactOptions`. It counts only once a full store has rejected the group. */
+  readonly isClaimed?: boolean
 }
 
 /** Like `changeJob`, for an idempotent `body`. Resolves with undefined if the demand was not part of the commit. */
@@ -103,7 +105,7 @@ export async function changeInGroup(
   bound: BoundQueue,
   id: string,
   body: Body<void>,
-  { persists, mayJoin, demand }: GroupOptions,
+  { persists, mayJoin, demand, isClaimed = false }: GroupOptions,
 ): Promise<Claimed | undefined> {
   const { session } = bound
   return inJobOrder(bound, id, body, async (remembering, known) => {
@@ -113,7 +115,7 @@ export async function changeInGroup(
       if (outcome.type === 'committed') return demand && outcome.shares.get(demand)
       mayHaveCommitted = outcome.type === 'unknown'
     } else await session.endOfTurn()
-    await transact(session, remembering, { known, persists, mayHaveCommitted })
+    await transact(session, remembering, { known, persists, mayHaveCommitted, isClaimed })
     return undefined
   })
 }

@@ -230,7 +230,9 @@ export async function makeWaiting(tx: Transaction, job: Job, place: Place): Prom
   if (!isInTransit) return
   tx.putText(queue.due(IN_TRANSIT_MS, id), '')
   // If this fails, the servers promote the job for the next worker.
-  tx.afterCommit(async () => transact(tx.session, async (next) => endTransit(next, queue, id)).catch(() => undefined))
+  tx.afterCommit(async () =>
+    transact(tx.session, async (next) => endTransit(next, queue, id), { isClaimed: true }).catch(() => undefined),
+  )
 }
 
 async function endTransit(tx: Transaction, queue: QueueKeys, id: string): Promise<void> {

@@ -69,6 +69,8 @@ async function commitReports(bound: BoundQueue, jobId: string, close: () => read
     const reports = close()
     const job = await loadJob(tx, queue, jobId)
     if (job === undefined) return undefined
+    // A job in steps keeps its position in its data.
+    tx.isClaimed = job.state === 'active' && reports.some(({ type }) => type === 'updateData')
     const rows: LogRow[] = []
     const fields: { progress?: JobProgress; data?: unknown } = {}
     for (const report of reports) {

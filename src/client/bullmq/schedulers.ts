@@ -110,6 +110,8 @@ export async function upsertScheduler({ session, queue }: BoundQueue, upsert: Up
   const { every } = repeat
   const upsertIn = async (tx: Transaction): Promise<[string, number]> => {
     const old = await readScheduler(tx, queue, id)
+    // An application upserts its schedulers at each start, before its workers can drain a full store.
+    tx.isClaimed = old !== undefined
     const pending = old && (await loadJob(tx, queue, jobIdOf(id, old.nextMs)))
     const isReplaced = pending !== undefined && ['delayed', 'waiting', 'prioritized'].includes(pending.state)
     const lastMs = old?.every === every ? old?.nextMs : undefined
@@ -161,7 +163,7 @@ export async function advanceScheduler(
       await schedule(tx, queue, id, { ...old, nextMs, tickMs: undefined, iterations: old.iterations + 1 }, jobOptions)
     )[0]
   }
-  return transact(session, advance, { persists })
+  return transact(session, advance, { persists, isClaimed: true })
 }
 
 /** Resolves with whether the scheduler existed. Its job is removed with it if that is still delayed. */

@@ -164,7 +164,7 @@ export class Starter {
     try {
       const sentMs = session.clusterMs()
       const known = new Map(jobs.flatMap((one) => [...one.known]))
-      await transact(session, forEachClaimed(start), { known, persists })
+      await transact(session, forEachClaimed(start), { known, persists, isClaimed: rate !== undefined })
       // A write that has waited out an outage has a lock from before it.
       if (session.clusterMs() - sentMs > Math.max(this.lockMs / 2, OUTAGE_MS))
         await transact(session, forEachClaimed(renew), { persists })

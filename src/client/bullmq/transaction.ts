@@ -41,6 +41,8 @@ export type TransactOptions = {
   readonly maySplit?: boolean
   /** Whether the caller has sent the body's writes before, with an unknown outcome. */
   readonly mayHaveCommitted?: boolean
+  /** Whether an active job cannot finish without it. A full store keeps some room for that. */
+  readonly isClaimed?: boolean
 }
 
 type Events = { readonly prefix: string; readonly earlier: QueueEvent[]; readonly own: QueueEvent[] }
@@ -86,6 +88,8 @@ export class Transaction {
   readonly isFirst: boolean
   /** Whether an earlier run may have committed. */
   mayHaveCommitted = false
+  /** See `TransactOptions`. */
+  isClaimed = false
   /** Whether the commit compared ranges, because it had too many keys. */
   hasRangeFence = false
   #hasAssumed: boolean
@@ -401,7 +405,8 @@ export class Transaction {
       const { succeeded, revision } = await client.txn({ compare, success, failure: [] })
       return succeeded ? revision : undefined
     }
-    const { result, revision } = await merged(client).write({
+    const { write, writeClaimed } = merged(client)
+    const { result, revision } = await (this.isClaimed ? writeClaimed : write)({
       space: this.session.internals.space,
       request: nested(operations, compare),
       read: (response) => expected(response, 'txn').txn.succeeded,
@@ -421,13 +426,14 @@ function putOf(key: string, { value, ttlSeconds }: NonNullable<Write>): RequestO
 export async function transact<T>(
   session: Session,
   body: (tx: Transaction) => Promise<T> | T,
-  { known, persists, maySplit = false, mayHaveCommitted: wasSent = false }: TransactOptions = {},
+  { known, persists, maySplit = false, mayHaveCommitted: wasSent = false, isClaimed = false }: TransactOptions = {},
 ): Promise<T> {
   const { world, closed } = session.internals
   let mayHaveCommitted = wasSent
   for (let run = 0, conflicts = 0; ; run++) {
     const tx = new Transaction(session, run === 0, run === 0 ? known : undefined)
     tx.mayHaveCommitted = mayHaveCommitted
+    tx.isClaimed = isClaimed
     let hasRun = false
     try {
       await session.synced()

@@ -5,8 +5,10 @@
  * Coalesced calls stay independent: if the transaction is rejected, each call is retried on its own.
  */
 import { isStoreFull, SkeinError, type Warn } from '../../platform/base/index.ts'
-import type { RequestOp } from '../../protocol/etcd/index.ts'
+import type { RequestOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import type { World, Timer } from '../../platform/world/index.ts'
+import { CLAIMED } from '../rpc/index.ts'
+import type { WriteResponse } from '../types.ts'
 import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { DirectWrites } from './transact/direct-writes.ts'
@@ -16,6 +18,8 @@ export type Merged = {
   /** Commits a read or single-key write in a shared transaction. Rejects as it would in a transaction of its own. */
   <T>(operation: Operation<T>): Promise<{ readonly result: T; readonly revision: number }>
 }
+
+type SendTxn = (request: TxnRequest) => Promise<WriteResponse<TxnResponse>>
 
 type MergedCall = {
   readonly operation: Operation<unknown>
@@ -48,6 +52,8 @@ const REJECTION_CODES: readonly string[] = [
 
 type Merging = {
   readonly write: Merged
+  /** For the writes that a claimed job needs to finish. */
+  readonly writeClaimed: Merged
   readonly read: Merged
   /** Emits a warning, for helpers that receive only a client. */
   readonly warn?: Warn | undefined
@@ -64,7 +70,13 @@ export function mergeCalls(
   time?: Merging['time'],
   directWrites?: DirectWrites,
 ): void {
-  const merging: Merging = { write: createMerged(clock, txn, directWrites), read: createMerged(clock, txn), warn, time }
+  const merging: Merging = {
+    write: createMerged(clock, txn, directWrites),
+    writeClaimed: createMerged(clock, async (request) => txn(request, CLAIMED), directWrites),
+    read: createMerged(clock, txn),
+    warn,
+    time,
+  }
   Object.assign(txn, { [MERGING]: merging })
 }
 
@@ -73,10 +85,12 @@ export function mergeCalls(
  */
 export function merged({ txn }: Pick<KeyCalls, 'txn'>): Merging {
   const runAlone: Merged = async (operation) => commitAlone(txn, operation)
-  return (txn as { readonly [MERGING]?: Merging })[MERGING] ?? { write: runAlone, read: runAlone }
+  return (
+    (txn as { readonly [MERGING]?: Merging })[MERGING] ?? { write: runAlone, writeClaimed: runAlone, read: runAlone }
+  )
 }
 
-function createMerged(clock: World['clock'], txn: KeyCalls['txn'], directWrites?: DirectWrites): Merged {
+function createMerged(clock: World['clock'], txn: SendTxn, directWrites?: DirectWrites): Merged {
   let waiting: MergedCall[] = []
   let inFlight = 0
   let isFlushScheduled = false
@@ -155,7 +169,7 @@ export function onlyWrites(request: RequestOp): boolean {
 }
 
 /** Commits coalesced calls as one transaction and settles each call's promise. Never rejects. */
-async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promise<void> {
+async function commit(txn: SendTxn, parts: readonly MergedCall[]): Promise<void> {
   const [first] = parts
   if (parts.length === 1 && first !== undefined)
     return commitAlone(txn, first.operation).then(first.resolve, first.reject)
@@ -180,7 +194,7 @@ export function isTxnRejection(error: unknown): boolean {
 }
 
 async function commitAlone<T>(
-  txn: KeyCalls['txn'],
+  txn: SendTxn,
   { request, read }: Operation<T>,
 ): Promise<{ readonly result: T; readonly revision: number }> {
   if (request.type === 'txn') {

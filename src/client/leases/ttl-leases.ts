@@ -4,7 +4,7 @@
  */
 import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { Lease, LeaseCalls } from '../lease-types.ts'
-import { checkTypes } from '../rpc/index.ts'
+import { checkTypes, CLAIMED } from '../rpc/index.ts'
 
 /** When a written key expires. Without these options, a write removes the key's TTL. */
 export type TtlOptions = {
@@ -58,7 +58,8 @@ export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases
   const coversTtl = (lease: Lease, ttlSeconds: number): boolean => lease.remainingMs() >= ttlSeconds * 1_000
 
   const grant = (leaseSeconds: number): Promise<Lease> => {
-    const granting = grantLease(leaseSeconds, { keepAlive: false })
+    // A job's result shares these with other keys. They are few, and a full store still rejects the other keys.
+    const granting = grantLease(leaseSeconds, { keepAlive: false, ...CLAIMED })
     leases.set(leaseSeconds, granting)
     granting.catch(() => leases.delete(leaseSeconds))
     return granting

@@ -18,7 +18,7 @@ import type { TransactHost } from '../keys/transact/transact.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
-import { checkTypes, type CallOptions } from '../rpc/index.ts'
+import { checkTypes, CLAIMED, type CallOptions } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
 import { inMilliseconds } from '../durations.ts'
 import { cancelJob, cancelOperation } from './producer/cancel.ts'
@@ -303,7 +303,10 @@ async function setPaused(
   paused: boolean,
   options: CallOptions | undefined,
 ): Promise<void> {
-  await changes('the pause', async () => changeSettings(records, { paused }, options), { ...options })
+  // A paused queue could never drain a full store.
+  await changes('the pause', async () => changeSettings(records, { paused }, { ...options, ...CLAIMED }), {
+    ...options,
+  })
 }
 
 function adminCalls<T, R>(

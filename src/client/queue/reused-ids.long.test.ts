@@ -1,6 +1,6 @@
 /** Jobs that use the id of an earlier one, and jobs at the limits of a store. */
 import assert from 'node:assert/strict'
-import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
+import { exhaustStore, freeStore, SMALL_QUOTA } from '../full-store.testkit.ts'
 import { MAX_KEY_BYTES } from '../../storage/mvcc/index.ts'
 import { codecs, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
@@ -93,15 +93,16 @@ for (const isFreed of [false, true])
       const [queue, rival] = [client.queue('q', codecs.text), other.queue('q', codecs.text)]
       await queue.push('job')
       const job = await queue.take()
-      await client.maintenance.raise({ memberId: 1n, alarm: ALARM_TYPE.nospace })
+      await exhaustStore(client)
       await job.giveBack({ delayMs: 60_000 })
-      if (isFreed) await client.maintenance.disarm()
+      if (isFreed) await freeStore(client)
       await scene.simulation.sleep(55_000)
       assert.equal(await rival.tryTake(), undefined)
       assert.equal((await queue.counts()).delayed, Number(isFreed))
       await scene.simulation.sleep(6_000)
       assert.equal((await rival.tryTake())?.value, 'job')
     },
+    SMALL_QUOTA,
   )
 
 clusterTest('a job whose id leaves no room for a due time is retried and completed', async ({ clients: [client] }) => {

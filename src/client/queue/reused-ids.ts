@@ -11,7 +11,7 @@ import { isGeneratedId } from '../../protocol/wire/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../rpc/index.ts'
+import { CLAIMED, type CallOptions } from '../rpc/index.ts'
 import type { View } from '../watches/view-types.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { dropRetained, dropRetainedBefore, renameDead, RETAINED, supersedeDead } from './state/finished.ts'
@@ -122,7 +122,7 @@ export async function renameDeadJob(
   for (let number = job.modRevision; ; number++) {
     const renamed = `${renamedPrefix(id)}${number}`
     const move = txnOf(client, renameDead(records, job, reason?.bytes, renamed)).else(revisionOf(dead, renamed))
-    const outcome = await client.txn().if(held).do(move.nested()).commit()
+    const outcome = await client.txn().if(held).do(move.nested()).commit(CLAIMED)
     if (!outcome.succeeded) return false
     const [moved] = outcome.results
     const isTaken = !moved.succeeded && moved.results[0] > 0

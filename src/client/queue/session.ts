@@ -12,6 +12,7 @@ import type { DeferredWrites } from '../keys/deferred-writes.ts'
 import type { TransactHost } from '../keys/transact/transact.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
+import { CLAIMED, type CallOptions } from '../rpc/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { holderLeaseOf, type ClientEnvironment, type HolderLease, type HoldOptions } from '../wait-scope.ts'
 import type { Claim } from './claims.ts'
@@ -165,12 +166,13 @@ export async function commitFenced(
   { client }: Session,
   { held }: Pick<Claim, 'held'>,
   operations: readonly Operation<unknown>[],
+  options: CallOptions = CLAIMED,
 ): Promise<boolean> {
   const { succeeded } = await client
     .txn()
     .if(held)
     .do(...operations)
-    .commit()
+    .commit(options)
   return succeeded
 }
 

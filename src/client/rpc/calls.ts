@@ -13,6 +13,7 @@ import { createBalancer, type Balancer, type Probe } from './balancer.ts'
 import { createBudget } from './retry-budget.ts'
 import { createServerConnection, type DialledConnection, type ServerConnection } from './connection.ts'
 import { createReplicaRouting } from './replica-routing.ts'
+import { isClaimed } from './claimed-writes.ts'
 import { createCredentials, type Credentials } from './credentials.ts'
 import { createDirectRouting, type DirectRouting } from './direct-routing.ts'
 import { checkedEndpoint } from './endpoints.ts'
@@ -141,7 +142,16 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     checkTypes(callOptions)
     const trustsClocks = !writes && callOptions?.trustClocks === true
     const deadlineMs = deadlineOf(callOptions)
-    return { path, message, writes, trustsClocks, deadlineMs, graceMs, signal: callOptions?.signal }
+    return {
+      path,
+      message,
+      writes,
+      trustsClocks,
+      isClaimed: isClaimed(callOptions),
+      deadlineMs,
+      graceMs,
+      signal: callOptions?.signal,
+    }
   }
   const connectionTo = (endpoint: Address, isPinned = false): BorrowedConnection => {
     const address = checkedEndpoint(endpoint)

@@ -29,6 +29,7 @@ import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { runAttempts, CANCELLED_MESSAGE, endOf } from './attempts.ts'
 import { cancelled, type Signals } from './cancellation.ts'
+import { withClaimed } from './claimed-writes.ts'
 import { createWriteTracker } from './write-tracker.ts'
 import type { InvokerDependencies, CallRequest, AttemptResult } from './retry-types.ts'
 import type { ServerConnection } from './connection.ts'
@@ -87,7 +88,11 @@ export function createInvoker(world: World, dependencies: InvokerDependencies): 
         if (request.signal?.aborted === true) throw cancelled('the call', request.signal)
         const own = request.isOpen === true ? credentials.open : credentials.metadata
         const metadata = request.as ?? own ?? (await fetched(request))
-        const writeTracker = createWriteTracker(sessions, metadata, mayResend)
+        const writeTracker = createWriteTracker(
+          sessions,
+          request.isClaimed === true ? withClaimed(metadata) : metadata,
+          mayResend,
+        )
         try {
           return await runAttempts(world, dependencies, { request, writeTracker, metadata, isClosed: () => isClosed })
         } catch (error) {

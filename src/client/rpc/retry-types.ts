@@ -16,6 +16,8 @@ export type CallRequest = {
   readonly writes: boolean
   /** True for a leader lease read (`trustClocks`), which is sent to the leader first. */
   readonly trustsClocks?: boolean
+  /** See `claimed-writes.ts`. */
+  readonly isClaimed?: boolean
   readonly deadlineMs: number
   /** See `Rpc`. */
   readonly graceMs?: number

@@ -33,8 +33,12 @@ export function addGrant(
 ): void {
   const success = grantOps({ bucket, user, grant }, clock)
   store.commit({ compare: [bucketExists(bucket)], success, failure: [] }, { untilMs }, (result) => {
-    if (!result.ok) done(result)
-    else done(result.value.succeeded ? ok() : NO_BUCKET)
+    if (result.ok) return done(result.value.succeeded ? ok() : NO_BUCKET)
+    if (result.error.full === undefined) return done(result)
+    // An application repeats its grants at each start, also on a full store.
+    return readGrants(store, bucket, untilMs, (grants) =>
+      done(grants.ok && grants.value.get(user) === grant ? ok() : result),
+    )
   })
 }
 

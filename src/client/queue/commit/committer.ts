@@ -99,7 +99,7 @@ export class ClaimWriter {
     this.#unsentProgress = undefined
     await this.unpack()
     try {
-      return await commitFenced(this.#session, this.#claim, [put])
+      return await commitFenced(this.#session, this.#claim, [put], {})
     } catch (error) {
       if (!isStoreFull(error)) throw error
       // Rejecting would fail the jobs whose completion frees the store.

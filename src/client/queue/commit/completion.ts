@@ -12,6 +12,7 @@ import {
 import { FLUSHING } from '../../keys/deferred-writes.ts'
 import type { Operation, Transaction } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
+import { CLAIMED } from '../../rpc/index.ts'
 import { isTransient } from '../../wait-scope.ts'
 import type { Claim } from '../claims.ts'
 import { doneRecordOf } from '../completed-jobs.ts'
@@ -34,6 +35,8 @@ import { withSuccessor } from './successor.ts'
 
 /** A nested transaction may have only as many operations as its parent has left. */
 export const OPERATIONS_PER_NESTED_TXN = 16
+
+const FINISHING = { ...FLUSHING, ...CLAIMED }
 
 type KeptRecord = { readonly section: 'results' | 'done'; readonly value: Uint8Array; readonly ttlSeconds: number }
 
@@ -103,11 +106,14 @@ async function commitGuarded(
   const guarded = (): Transaction => client.txn().if(...completionGuards(records, jobs))
   const completion = guarded().do(...operations)
   const condition = jobs.find((job) => job.condition !== undefined)?.condition
-  if (condition === undefined) return completion.commit(FLUSHING)
+  // A retained job would keep a full store from draining.
+  const isRetaining = jobs.some(({ kept }) => kept.some(({ section }) => section === 'done'))
+  const options = isRetaining ? FLUSHING : FINISHING
+  if (condition === undefined) return completion.commit(options)
   invariant(jobs.length === 1, 'conditional-completion-is-alone')
   // The second branch tells a conflict from a lost claim.
   const conditional = completion.if(...condition.compares).else(guarded().nested())
-  const outcome = await conditional.commit({ ...condition.limits, ...FLUSHING })
+  const outcome = await conditional.commit({ ...condition.limits, ...options })
   if (outcome.succeeded) condition.onCommitted(outcome.revision)
   else if (outcome.results[0].succeeded) refuse('contended', 'what the job’s transaction has read has changed')
   return outcome

@@ -1,5 +1,6 @@
 /** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
 import { isStoreFull } from '../../../platform/base/index.ts'
+import { CLAIMED, type CallOptions } from '../../rpc/index.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { describeThrown } from '../job-failure.ts'
 import { delayedUntil, failed, freeStallsOf, type JobMetadata } from '../job-metadata.ts'
@@ -30,9 +31,11 @@ export async function writeFailure(
   const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
   const withError = { ...known, ...pushTimeField(claim), ...failures, error, failedMs, trace }
+  // A job that has failed for lack of space stays active until there is room, or it would only use up its attempts.
+  const options = isStoreFull(ending.error) ? {} : CLAIMED
   if (tries >= known.attempts || ending.isFinal === true) {
     const move = deadLetter(records, claim, { ...withError, tries }, world.clock.wallMs())
-    if (!(await commitDeath(session, claim, move))) throw lost(id)
+    if (!(await commitDeath(session, claim, move, options))) throw lost(id)
     return true
   }
 
@@ -41,14 +44,14 @@ export async function writeFailure(
   const withoutDelay = async (rejection: unknown): Promise<boolean> => {
     if (isKeyTooLong(rejection)) return commitFenced(session, claim, releaseClaim(records, id, { ...again, atMs: 0 }))
     // In a full store the claim stands in for the backoff. Deleting it retries the job, if the claim has counted the
-    // attempt. A job that failed for lack of space would only use up its attempts.
+    // attempt.
     const isCounted = claim.about !== undefined && known.maxStalls === undefined
     const mayRetry = isCounted && atMs <= world.clock.wallMs() && !isStoreFull(ending.error)
     if (!isStoreFull(rejection) || !mayRetry) throw rejection
     return commitFenced(session, claim, releaseClaim(records, id))
   }
   const retry = retryAt(records, claim, again, atMs, world.clock.wallMs())
-  if (!(await commitFenced(session, claim, retry).catch(withoutDelay))) throw lost(id)
+  if (!(await commitFenced(session, claim, retry, options).catch(withoutDelay))) throw lost(id)
   return false
 }
 
@@ -65,6 +68,7 @@ async function commitDeath(
   session: Session,
   claim: Claim,
   { guards, writes: written }: JobTransition,
+  options: CallOptions,
 ): Promise<boolean> {
   const { client, records } = session
   const { key: id } = claim.job
@@ -75,7 +79,7 @@ async function commitDeath(
         .if(claim.held, ...guards)
         .do(...written, ...removals)
         .else(records.dead.op.get(id))
-        .commit(),
+        .commit(options),
     )
     if (outcome.succeeded) return true
     const [earlier] = outcome.results

@@ -4,6 +4,7 @@ import { merged } from '../../keys/coalescing.ts'
 import { mayCoalesce, type Proposal } from '../../keys/transact/store.ts'
 import type { Outcome, Transaction } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { CLAIMED } from '../../rpc/index.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { progressed, withAttempts, type JobMetadata } from '../job-metadata.ts'
@@ -224,8 +225,8 @@ export class Journal {
     isCoalesced: boolean,
   ): Promise<Outcome<Done, Else>> {
     return this.retrying(async () => {
-      if (!isCoalesced) return txn.commit()
-      const { result, revision } = await merged(this.#attempt.session.client).write(txn.nested())
+      if (!isCoalesced) return txn.commit(CLAIMED)
+      const { result, revision } = await merged(this.#attempt.session.client).writeClaimed(txn.nested())
       return { ...result, revision }
     })
   }

@@ -2,7 +2,7 @@
 import { merged } from '../../keys/coalescing.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
-import type { CallOptions } from '../../rpc/index.ts'
+import { CLAIMED, type CallOptions } from '../../rpc/index.ts'
 import { observe } from '../inspection/observe-job.ts'
 import { recordsOf } from '../key-layout.ts'
 import { commitPlanned, planMove, readFirst, type Plan } from '../producer/read-first.ts'
@@ -25,7 +25,7 @@ export function wakeOperation(host: WakeHost, id: string): Operation<boolean> {
 export async function wakeJob(host: CommittingHost, id: string, lingering?: Lingering): Promise<void> {
   const plan = async (): Promise<Plan<boolean>> =>
     planMove({ type: 'wake', records: host.records, id }, await readWake(host, id, undefined, lingering))
-  await commitPlanned(host, id, plan, undefined)
+  await commitPlanned(host, id, plan, CLAIMED)
 }
 
 /** Call it after a child of `host`'s queue has ended. Each looks after its own commit, so the last sees no sibling. */

@@ -1,11 +1,9 @@
-/** Tests that a queue drains in a store that accepts no more data. */
+/** Tests that a queue drains in a store that accepts no more data, not even for claimed jobs. */
 import assert from 'node:assert/strict'
-import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
+import { exhaustStore, freeStore, SMALL_QUOTA } from '../../full-store.testkit.ts'
 import type { Job } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { numbers, queueOf, workOff } from '../workers.testkit.ts'
-
-const FULL = { memberId: 1n, alarm: ALARM_TYPE.nospace }
 
 for (const batched of [false, true])
   clusterTest(
@@ -14,7 +12,7 @@ for (const batched of [false, true])
       const queue = queueOf(clients[0])
       await queue.configure({ batched, concurrency: 2, keepDone: '1h', defaults: { attempts: 1, timeLimitMs: 500 } })
       await queue.pushMany(['throws', 'delays', 'times out', 'throws', 'delays', ...numbers(20)])
-      await clients[0].maintenance.raise(FULL)
+      await exhaustStore(clients[0])
       let [running, peak] = [0, 0]
       const handle = async (job: Job<string>): Promise<unknown> => {
         if (job.value === 'throws') throw new Error('no')
@@ -30,19 +28,24 @@ for (const batched of [false, true])
       await simulation.sleep(10_000)
       assert.deepEqual(await queue.counts(), { waiting: 0, active: 5, delayed: 0, dead: 0 })
       assert.ok(peak <= 2, `${peak} jobs ran at once`)
-      await clients[0].maintenance.disarm()
+      await freeStore(clients[0])
       await simulation.sleep(10_000)
       assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 2, dead: 3 })
       for (const worker of workers) await worker.stop()
     },
+    SMALL_QUOTA,
   )
 
-clusterTest('an ordered group continues after a retry that cannot be recorded', async (scene) => {
-  const [ann] = scene.clients
-  await queueOf(ann).configure({ groups: { concurrency: 1 } })
-  await queueOf(ann).pushMany(['flaky', 'next'], { group: 'g', keepResult: '1h' })
-  await ann.maintenance.raise(FULL)
-  const runs: string[] = []
-  await workOff(scene, async ({ value, attempt }) => assert.ok(runs.push(`${value} ${attempt}`) > 1))
-  assert.deepEqual(runs, ['flaky 1', 'flaky 2', 'next 1'])
-})
+clusterTest(
+  'an ordered group continues after a retry that cannot be recorded',
+  async (scene) => {
+    const [ann] = scene.clients
+    await queueOf(ann).configure({ groups: { concurrency: 1 } })
+    await queueOf(ann).pushMany(['flaky', 'next'], { group: 'g', keepResult: '1h' })
+    await exhaustStore(ann)
+    const runs: string[] = []
+    await workOff(scene, async ({ value, attempt }) => assert.ok(runs.push(`${value} ${attempt}`) > 1))
+    assert.deepEqual(runs, ['flaky 1', 'flaky 2', 'next 1'])
+  },
+  SMALL_QUOTA,
+)

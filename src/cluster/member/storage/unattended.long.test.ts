@@ -42,7 +42,7 @@ for (const [name, space, server] of [
       await fill(it, client)
       await client.deleteRange({ key: 'rows/10', rangeEnd: 'rows/12' })
       await it.simulation.sleep(MINUTE_MS)
-      await assert.rejects(client.put('a', ''), { code: 'quota-exceeded' })
+      await assert.rejects(client.put('b', ''), { code: 'quota-exceeded' })
       await client.deleteRange({ prefix: 'rows/' })
       await it.simulation.sleep(MINUTE_MS)
       await client.put('a', VALUE)

@@ -1,0 +1,180 @@
+/** What a full store still accepts, through the calls of an application. */
+import assert from 'node:assert/strict'
+import { backendTest, flowOf, named, start } from '../../../client/bullmq/backend.testkit.ts'
+import { exhaustStore, fillStore, SMALL_QUOTA } from '../../../client/full-store.testkit.ts'
+import type { Client } from '../../../client/index.ts'
+import { clusterTest, type Scene } from '../../../client/simulated.testkit.ts'
+import { codeOf } from '../../../platform/base/error-code.testkit.ts'
+import { isStoreFull } from '../../../platform/base/index.ts'
+
+const MIB = 2 ** 20
+
+/** Leaves so many MiB of a disk of 256, whose reserve is 8. Ordinary writes need 12, and an eighth of the database. */
+async function leaveOnDisk({ cluster, simulation }: Scene, freeMib: number): Promise<void> {
+  for (const { process } of cluster.servers) {
+    const { disk } = process
+    disk.capacityBytes = 256 * MIB
+    disk.countStoreAs(() => 0)
+    const reserveBytes = disk.files().find(({ path }) => path.endsWith('/reserve'))?.size ?? 0
+    const otherBytes = (256 - freeMib) * MIB - disk.usedBytes + reserveBytes
+    disk.countStoreAs(() => otherBytes)
+  }
+  await simulation.sleep(20_000)
+}
+
+type Fullness = { readonly name: string; readonly servers: object; readonly fill: (scene: Scene) => Promise<void> }
+
+const FULL: readonly Fullness[] = [
+  { name: 'quota', servers: SMALL_QUOTA, fill: async ({ clients }) => fillStore(clients[0]) },
+  { name: 'disk', servers: {}, fill: async (scene) => leaveOnDisk(scene, 11.5) },
+]
+const EXHAUSTED: readonly Fullness[] = [
+  { name: 'quota', servers: SMALL_QUOTA, fill: async ({ clients }) => exhaustStore(clients[0]) },
+  { name: 'disk', servers: {}, fill: async (scene) => leaveOnDisk(scene, 7) },
+]
+
+async function fillObjectQuota(client: Client): Promise<void> {
+  for (let i = 0; (await codeOf(client.bucket('documents').put(`${i}`, new Uint8Array(1_000)))) === 'ok'; i++);
+  for (let i = 0; (await codeOf(client.buckets.create(`bucket-${i}`))) === 'ok'; i++);
+}
+
+const START_UP: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
+  bucket: async (client) => client.buckets.create('documents'),
+  'public prefix': async (client) => client.buckets.makePublic('documents', { prefix: 'avatars/' }),
+  'private prefix': async (client) => client.buckets.makePrivate('documents', { prefix: 'secrets/' }),
+  versioning: async (client) => client.buckets.keepVersions('documents', { days: 7 }),
+  user: async (client) => client.users.add('ann', undefined, { ifNotExists: true }),
+  role: async (client) => client.users.roles.add('clerks', { ifNotExists: true }),
+  permission: async (client) => client.users.roles.allow('clerks', 'read', { prefix: 'tickets/' }),
+  grant: async (client) => client.users.grant('ann', 'clerks'),
+  'bucket permission': async (client) => client.buckets.allow('documents', 'ann', 'read'),
+  space: async (client) => client.spaces.create('orders', { ifNotExists: true }),
+  'sharded space': async (client) => client.spaces.createSharded('events', { ifNotExists: true }),
+  index: async (client) => client.with<{ status: string }>({ prefix: 'tickets/' }).index(['status']).build(),
+  settings: async (client) => client.queue('mails').configure({ concurrency: 2, keepDone: '1h', keepDead: '1d' }),
+  batching: async (client) => client.queue('imports').configure({ batched: true }),
+  resume: async (client) => client.queue('mails').resume(),
+  schedule: async (client) => client.queue('reports').schedules.set('nightly', '0 3 * * *', 'all'),
+  'job with an id': async (client) => client.queue('migrations').push('seed', { id: 'seed' }),
+  'jobs with ids': async (client) =>
+    client.queue<string>('migrations').pushMany(['a', 'b'], { each: (id) => ({ id }) }),
+  'conditional put': async (client) => {
+    const settings = client.with({ prefix: 'settings/' })
+    return client.txn().if(settings.when('theme').missing()).do(settings.op.put('theme', 'dark')).commit()
+  },
+  update: async (client) =>
+    client.with({ prefix: 'settings/' }).update('theme', (theme) => (theme ? undefined : 'dark')),
+}
+
+for (const { name, servers, fill } of EXHAUSTED)
+  clusterTest(
+    `calls that change nothing succeed at a full ${name}`,
+    async (scene) => {
+      const [first, restarted] = scene.clients
+      for (const call of Object.values(START_UP)) await call(first)
+      if (name === 'quota') await fillObjectQuota(first)
+      await fill(scene)
+      await assert.rejects(restarted.put('new', ''), isStoreFull)
+      const failed: string[] = []
+      for (const [what, call] of Object.entries(START_UP))
+        await call(restarted).catch((error: Error) => failed.push(`${what}: ${error.message}`))
+      assert.deepEqual(failed, [])
+      await assert.rejects(restarted.buckets.create('new'.padEnd(63, 'w')), {
+        code: name === 'disk' ? 'disk-full' : 'quota-exceeded',
+      })
+    },
+    servers,
+  )
+
+for (const { name, servers, fill } of FULL) {
+  clusterTest(
+    `at a full ${name}, a write is admitted by its net effect`,
+    async (scene) => {
+      const [client] = scene.clients
+      const rows = client.with<string>({ prefix: 'rows/' })
+      for (const key of ['a', 'b', 'c/1', 'c/2']) await rows.put(key, 'x'.repeat(1_000))
+      await fill(scene)
+      await rows.put('a', 'shorter')
+      await client
+        .txn()
+        .do(rows.op.deleteRange({ prefix: 'c/' }), rows.op.put('log', 'x'.repeat(1_000)))
+        .commit()
+      await assert.rejects(rows.put('b', 'y'.repeat(1_000)), isStoreFull)
+      const grows = client.txn().if(rows.when('b').missing()).do(rows.op.delete('b')).else(rows.op.put('d', ''))
+      await assert.rejects(grows.commit(), isStoreFull)
+    },
+    servers,
+  )
+
+  clusterTest(
+    `at a full ${name}, claimed jobs finish with steps, children, results, follow-ups and failures`,
+    async (scene) => {
+      const [producer, client] = scene.clients
+      const [orders, pages] = [client.queue<string>('orders'), client.queue<number>('pages')]
+      const receipts = client.with({ prefix: 'receipts/' })
+      const options = { keepResult: '1h', attempts: 2, backoffMs: 1_000 } as const
+      for (const id of ['steps', 'map', 'flaky', 'doomed', 'continues', 'returns', 'cannot write'])
+        await producer.queue('orders').push(id, { ...options, id })
+      await producer.queue('orders').pause()
+      await fill(scene)
+      await orders.resume()
+      const workers = [
+        pages.work(async ({ value }) => value * 2),
+        orders.work(
+          async (job) => {
+            if (job.value === 'map') return (await job.map('scan', pages, [1, 2])).map(({ result }) => result)
+            if (job.value === 'continues') return job.continue('continued')
+            if (job.value === 'returns') return [receipts.op.put('paid', true, { ttlSeconds: 60 }), pages.op.push(3)]
+            if (job.value === 'cannot write') return receipts.put('direct', true)
+            if (job.value === 'doomed' || (job.value === 'flaky' && job.attempt === 1)) throw new Error('no')
+            if (job.value !== 'steps') return job.value
+            const charged = await job.step('charge', () => 5)
+            await job.sleep('cool off', '10s')
+            return job.step('ship', () => charged + 1)
+          },
+          { onError: () => undefined },
+        ),
+      ]
+      await scene.simulation.sleep(20_000)
+      const results = await Promise.all(
+        ['steps', 'map', 'flaky', 'continues'].map(async (id) => orders.result(id, { timeoutMs: 1_000 })),
+      )
+      assert.deepEqual(results, [6, [2, 4], 'flaky', 'continued'])
+      assert.equal((await receipts.get('paid'))?.value, true)
+      assert.deepEqual(await orders.counts(), { waiting: 0, active: 1, delayed: 0, dead: 1 })
+      assert.equal((await orders.get('cannot write'))?.state, 'active')
+      await assert.rejects(receipts.put('new', ''), isStoreFull)
+      for (const worker of workers) await worker.stop()
+    },
+    servers,
+  )
+
+  backendTest(
+    `at a full ${name}, BullMQ starts, retries and fails jobs, and completes a flow`,
+    async (scene) => {
+      const on = scene.machine()
+      const producer = on.open()
+      const upsert = async (): Promise<unknown> =>
+        on
+          .open({}, 'ticks')
+          .addJobScheduler('hourly', Date.UTC(2100, 0), '{}', {}, { name: 'tick', every: 3_600_000 }, {})
+      await upsert()
+      await producer.addFlow(flowOf(on, 'parent', ['child']))
+      await producer.addJob(on.job({ attempts: 2 }), 'doomed')
+      await fill(scene)
+      await upsert()
+      const worker = scene.machine().open({ limiter: { max: 10, duration: 60_000 } })
+      assert.equal(await start(worker), 'child')
+      await worker.updateData(named('child'), { step: 2 })
+      await worker.moveToCompleted(named('child'), 7, false, 'token', false)
+      assert.deepEqual(await on.open({}, 'wholes').getProcessedChildrenValues('parent'), { 'bull:q:child': '7' })
+      assert.equal(await start(worker), 'doomed')
+      await worker.retryJob('doomed', false, 'token')
+      assert.equal(await start(worker), 'doomed')
+      await worker.moveToFailed(named('doomed'), 'broken', false, 'token', false)
+      assert.deepEqual(await worker.getCounts(['active', 'completed', 'failed']), [0, 0, 1])
+      await assert.rejects(producer.addJob(on.job(), 'new'), isStoreFull)
+    },
+    servers,
+  )
+}
