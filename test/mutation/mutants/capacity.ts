@@ -66,7 +66,11 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     name: 'full-disk-looks-like-full-quota',
     bug: 'a backup or an upload on a full disk tells the operator to raise the quota',
     edits: [
-      { file: 'src/platform/base/error-phrases.ts', text: "? 'disk-full' :", replacement: "? 'quota-exceeded' :" },
+      {
+        file: 'src/platform/base/store-full.ts',
+        text: 'failure(CODE_OF_FULL[full],',
+        replacement: "failure('quota-exceeded',",
+      },
     ],
     test: { file: OBJECT_TESTS, name: 'a full disk is not reported as a full quota' },
   },

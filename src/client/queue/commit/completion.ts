@@ -36,7 +36,7 @@ import { withSuccessor } from './successor.ts'
 /** A nested transaction may have only as many operations as its parent has left. */
 export const OPERATIONS_PER_NESTED_TXN = 16
 
-const FINISHING = { ...FLUSHING, ...CLAIMED }
+const FINISHING = { ...FLUSHING, ...CLAIMED } as const
 
 type KeptRecord = { readonly section: 'results' | 'done'; readonly value: Uint8Array; readonly ttlSeconds: number }
 

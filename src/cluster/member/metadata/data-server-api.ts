@@ -64,7 +64,8 @@ function createDataServerApi(member: MemberState, metadata: Metadata): SpaceApi 
     onLeaderless: (lost) => leaderless.on(lost),
     ...createMemberRequests(member, metadata),
     ...createServerMaintenance(member),
-    problem: (condition) => readiness.problem(condition),
+    problem: (condition) =>
+      (condition === 'vote' ? undefined : member.storageGuard.whyApplyingIsStuck()) ?? readiness.problem(condition),
     status,
     tasks: member.tasks.status,
     term: () => metadata.status().term,

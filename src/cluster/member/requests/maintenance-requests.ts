@@ -110,8 +110,10 @@ export function createMaintenanceRequests(
     alarms: () => replica.alarms(),
     whenOldVersionsRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
     hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
-    problem: (condition) =>
-      readiness.problem(condition) ?? (condition === 'vote' ? undefined : member.discovery.problem()),
+    problem(condition) {
+      if (condition === 'vote') return readiness.problem(condition)
+      return member.storageGuard.whyApplyingIsStuck() ?? readiness.problem(condition) ?? member.discovery.problem()
+    },
     refusalOfClients: () => replica.refusalOfClients(),
     catchUp: (deadlineMs, done) =>
       replica.linearizable(Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs), done),

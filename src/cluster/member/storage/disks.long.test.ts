@@ -178,6 +178,27 @@ clusterTest(
 )
 
 clusterTest(
+  'a server that cannot apply writes fails its first readiness probe, and recovers',
+  { servers: 1, server: { engine: 'memory', tuning: { ...SMALL.tuning, maxOverlayBytes: 65_536 } } },
+  async (it) => {
+    const server = await it.leader()
+    const { world } = it.simulation.process('platform')
+    const probe = async (): Promise<number | undefined> =>
+      new Promise((resolve) => httpGet(world, server.address, '/readyz', (reply) => resolve(reply?.status)))
+    assert.equal(await it.put(server, 'first', 'x'), 'ok')
+    assert.equal(await probe(), 200)
+    server.process.disk.fault = (operation, path) =>
+      operation === 'replace' && path.includes('/engine/') ? 'disk-full' : undefined
+    assert.equal(await it.put(server, 'large', 'z'.repeat(100_000)), 'ok')
+    await it.simulation.sleep(11_000)
+    assert.equal(await probe(), 503)
+    server.process.disk.fault = undefined
+    await it.until('it applies again', () => it.count('engine-pressure', { under: false }) > 0)
+    assert.equal(await probe(), 200)
+  },
+)
+
+clusterTest(
   'a slow checkpoint delays writes, and is not taken for a full disk',
   { servers: 1, server: { tuning: { ...SMALL.tuning, maxOverlayBytes: 65_536 } } },
   async (it) => {

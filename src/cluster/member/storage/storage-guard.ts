@@ -29,6 +29,8 @@ const POLL_MS = 5_000
 const MIN_FLUSHED_BYTES = 1_048_576
 /** The measurement of the free disk is exact again once it has been sampled this long after the last write. */
 const SETTLE_MS = 1_200
+/** A checkpoint that takes this long means a hung disk, not load. */
+const STUCK_MS = 10_000
 /** A rejected write shortens the history for this long. */
 const REJECTING_MS = 2 * POLL_MS
 /** A warning can come again after the available space has been this many times its threshold. */
@@ -57,6 +59,8 @@ export class StorageGuard {
   #inFlightBytes = 0
   #ordinaryInFlight = 0
   #lastWriteMs = Number.NEGATIVE_INFINITY
+  /** Since when the engine has kept every replica from applying entries. */
+  #pressureSinceMs: number | undefined
   /** The last rejected write, until such a write fits. */
   #rejected: { readonly costBytes: number; readonly atMs: number; readonly supersededBytes: number } | undefined
 
@@ -98,7 +102,11 @@ export class StorageGuard {
     })
     tasks.begin({ name: 'check-storage', everyMs: POLL_MS, step: (ended) => this.#poll(ended) })
     const check = (): void => this.#checkDisk()
-    this.#stopListening = storage.listen({ onLogFull: check, onEnginePressure: check, onEngineDurable: check })
+    const onEnginePressure = (isUnderPressure: boolean): void => {
+      this.#pressureSinceMs = isUnderPressure ? world.clock.monotonicMs() : undefined
+      check()
+    }
+    this.#stopListening = storage.listen({ onLogFull: check, onEnginePressure, onEngineDurable: check })
   }
 
   /** Guards a space until the returned function is called. */
@@ -149,6 +157,14 @@ export class StorageGuard {
       }
       done(result)
     }
+  }
+
+  /** Why no replica of this server can apply entries, and so answer a read after a write. Undefined if they can. */
+  whyApplyingIsStuck(): string | undefined {
+    if (this.#pressureSinceMs === undefined) return undefined
+    if (this.#storage.engine.isDiskFull()) return 'cannot apply writes: the disk is full'
+    const isHung = this.#world.clock.monotonicMs() - this.#pressureSinceMs >= STUCK_MS
+    return isHung ? 'cannot apply writes: a checkpoint of the database does not finish' : undefined
   }
 
   isFilling(): boolean {
