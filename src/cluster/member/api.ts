@@ -2,17 +2,10 @@
 import { EMPTY, err, failure, latin1, LEVELS, type ClusterId, type Failure } from '../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import {
-  bytesOf,
-  holdsOldVersions,
-  isMisplacedWrite,
-  oldestPin,
-  versionsFrom,
-} from '../../replication/replica/index.ts'
-import { COMPACTION_REQUEST } from '../../protocol/etcd/index.ts'
+import { holdsOldVersions, isMisplacedWrite, oldestPin, versionsFrom } from '../../replication/replica/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
-import { startCompactor, type AutoCompaction, type CompactorHost } from './storage/compactor.ts'
-import { createQuotaCompactor, type QuotaCompactor } from './storage/quota-compactor.ts'
+import { Compactor } from './storage/compactor.ts'
+import { compactorHostOf, keepsAll } from './storage/compactor-host.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
 import { createJwtTokens } from './users/jwt.ts'
 import { startIndexBuilder } from './requests/index-builder.ts'
@@ -37,8 +30,6 @@ import type { Requests } from './requests.ts'
 import { createSessionCheck } from './requests/session-check.ts'
 import { Traffic } from './requests/traffic.ts'
 import type { ServedSpace } from './served-space.ts'
-import { startGarbageCompactor } from './storage/shard-garbage.ts'
-import { SnapshotCompactor } from './storage/snapshot-compactor.ts'
 import { type SpaceSize, trackSpaceSize } from './storage/space-size.ts'
 import { startSweeper } from './storage/sweeper.ts'
 import { countStored, withoutInterval } from './storage/stored-bytes.ts'
@@ -69,13 +60,18 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const unpacker = startJobUnpacker(member, replica)
   const stored = trackStoredBytes(member, copy)
   const ownSize = (): SpaceSize | undefined => (home.spaces().length === 0 ? undefined : stored)
-  const stopSweeping = startSweeper(member, copy.space, replica, () => isShortOfRoom(member, copy, ownSize()))
-  const autoCompaction = startAutoCompaction(member, copy, ownSize)
-  const ownQuota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
-  const quota = withStorageGuard(member, copy, ownQuota, ownSize, autoCompaction)
+  // With several spaces, each space's leader measures its size and broadcasts it.
+  const usedBytes = (): number => (ownSize() === undefined ? usedBytesOf(member) : (copy.sizeBytes() ?? 0))
+  const compactorHost = compactorHostOf(member, copy, usedBytes)
+  const compactor = new Compactor(world, compactorHost)
+  const forQuota = compactorHost.rules.limits && compactor
+  const ownQuota = openQuota(member, copy, { stored, own: ownSize }, forQuota)
+  const quota = withStorageGuard(member, copy, ownQuota, { ownSize, usedBytes }, { compactor, forQuota })
+  const isShortOfRoom = (): boolean => usedBytes() >= quota.limitBytes / 2 || member.storageGuard.isFilling()
+  const stopSweeping = startSweeper(member, copy.space, replica, isShortOfRoom)
   let isClosed = false
   const admission = createAdmissionHost(member, copy, { quota, keys, users, isOpen: () => !isClosed })
-  const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
+  const forecastHost = createForecastHost(member, copy, ownSize, forQuota)
   const builder = startIndexBuilder(member, replica, (done) => checkRoomForIndex(member, copy, ownSize(), done))
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
@@ -125,7 +121,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     close() {
       isClosed = true
       member.traffic.groups.delete(replica.group)
-      autoCompaction.stop()
+      compactor.close()
       quota.close()
       stored.close()
       keys.close()
@@ -204,12 +200,6 @@ const uncountedBytesOf = ({ engine }: MemberState['settings']): number => (engin
 const usedBytesOf = ({ settings, storage }: Pick<MemberState, 'settings' | 'storage'>): number =>
   Math.max(0, storage.sizes().inUseBytes - uncountedBytesOf(settings))
 
-/** Whether the quota or the disk is full enough to cost history. */
-function isShortOfRoom(member: MemberState, { name, sizeBytes }: ServedSpace, ownSize: SpaceSize | undefined): boolean {
-  const usedBytes = ownSize === undefined ? usedBytesOf(member) : (sizeBytes() ?? 0)
-  return usedBytes >= quotaOf(quotaOptionOf(member.options, name)) / 2 || member.storageGuard.isFilling()
-}
-
 /** A build fails before it fills the quota, which would stop the application's writes. */
 const INDEX_QUOTA_FRACTION = 0.9
 const INDEX_STEP_BYTES = 65_536
@@ -234,7 +224,7 @@ function createForecastHost(
   member: MemberState,
   { name, space, replica }: ServedSpace,
   ownSize: () => SpaceSize | undefined,
-  compactor: QuotaCompactor | undefined,
+  compactor: Compactor | undefined,
 ): QuotaForecastHost {
   return {
     space,
@@ -305,35 +295,24 @@ function withStorageGuard(
   member: MemberState,
   served: ServedSpace,
   quota: Quota,
-  ownSize: () => SpaceSize | undefined,
-  { history: compactor, compact }: RunningCompaction,
+  { ownSize, usedBytes }: { readonly ownSize: () => SpaceSize | undefined; readonly usedBytes: () => number },
+  { compactor, forQuota }: { readonly compactor: Compactor; readonly forQuota: Compactor | undefined },
 ): Quota {
-  const { storageGuard } = member
-  const { name, space, replica, sizeBytes } = served
   const { limitBytes } = quota
   const monitor = new QuotaMonitor(member, served, {
     limitBytes,
-    compactor,
-    usedBytes: () => (ownSize() === undefined ? usedBytesOf(member) : (sizeBytes() ?? 0)),
+    compactor: forQuota,
+    usedBytes,
     measure(withinBytes, done) {
       const own = ownSize()
       return own === undefined ? done(usedBytesOf(member)) : own.measure(withinBytes, 0, done)
     },
   })
-  const compactable = compactor && { name, space, replica, compact }
-  const snapshotCompactor = new SnapshotCompactor(member, {
-    name,
-    engine: member.storage.engine,
-    replica,
-    compactable,
-    serverNameOf: (id) => member.directory.nameOf(served.serverOf(id) ?? id),
-    onCompacted: (revision) => storageGuard.onCompacted(name, revision),
-  })
-  const stopGuarding = storageGuard.add({
-    compactable: () => (statusOf(member, served).isLearner || replica.lacksRoomForSnapshot() ? undefined : compactable),
+  const stopGuarding = member.storageGuard.add({
+    compactor,
     check() {
       monitor.check()
-      snapshotCompactor.check()
+      compactor.checkSnapshots()
     },
   })
   return {
@@ -347,7 +326,6 @@ function withStorageGuard(
     },
     close() {
       stopGuarding()
-      snapshotCompactor.close()
       quota.close()
     },
   }
@@ -357,12 +335,12 @@ function openQuota(
   { world, options, settings, storage, self }: MemberState,
   { name, replica, hasFullPartitionKey }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullPartitionKey'>,
   { stored, own: ownSize }: { readonly stored: SpaceSize; readonly own: () => SpaceSize | undefined },
-  compactor: QuotaCompactor | undefined,
+  compactor: Compactor | undefined,
 ): Quota {
   const sizeBytes = (): number => Math.max(0, storage.engine.sizeBytes() - uncountedBytesOf(settings))
   const history = compactor && {
     clock: world.clock,
-    ...compactor,
+    compactIfDue: () => compactor.compactIfDue(),
     // A replaced value counts twice until the next checkpoint. Under a pin, that is the only room that can be made.
     makeRoom: (isFull?: boolean) =>
       compactor.makeRoom(isFull) ||
@@ -410,84 +388,6 @@ const shardFull = (name: string, sizes: string): Failure =>
   failure('part-full', `the shard ${name} grows faster than it can be split: ${sizes}`)
 const partitionKeyFull = (name: string, sizes: string): Failure =>
   failure('folder-full', `one partition key holds nearly all of the shard ${name}: ${sizes}`)
-
-/**
- * Puts and deletes kept in the history of the object metadata space, which has the content of deleted small objects. The
- * first list page after a restart reads every tombstone under its prefix, which takes about 200 ms with this many.
- */
-const MAX_OBJECT_METADATA_CHANGES = 50_000
-/** Only requests in progress read old revisions of object metadata. */
-const MIN_OBJECT_METADATA_RETENTION_MS = 60_000
-
-type RunningCompaction = Pick<CompactorHost, 'compact'> & {
-  readonly history: QuotaCompactor | undefined
-  readonly stop: () => void
-}
-
-/** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
-function startAutoCompaction(
-  { world, options, settings, storage, levels }: MemberState,
-  { name, replica, sizeBytes, hasFullPartitionKey }: ServedSpace,
-  ownSize: () => SpaceSize | undefined,
-): RunningCompaction {
-  const isShard = hasFullPartitionKey !== undefined
-  const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
-  const host: CompactorHost = {
-    uptime: replica.uptime,
-    leads: () => replica.status().role === 'leader',
-    revision: () => replica.store.revision,
-    compactedRevision: () => replica.store.compactedRevision,
-    pinned: () => oldestPin(replica.store)?.revision,
-    arePinsEnforced,
-    compact(revision, done) {
-      const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
-      const bytes = COMPACTION_REQUEST.encode({ revision, physical: false })
-      const overridesPin = isShard && revision > (oldestPin(replica.store)?.revision ?? revision)
-      const kind = arePinsEnforced() && !overridesPin ? 'autoCompact' : 'compact'
-      replica.propose({ kind, bytes, session: undefined, deadlineMs }, (result) =>
-        done(result.ok || result.error.code === 'compacted' ? undefined : result.error),
-      )
-    },
-  }
-  const { autoCompaction } = options
-  if (autoCompaction !== undefined && name !== OBJECT_METADATA_SPACE)
-    return {
-      history: undefined,
-      compact: host.compact,
-      stop: keepsAll(autoCompaction) ? () => undefined : startCompactor(world, autoCompaction, host),
-    }
-  const history = createQuotaCompactor(world, {
-    ...host,
-    ...(name === OBJECT_METADATA_SPACE && { maxChanges: MAX_OBJECT_METADATA_CHANGES }),
-    limitBytes: quotaOf(quotaOptionOf(options, name)),
-    // A shard's pins are those of snapshots, and a long backup must not fill it.
-    pinsYield: isShard,
-    store: () => replica.store,
-    // With several spaces, each space's leader measures its size and broadcasts it.
-    usedBytes: () => (ownSize() === undefined ? usedBytesOf({ settings, storage }) : (sizeBytes() ?? 0)),
-    whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
-  })
-  const stops = [history.close]
-  if (isShard) {
-    const storedBytes = (): number => sizeBytes() ?? 0
-    const liveBytes = (): number =>
-      replica.bounds === undefined
-        ? storedBytes()
-        : bytesOf(replica.store.sample(replica.bounds, () => world.random.fraction()))
-    stops.push(startGarbageCompactor(world, host, { quotaBytes: quotaOf(options.quotaBytes), storedBytes, liveBytes }))
-  }
-  if (autoCompaction?.mode === 'periodic' && !keepsAll(autoCompaction)) {
-    // A retention only shortens the history of object metadata, which holds the content of small objects.
-    const retentionMs = Math.max(autoCompaction.retentionMs, MIN_OBJECT_METADATA_RETENTION_MS)
-    stops.push(startCompactor(world, { mode: 'periodic', retentionMs }, host))
-  }
-  return { history, compact: host.compact, stop: () => stops.forEach((stop) => stop()) }
-}
-
-/** As in etcd, a retention of 0 keeps all history. */
-function keepsAll(options: AutoCompaction): boolean {
-  return (options.mode === 'periodic' ? options.retentionMs : options.revisions) === 0
-}
 
 /** The minimum lease TTL in seconds. As in etcd, 1.5 election timeouts, so that a lease outlives an election. */
 function minLeaseTtlSeconds(electionTimeoutMs: number, heartbeatIntervalMs: number): number {

@@ -7,9 +7,9 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     bug: 'history is compacted only by the quota, and fills a small disk',
     edits: [
       {
-        file: 'src/cluster/member/storage/disk-compactor.ts',
-        text: 'if (budgetBytes === Number.POSITIVE_INFINITY) return',
-        replacement: 'if (budgetBytes > 0) return',
+        file: 'src/cluster/member/storage/compactor.ts',
+        text: 'budgetBytes === Number.POSITIVE_INFINITY || isRunning()',
+        replacement: 'budgetBytes > 0',
       },
     ],
     scenario: 'ageing',
@@ -330,9 +330,9 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
     bug: 'the small disk of a learner, whose deploy may be undone, costs all replicas their history',
     edits: [
       {
-        file: 'src/cluster/member/api.ts',
-        text: 'statusOf(member, served).isLearner || ',
-        replacement: '',
+        file: 'src/cluster/member/storage/compactor-host.ts',
+        text: 'serverOf(voter) === self',
+        replacement: 'serverOf(voter) !== undefined',
       },
     ],
     test: {

@@ -25,9 +25,9 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     bug: 'one live key keeps an emptied shard from being compacted',
     edits: [
       {
-        file: 'src/cluster/member/storage/shard-garbage.ts',
-        text: 'liveBytes < storedBytes * MAX_LIVE_FRACTION',
-        replacement: 'liveBytes === 0',
+        file: 'src/cluster/member/storage/compaction-policy.ts',
+        text: 'sampledBytes < storedBytes * MAX_LIVE_FRACTION',
+        replacement: 'sampledBytes === 0',
       },
     ],
     test: {

@@ -21,7 +21,7 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
     bug: 'the leader compacts all history for a snapshot that needs only some',
     edits: [
       {
-        file: 'src/cluster/member/storage/snapshot-compactor.ts',
+        file: 'src/cluster/member/storage/compaction-policy.ts',
         text: 'HISTORY_FRACTION = 3 / 4',
         replacement: 'HISTORY_FRACTION = 0',
       },
@@ -33,9 +33,9 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
     bug: 'the leader compacts history although the live data does not fit',
     edits: [
       {
-        file: 'src/cluster/member/storage/snapshot-compactor.ts',
-        text: 'if (spareBytes <= 0) return undefined',
-        replacement: 'if (spareBytes <= 0) return through',
+        file: 'src/cluster/member/storage/compaction-policy.ts',
+        text: "if (spareBytes <= 0) return 'too-large'",
+        replacement: "if (spareBytes <= 0) return { revision: through, reason: 'snapshot' }",
       },
     ],
     test: { file, name: 'too much live data costs no history, and the follower catches up after a delete' },
@@ -81,9 +81,9 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
     bug: 'the leader counts pinned history as removable',
     edits: [
       {
-        file: 'src/cluster/member/storage/snapshot-compactor.ts',
-        text: 'oldestPin(store)?.revision ?? store.revision',
-        replacement: 'Math.max(oldestPin(store)?.revision ?? 0, store.revision)',
+        file: 'src/cluster/member/storage/compaction-policy.ts',
+        text: 'const through = newestUnpinned(facts)',
+        replacement: 'const through = facts.revision',
       },
     ],
     test: { file, name: 'a pin holds until it is released' },
@@ -93,7 +93,7 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
     bug: 'the small disk of a learner shortens the history',
     edits: [
       {
-        file: 'src/cluster/member/storage/snapshot-compactor.ts',
+        file: 'src/cluster/member/storage/compactor-host.ts',
         text: 'config.voters.includes(snapshot.to)',
         replacement: 'config.voters.length > 0',
       },
@@ -175,7 +175,7 @@ export const OVERSIZED_SNAPSHOT_MUTANTS: readonly Mutant[] = [
   {
     name: 'first-rejection-costs-history',
     bug: 'the leader compacts history after the first rejection',
-    edits: [{ file: 'src/cluster/member/storage/snapshot-compactor.ts', text: 'each.isRepeated && ', replacement: '' }],
+    edits: [{ file: 'src/cluster/member/storage/compactor.ts', text: 'each.isRepeated && ', replacement: '' }],
     test: { file, name: 'a single rejection costs no history' },
   },
 ]

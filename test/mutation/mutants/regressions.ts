@@ -63,7 +63,11 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'only-leader-compacts',
     bug: 'the history grows for ever while the leader restarts more often than the retention period',
     edits: [
-      { file: 'src/cluster/member/storage/compactor.ts', text: '!(leads() || isOverdue)', replacement: '!leads()' },
+      {
+        file: 'src/cluster/member/storage/compaction-policy.ts',
+        text: '!(facts.leads || isOverdue)',
+        replacement: '!facts.leads',
+      },
     ],
     test: {
       file: 'src/cluster/member/storage/compactor.test.ts',
@@ -75,9 +79,9 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     bug: 'the history of object metadata ignores the configured retention',
     edits: [
       {
-        file: 'src/cluster/member/api.ts',
-        text: "if (autoCompaction?.mode === 'periodic' && !keepsAll(autoCompaction))",
-        replacement: "if (autoCompaction?.mode === 'periodic' && keepsAll(autoCompaction))",
+        file: 'src/cluster/member/storage/compactor-host.ts',
+        text: "return { retention: { mode: 'periodic', retentionMs }, limits",
+        replacement: "return { retention: { mode: 'periodic', retentionMs: 1e6 * retentionMs }, limits",
       },
     ],
     test: {

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { failure } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import { startCompactor, type AutoCompaction } from './compactor.ts'
-import { processUptime } from '../../../platform/tasks/index.ts'
+import type { AutoCompaction } from './compactor.ts'
+import { fakeCompactor } from './compactor.testkit.ts'
 
 const MINUTE_MS = 60_000
 
@@ -27,14 +27,15 @@ async function run(
   const compacted: Compaction[] = []
   await simulation.runAsync(
     async () => {
-      const stop = startCompactor(world, options, {
-        uptime: processUptime(world.clock),
+      const store = () => ({
+        revision: 1 + Math.floor(simulation.nowMs / 1_000),
+        compactedRevision: Math.max(compacted.at(-1)?.revision ?? 0, how.compactedByLeader?.(simulation.nowMs) ?? 0),
+      })
+      const compactor = fakeCompactor(world, store, {
+        rules: { retention: options, limits: undefined, isShard: false },
         leads: () => how.leads?.(simulation.nowMs) ?? true,
-        revision: () => 1 + Math.floor(simulation.nowMs / 1_000),
-        compactedRevision: () =>
-          Math.max(compacted.at(-1)?.revision ?? 0, how.compactedByLeader?.(simulation.nowMs) ?? 0),
         arePinsEnforced: () => how.isOlderLevel !== true,
-        compact(revision, done) {
+        compact({ revision }, done) {
           if (how.fails?.(simulation.nowMs) === true) return done(failure('no-leader', 'nobody leads'))
           const atMin = simulation.nowMs / MINUTE_MS
           compacted.push({ atMin: Math.round(atMin), revision, ageMin: atMin - (revision - 1) / 60 })
@@ -42,7 +43,7 @@ async function run(
         },
       })
       await simulation.sleep(minutes * MINUTE_MS)
-      stop()
+      compactor.close()
     },
     { untilMs: (minutes + 1) * MINUTE_MS, maxEvents: 1_000_000 },
   )

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { EMPTY_STORE_BYTES } from '../../../platform/world/index.ts'
 import { connectClient, type Client } from '../../../client/index.ts'
-import { createQuotaCompactor } from './quota-compactor.ts'
+import { fakeCompactor } from './compactor.testkit.ts'
 import { SMALL, clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 const LIMIT_BYTES = 1_000_000
@@ -26,18 +26,15 @@ function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, maxCh
   }
   const logged: string[] = []
   const diagnostics = { log: (_level: string, event: string) => void logged.push(event) }
-  const history = createQuotaCompactor({ clock, diagnostics } as never, {
-    limitBytes: LIMIT_BYTES,
-    maxChanges,
+  const history = fakeCompactor({ clock, diagnostics } as never, () => store, {
+    rules: { retention: undefined, limits: { quotaBytes: LIMIT_BYTES, maxChanges }, isShard: false },
     leads: () => state.leads,
-    store: () => store,
     usedBytes,
-    compact(to, done) {
+    compact({ revision: to }, done) {
       steps.push(to)
       store.compactedRevision = to
       done(undefined)
     },
-    whenRemoved: (_revision, callback) => callback(),
   })
   const pass = (ms: number): void => {
     for (const endMs = state.nowMs + ms; state.nowMs < endMs;) {

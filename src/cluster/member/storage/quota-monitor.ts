@@ -2,7 +2,7 @@
 import { ALARM_ACTION, ALARM_REQUEST, ALARM_TYPE, type AlarmMember } from '../../../protocol/etcd/index.ts'
 import { isConnected, type MemberState } from '../member.ts'
 import type { ServedSpace } from '../served-space.ts'
-import type { QuotaCompactor } from './quota-compactor.ts'
+import type { Compactor } from './compactor.ts'
 import { createWarnings, warnIfQuotaFills, type StorageWarnings } from './warnings.ts'
 
 /** Far enough below the quota that the next writes do not raise the alarm again. */
@@ -14,7 +14,8 @@ export type QuotaMonitorHost = {
   readonly usedBytes: () => number
   /** Calls back with a size that is current enough to compare with `limitBytes`. */
   readonly measure: (limitBytes: number, done: (sizeBytes: number) => void) => void
-  readonly compactor: QuotaCompactor | undefined
+  /** Undefined if a retention is binding. */
+  readonly compactor: Compactor | undefined
 }
 
 export class QuotaMonitor {

@@ -19,7 +19,7 @@
  */
 import { failure, SERVER_DEFAULTS, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { ServerOptions } from '../types.ts'
-import type { QuotaCompactor } from './quota-compactor.ts'
+import type { Compactor } from './compactor.ts'
 import { MAX_OVERSHOOT_FACTOR, type SpaceSize } from './space-size.ts'
 import { createWaitingWrites, type Admitted, type Fit, type WaitingHost } from './quota-wait-queue.ts'
 import { describePin, OBJECT_METADATA_SPACE, type HistoryPin } from '../../../protocol/wire/index.ts'
@@ -76,7 +76,7 @@ export type QuotaHost = {
   readonly fileBytes: () => number
   /** The quota-driven compactor. Undefined if an auto-compaction retention is configured instead. */
   readonly history:
-    | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<QuotaCompactor, 'compactIfDue'> & Pick<World, 'clock'>)
+    | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<Compactor, 'compactIfDue'> & Pick<World, 'clock'>)
     | undefined
   /** The size tracker of this space, or undefined if it is the only space. */
   readonly own: () => Pick<SpaceSize, 'measure'> | undefined

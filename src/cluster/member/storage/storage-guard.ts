@@ -6,7 +6,7 @@ import { failure, fullFailure, ok, PHRASE, type Done, type Failure } from '../..
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { describePin } from '../../../protocol/wire/index.ts'
-import { oldestPin } from '../../../replication/replica/index.ts'
+import { Compactor } from './compactor.ts'
 import { Defragmenter } from './defragmenter.ts'
 import { DeletionGate } from './deletion-gate.ts'
 import {
@@ -19,7 +19,6 @@ import {
   type DiskUsage,
   type WriteClass,
 } from './disk-budget.ts'
-import { DiskCompactor, type CompactableSpace } from './disk-compactor.ts'
 import { createWaitingWrites, type Admitted, type Fit, type WaitingWrites } from './quota-wait-queue.ts'
 import type { Storage } from './storage.ts'
 import { createWarnings, mebibytes, type StorageWarnings, type WarningHost } from './warnings.ts'
@@ -37,8 +36,7 @@ const REJECTING_MS = 2 * POLL_MS
 const HYSTERESIS_FACTOR = 5 / 4
 
 export type GuardedSpace = {
-  /** Undefined if the user has set a retention, on a learner, whose deploy may yet be undone, and on a stuck follower. */
-  readonly compactable: () => CompactableSpace | undefined
+  readonly compactor: Compactor
   /** Called every few seconds. */
   readonly check: () => void
 }
@@ -50,12 +48,12 @@ export class StorageGuard {
   readonly #storage: Storage
   readonly #spaces = new Set<GuardedSpace>()
   readonly #warnings: StorageWarnings
-  readonly #compactor: DiskCompactor
   /** A write must not wait behind one that needs more room. */
   readonly #waiting: Readonly<Record<WriteClass, WaitingWrites>>
   readonly #reserving: Task
   readonly #stopListening: () => void
   #waitingCount = 0
+  #isCompacting = false
   #inFlightBytes = 0
   #ordinaryInFlight = 0
   #lastWriteMs = Number.NEGATIVE_INFINITY
@@ -70,16 +68,10 @@ export class StorageGuard {
     this.#storage = storage
     this.#warnings = createWarnings(host)
     this.defragmenter = new Defragmenter(world, storage)
-    this.#compactor = new DiskCompactor(world, {
-      engine: storage.engine,
-      spaces: () => this.#compactableSpaces(),
-      budgetBytes: () => this.#historyBudgetBytes(),
-      onCompacted: (name, revision) => this.onCompacted(name, revision),
-    })
     const createQueue = (writeClass: WriteClass): WaitingWrites =>
       createWaitingWrites(world, {
         checkFit: (costBytes, done) => done(this.#fit(costBytes, writeClass)),
-        makeRoom: (isFull) => this.#compactor.makeRoom() || this.#awaitsStorage(isFull),
+        makeRoom: (isFull) => this.compactForDisk() || this.#awaitsStorage(isFull),
         flush: (done) => this.#flush(done),
         refuse: (costBytes, done) => done(this.#refuse(costBytes)),
         busy: failure('disk-full', 'the write does not fit on the disk of this server yet'),
@@ -92,7 +84,7 @@ export class StorageGuard {
     this.deletions = new DeletionGate(world, {
       storage,
       inFlightBytes: () => this.#inFlightBytes,
-      makeRoom: () => this.#compactor.makeRoom() || this.#awaitsStorage(false),
+      makeRoom: () => this.compactForDisk() || this.#awaitsStorage(false),
       flush: (done) => this.#flush(done),
     })
     this.#reserving = tasks.begin({
@@ -172,6 +164,18 @@ export class StorageGuard {
     return usage !== undefined && Number.isFinite(historyBudgetBytes(usage))
   }
 
+  /** Starts a scan or a compaction if the history exceeds its share of the disk. Returns whether one is running. */
+  compactForDisk(): boolean {
+    const budgetBytes = this.#historyBudgetBytes()
+    // Every checkpoint asks, and most disks have room.
+    if (budgetBytes === Number.POSITIVE_INFINITY && !this.#isCompacting) return false
+    this.#isCompacting = Compactor.fitIntoDisk(
+      Array.from(this.#spaces, ({ compactor }) => compactor),
+      budgetBytes,
+    )
+    return this.#isCompacting
+  }
+
   /** Reports a compaction that a disk has forced. */
   onCompacted(name: string, revision: number): void {
     this.#world.diagnostics.log('info', 'history-cleared', { space: name, to: revision, why: 'disk' })
@@ -181,7 +185,6 @@ export class StorageGuard {
 
   close(): void {
     this.#stopListening()
-    this.#compactor.close()
     this.deletions.close()
     for (const queue of Object.values(this.#waiting)) queue.close()
   }
@@ -246,7 +249,7 @@ export class StorageGuard {
     if (usage !== undefined) this.#warnIfFilling(usage)
     if (this.#storage.isFull()) this.#warnOfFullDisk()
     if (this.#wantedReserveBytes() > 0 !== this.#storage.reserve.sizeBytes > 0) this.#reserving.wake()
-    this.#compactor.makeRoom()
+    this.compactForDisk()
   }
 
   #wantedReserveBytes(): number {
@@ -285,7 +288,7 @@ export class StorageGuard {
     this.#rejected = { costBytes, atMs: this.#world.clock.monotonicMs(), supersededBytes: this.#supersededBytes() }
     this.#checkDisk()
     this.#warnOfFullDisk()
-    const [pin] = this.#compactableSpaces().flatMap(({ replica }) => oldestPin(replica.store) ?? [])
+    const [pin] = this.#compactableSpaces().flatMap((space) => space.pin() ?? [])
     const reasons = [
       `cannot write: the disk of this server is full, ${PHRASE.diskReserve}`,
       ...(pin === undefined ? [] : [describePin(pin)]),
@@ -294,11 +297,11 @@ export class StorageGuard {
     return fullFailure('disk-reserve', reasons.join('; '))
   }
 
-  #compactableSpaces(): CompactableSpace[] {
-    return Array.from(this.#spaces).flatMap(({ compactable }) => compactable() ?? [])
+  #compactableSpaces(): readonly Compactor[] {
+    return Array.from(this.#spaces, ({ compactor }) => compactor).filter((space) => space.yieldsToDisk())
   }
 
   #supersededBytes(): number {
-    return this.#compactableSpaces().reduce((sum, { replica }) => sum + replica.store.supersededBytes(), 0)
+    return this.#compactableSpaces().reduce((sum, space) => sum + space.supersededBytes(), 0)
   }
 }
