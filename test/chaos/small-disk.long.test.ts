@@ -78,7 +78,8 @@ diskTest(
     for (let i = 0; i < 6 * DISK_MIB; i++) await client.put('record', VALUE)
     assert.equal(warnings.filter((code) => code === 'history-shortened').length, 1)
     assert.ok(!warnings.includes('disk-full'))
-    const { oldestRevision, newestRevision } = await client.historyBounds()
+    const { oldestRevision, newestRevision, limitedBy } = await client.historyBounds()
+    assert.equal(limitedBy, 'disk')
     assert.ok(newestRevision - oldestRevision >= 5, 'the recent history stays')
   },
 )

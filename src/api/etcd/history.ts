@@ -4,7 +4,7 @@ import { validateRange } from '../../storage/mvcc/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { HISTORY_REQUEST, QUOTA_FORECAST, HISTORY_PATH } from '../../protocol/wire/index.ts'
+import { HISTORY_LIMIT, HISTORY_REQUEST, QUOTA_FORECAST, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { respondWith, rejectCall, withFeature } from './call.ts'
 
 export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
@@ -29,8 +29,17 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
         hasRoom: (callback) => call.hasRoom(callback),
       },
       (result) => {
-        if (!result.ok || addedBytes === 0) return respondWith(requests, call, result)
+        if (!result.ok) return respondWith(requests, call, result)
         const { body, revision } = result.value
+        if (addedBytes === 0) {
+          const limitedBy = request.value.boundsOnly ? requests.compactionReason() : undefined
+          if (limitedBy === undefined) return respondWith(requests, call, result)
+          return respondWith(
+            requests,
+            call,
+            ok({ body: concatBytes([body, HISTORY_LIMIT.encode({ limitedBy })]), revision }),
+          )
+        }
         // Only an undo asks for a forecast, and does so before its first write.
         const queue =
           keepsJobOptions === true ? undefined : requests.queueWithPackedOptions({ key, rangeEnd }, pinnedRevision)

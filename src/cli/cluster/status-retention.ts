@@ -7,6 +7,15 @@ const REQUEST_TIMEOUT_MS = 1_000
 /** Each space costs a connection, so only the first few are asked. */
 const MAX_SPACES = 8
 
+const LIMITS: Readonly<Record<NonNullable<HistoryBounds['limitedBy']>, string>> = {
+  retention: 'the retention',
+  quota: 'the quota',
+  disk: 'a disk',
+  snapshot: 'the disk of a follower that needed a snapshot',
+  garbage: 'deleted data',
+  changes: 'the number of changes',
+}
+
 export type Retention = HistoryBounds & { readonly space: string }
 
 /** Omits spaces that do not answer: an etcd, an older server, a space without a leader or without permission. */
@@ -22,20 +31,17 @@ export async function surveyRetention(
   const results = await Promise.allSettled(
     ['default', ...strong.map(({ name }) => name)].slice(0, MAX_SPACES).map(async (space) => {
       const spaceClient = space === 'default' ? client : client.space(space)
-      const { oldestRevision, oldestMs, newestRevision } = await spaceClient.historyBounds({
-        timeoutMs: REQUEST_TIMEOUT_MS,
-      })
-      return { space, oldestRevision, oldestMs, newestRevision }
+      return { space, ...(await spaceClient.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS })) }
     }),
   )
   return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
 }
 
 export function retentionLines(retention: readonly Retention[], nowMs: number): readonly string[] {
-  const reaches = retention.flatMap(({ space, oldestMs, oldestRevision }) =>
-    oldestMs === undefined
-      ? []
-      : [`${formatDuration(Math.max(0, nowMs - oldestMs))} in ${space} (revision ${oldestRevision})`],
-  )
+  const reaches = retention.flatMap(({ space, oldestMs, oldestRevision, limitedBy }) => {
+    if (oldestMs === undefined) return []
+    const why = limitedBy === undefined ? '' : `, limited by ${LIMITS[limitedBy]}`
+    return [`${formatDuration(Math.max(0, nowMs - oldestMs))} in ${space} (revision ${oldestRevision}${why})`]
+  })
   return reaches.length === 0 ? [] : [`History reaches back ${reaches.join(', ')}.`]
 }

@@ -2,7 +2,7 @@
 import { refuse } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
-import { HISTORY_RESPONSE, HISTORY_REQUEST, HISTORY_PATH } from '../../protocol/wire/index.ts'
+import { COMPACTION_REASONS, HISTORY_RESPONSE, HISTORY_REQUEST, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, type Interval } from '../bytes.ts'
 import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
 import type { Keys } from '../types.ts'
@@ -43,6 +43,11 @@ export type HistoryBounds = {
   readonly oldestMs: number | undefined
   /** The current revision. */
   readonly newestRevision: number
+  /**
+   * The limit for which a server has made the last compaction. `snapshot` is the disk of a follower that had to catch up.
+   * Absent if there was none, or if a client or a server before 0.11.0 has made it.
+   */
+  readonly limitedBy?: 'retention' | 'quota' | 'disk' | 'snapshot' | 'garbage' | 'changes'
 }
 
 /** Yields changes, by default oldest first. `timeoutMs` applies per page. */
@@ -101,7 +106,14 @@ export async function readBounds(
 ): Promise<HistoryBounds & { readonly revisionThen: number }> {
   const page = await readPage(call, { ...firstRequest(options), boundsOnly: true }, options)
   const { revisionThen, oldestRevision, oldestMs, newestRevision } = page
-  return { revisionThen, oldestRevision, oldestMs: oldestMs === 0 ? undefined : oldestMs, newestRevision }
+  const limitedBy = COMPACTION_REASONS.find((reason) => reason === page.limitedBy)
+  return {
+    revisionThen,
+    oldestRevision,
+    oldestMs: oldestMs === 0 ? undefined : oldestMs,
+    newestRevision,
+    ...(limitedBy && { limitedBy }),
+  }
 }
 
 /** The last revision made by a time. 0 means too long ago. */

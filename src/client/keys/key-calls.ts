@@ -86,8 +86,8 @@ export function createKeyCalls(
       createScan(range, keysOf({ key, rangeEnd, prefix }), options, (kv) => kv),
     history: (options = {}) => createHistory(call, options),
     async historyBounds(options = {}) {
-      const { oldestRevision, oldestMs, newestRevision } = await readBounds(call, options)
-      return { oldestRevision, oldestMs, newestRevision }
+      const { oldestRevision, oldestMs, newestRevision, limitedBy } = await readBounds(call, options)
+      return { oldestRevision, oldestMs, newestRevision, ...(limitedBy && { limitedBy }) }
     },
     async put(key, value, options) {
       if (options?.ttlSeconds !== undefined) {

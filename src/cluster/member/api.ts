@@ -2,7 +2,13 @@
 import { EMPTY, err, failure, latin1, LEVELS, type ClusterId, type Failure } from '../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import { holdsOldVersions, isMisplacedWrite, oldestPin, versionsFrom } from '../../replication/replica/index.ts'
+import {
+  holdsOldVersions,
+  isMisplacedWrite,
+  oldestPin,
+  readCompactionReason,
+  versionsFrom,
+} from '../../replication/replica/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { Compactor } from './storage/compactor.ts'
 import { compactorHostOf, keepsAll } from './storage/compactor-host.ts'
@@ -84,6 +90,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
         stale === undefined ? admitWrite(admission, write, done) : done(err(stale)),
       ),
     sizeOfEntries: (key, value) => replica.store.sizeOfEntries(key, value),
+    compactionReason: () => readCompactionReason(storage.engine, copy.space, replica.store.compactedRevision),
     forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),
     users,

@@ -237,6 +237,8 @@ export interface Requests {
   ): Uint8Array | undefined
   /** Estimates what a put adds to the space's secondary indexes. */
   readonly sizeOfEntries: (key: Uint8Array, value: Uint8Array) => number
+  /** Why the history was last compacted. Undefined unless a server has done that on its own. */
+  compactionReason(): string | undefined
   /** Predicts the space's size after writes that are made while its history is pinned. */
   forecastQuota(query: QuotaQuery, done: (forecast: QuotaForecast) => void): void
   /**

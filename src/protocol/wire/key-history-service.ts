@@ -73,6 +73,8 @@ export type HistoryResponse = {
   readonly quotaBytes?: number
   /** Whether `neededBytes` allows for all that the caller's compaction removes. */
   readonly isAfterCompaction?: boolean
+  /** With `boundsOnly`: the `CompactionReason` of the last compaction, if a server has made it. Since 0.11.0. */
+  readonly limitedBy?: string
 }
 
 export const HISTORY_REQUEST: MessageCodec<HistoryRequest> = message('HistoryRequest', {
@@ -122,6 +124,9 @@ const FORECAST_FIELDS = {
 /** The fields that a server appends to the store's response. */
 export const QUOTA_FORECAST: MessageCodec<Forecast> = message('HistoryResponse', FORECAST_FIELDS)
 
+const LIMIT_FIELDS = { limitedBy: optional(stringField(13)) } as const
+export const HISTORY_LIMIT: MessageCodec<Pick<HistoryResponse, 'limitedBy'>> = message('HistoryResponse', LIMIT_FIELDS)
+
 /** Field 1 is etcd's response header, which the server prepends. */
 export const HISTORY_RESPONSE: MessageCodec<HistoryResponse> = message('HistoryResponse', {
   changes: repeatedField(2, CHANGE),
@@ -133,4 +138,5 @@ export const HISTORY_RESPONSE: MessageCodec<HistoryResponse> = message('HistoryR
   oldestMs: uint64Field(8),
   newestRevision: uint64Field(9),
   ...FORECAST_FIELDS,
+  ...LIMIT_FIELDS,
 })

@@ -98,6 +98,7 @@ const WITHOUT_KEYS = {
   minLeaseTtl: 0,
   timeOfChanges: () => NO_REPLICA,
   sizeOfEntries: () => 0,
+  compactionReason: failNotForwarded,
   forecastQuota: failNotForwarded,
   queueWithPackedOptions: failNotForwarded,
   watch: failNotForwarded,
