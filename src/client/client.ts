@@ -8,6 +8,7 @@ import { createExchanges } from './available/exchange.ts'
 import { createOwnWrites } from './available/read-your-writes.ts'
 import {
   createCalls,
+  openedStoreOf,
   withClusterPin,
   streamServersOf,
   checkTypes,
@@ -221,7 +222,7 @@ export function createCore(world: World, given: ClientOptions): Core {
     warn: warnThrottled,
   })
   const { transactions, deferredWrites, indexes } = views
-  const environment = environmentOf(world, signals, name)
+  const environment = { ...environmentOf(world, signals, name), openedStore: openedStoreOf(options) }
   const time = createClusterTime(clock, calls, views.space)
   const client: CoreCalls = {
     ...leases.calls,

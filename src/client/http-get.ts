@@ -99,6 +99,7 @@ function openConnection(
         if (--pending > 0 || isClosed) return
         if (timeouts.idleMs === 0 || !http.isUsable()) close(body === undefined ? 'reset' : 'close')
         else idle = clock.setTimer(timeouts.idleMs, () => close('close'))
+        idle?.unref?.()
       }
       const timer = clock.setTimer(timeoutMs, () => {
         cancel()

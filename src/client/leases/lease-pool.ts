@@ -31,7 +31,8 @@ type PooledLease = {
   readonly unsubscribe: () => void
 }
 
-export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clock' | 'signals'>): LeasePool {
+export function createLeasePool(world: Pick<ClientEnvironment, 'clock' | 'signals' | 'openedStore'>): LeasePool {
+  const { clock, signals, openedStore } = world
   const pool = new Set<PooledLease>()
 
   const remove = (pooled: PooledLease): void => {
@@ -44,7 +45,8 @@ export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clo
     // If the revocation fails, the lease simply expires.
     void lease.revoke().catch(() => undefined)
   }
-  const wants = (ttlSeconds: number): boolean => pool.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
+  const mayPool = (): boolean => openedStore === undefined || openedStore.whileStarted() !== undefined
+  const wants = (ttlSeconds: number): boolean => mayPool() && pool.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
 
   return {
     take(ttlSeconds) {
@@ -61,15 +63,20 @@ export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clo
     keep(ttlSeconds, lease) {
       if (lease.signal.aborted) return
       if (!wants(ttlSeconds)) return end(lease)
+      const evict = (): void => {
+        remove(pooled)
+        end(lease)
+      }
+      // Closing the client aborts the lease's signal. Cancel its idle timer then, so that the process can exit.
+      const subscriptions = [
+        signals.on(lease.signal, () => remove(pooled)),
+        signals.on(openedStore?.whileStarted(), evict),
+      ]
       const pooled: PooledLease = {
         ttlSeconds,
         lease,
-        timer: clock.setTimer(IDLE_TIMEOUT_MS, () => {
-          remove(pooled)
-          end(lease)
-        }),
-        // Closing the client aborts the lease's signal. Cancel its idle timer then, so that the process can exit.
-        unsubscribe: signals.on(lease.signal, () => remove(pooled)),
+        timer: clock.setTimer(IDLE_TIMEOUT_MS, evict),
+        unsubscribe: () => subscriptions.forEach((unsubscribe) => unsubscribe()),
       }
       pool.add(pooled)
     },

@@ -144,6 +144,7 @@ export class HttpConnection {
       this.#socket = undefined
       this.#fail(this.#lost('was idle'))
     })
+    this.#closeTimer.unref?.()
     return true
   }
 

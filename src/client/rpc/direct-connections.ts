@@ -70,6 +70,7 @@ export function createDirectConnections(
       link.isUsed = false
     }
     sweep = links.size === 0 ? undefined : clock.setTimer(IDLE_MS, closeIdle)
+    sweep?.unref?.()
   }
 
   const open = (member: Member, address: Address, processId: bigint): DirectLink => {
@@ -94,6 +95,7 @@ export function createDirectConnections(
     const link: DirectLink = { dialled, processId, server, inFlight: 0, isUsed: true }
     links.set(link, member)
     sweep ??= clock.setTimer(IDLE_MS, closeIdle)
+    sweep.unref?.()
     return link
   }
 

@@ -287,6 +287,8 @@ function schedule(state: KeepAliveState, added: Iterable<TrackedLease>): void {
     state.timer = undefined
     check(state)
   })
+  // The stream holds the process for the leases that are kept alive.
+  handle.unref?.()
   state.timer = { atMs, handle }
 }
 

@@ -81,7 +81,11 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
       if (nowMs >= dueMs()) onTimer(nowMs)
       schedule()
     })
+    holdForStreams()
   }
+
+  /** A stream has no deadline whose timer would keep the process alive, and an embedded store's connection does not. */
+  const holdForStreams = (): void => (open > unary ? timer?.ref?.() : timer?.unref?.())
 
   const onTimer = (nowMs: number): void => {
     if (requestedMs === undefined) {
@@ -124,10 +128,12 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
         timer = undefined
       }
       schedule()
+      if (!isUnary) holdForStreams()
     },
     ended(isUnary) {
       open--
       if (isUnary) unary--
+      else holdForStreams()
     },
     received(nowMs) {
       lastReceivedMs = nowMs

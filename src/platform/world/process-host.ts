@@ -13,11 +13,18 @@ export interface SharedDirectory {
   /** Announces that this process takes over as soon as the server ends, and returns the withdrawal. */
   standBy(): Promise<() => void>
   hasStandby(): Promise<boolean>
+  /** For a guest with the claim. `yieldServer` resolves once it has stopped its server, or has declined. Returns the withdrawal. */
+  offerServer(yieldServer: () => Promise<void>): Promise<() => void>
+  /** Asks a guest that runs the server to stop it, and resolves with its response. At once if no guest runs it. */
+  requestServer(signal: AbortSignal): Promise<void>
   /** Calls `listener` once, within seconds, if the directory is deleted or replaced before `close`. */
   onRemoved(listener: () => void): void
   /** Call it after the server has closed its sockets. */
   close(): void
 }
+
+/** Keeps the process alive, or lets it exit. It begins as held. */
+export type EventLoopHold = { set(isHeld: boolean): void; close(): void }
 
 /** A SIGTERM or SIGINT that is being handled. */
 export type StopSignal = {

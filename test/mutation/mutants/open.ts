@@ -53,8 +53,8 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/platform/world/node/shared-directory.ts',
-        text: "['clients', 'status'] as const",
-        replacement: "['clients'] as const",
+        text: "['clients', 'status', GUEST] as const",
+        replacement: "['clients', GUEST] as const",
       },
     ],
     test: {

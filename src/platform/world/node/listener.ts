@@ -111,6 +111,7 @@ export function createListen(
         const listener: Listener = {
           ...(current !== undefined && { validities: () => current().validities }),
           address: 'path' in where ? address : formatAddress(where.host, bound?.port ?? where.port),
+          unref: () => void server.unref(),
           close(closed) {
             forget()
             withdraw?.()

@@ -138,9 +138,12 @@ async function unless(expected: readonly string[], operation: Promise<unknown>):
   }
 }
 
-export function listen(path: string): Promise<net.Server> {
+export function listen(
+  path: string,
+  accept: (socket: net.Socket) => void = (socket) => socket.destroy(),
+): Promise<net.Server> {
   return new Promise((resolve, reject) => {
-    const server = net.createServer((socket) => socket.destroy())
+    const server = net.createServer(accept)
     server.once('error', reject)
     // Without `exclusive` the workers of a node:cluster would share one socket, and each would believe it has the lock.
     server.listen({ path, exclusive: true }, () => {

@@ -7,6 +7,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
+import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { failure, SkeinError } from '../../base/index.ts'
@@ -20,7 +21,8 @@ import { time } from './time.ts'
 const REMOVAL_POLL_MS = 2_000
 const STANDBY = 'standby-'
 const SAME_USER = 'Run every process that opens this `dataDirectory` as the user who owns it.'
-const SERVER_SOCKETS = ['clients', 'status'] as const
+const GUEST = 'guest'
+const SERVER_SOCKETS = ['clients', 'status', GUEST] as const
 
 /** `directory` must exist. Rejects if its lock has a weakness. */
 export async function openSharedDirectory(directory: string): Promise<SharedDirectory> {
@@ -43,6 +45,8 @@ export async function openSharedDirectory(directory: string): Promise<SharedDire
     },
     standBy: async () => standBy(path).catch(fail),
     hasStandby: async () => sweepStandbys(path).catch(fail),
+    offerServer: async (yieldServer) => offerServer(path, yieldServer).catch(fail),
+    requestServer: async (signal) => requestServer(path, signal),
     onRemoved(listener) {
       const check = (error: Error | null, stats: fs.Stats): void => {
         const isRemoved = error === null ? stats.ino !== ino : errnoOf(error) === 'ENOENT'
@@ -106,6 +110,20 @@ async function standBy(folder: string): Promise<() => void> {
   await sweepStandbys(folder)
   const socket = await listen(join(folder, `${STANDBY}${randomBytes(6).toString('hex')}`))
   return () => void socket.close()
+}
+
+/** A connection is the request, and its end the response. */
+async function offerServer(folder: string, yieldServer: () => Promise<void>): Promise<() => void> {
+  const server = await listen(join(folder, GUEST), (socket) => {
+    socket.on('error', () => undefined)
+    void yieldServer().then(() => socket.destroy())
+  })
+  return () => void server.close()
+}
+
+async function requestServer(folder: string, signal: AbortSignal): Promise<void> {
+  const socket = net.connect({ path: join(folder, GUEST), signal })
+  return new Promise((resolve) => void socket.on('error', () => undefined).once('close', () => resolve()))
 }
 
 /** Removes the sockets of standbys that have crashed, and returns whether any is left. */

@@ -7,15 +7,17 @@ import {
   callingFiles,
   currentSandbox,
   handleStopSignals,
+  holdEventLoop,
   callContext,
   openSharedDirectory,
   platformGracePeriodMs,
   runningBuild,
   variable,
 } from '../../../platform/world/node/index.ts'
-import { openSkein } from '../index.ts'
-import type { OnEvent, OpenedDirectory, OpenedSkein, OpenHost, OpenOptions, Runtime } from '../index.ts'
+import { inBackground, observed, openSkein } from '../index.ts'
+import type { OnEvent, OpenedDirectory, OpenedSkein, OpenHost, OpenOptions, Runtime, ServerObserver } from '../index.ts'
 import { nodeRuntime } from './start.ts'
+import { startInThread } from './thread.ts'
 
 /** Global, because each of an application's bundles may have a copy of this file. */
 const DIRECTORIES: unique symbol = Symbol.for('skein.directories')
@@ -27,10 +29,25 @@ const IN_SANDBOX = {
   buildOutputOf: () => undefined,
   openSharedDirectory: undefined,
   handleStopSignals: undefined,
+  holdEventLoop: undefined,
 } satisfies Partial<OpenHost>
 
 /** Development servers add a query to import a module again. */
 const withoutQuery = (file: string): string => file.replace(/\?.*/, '')
+
+function backgroundRuntime(runtime: Runtime, observer: ServerObserver): Runtime {
+  return {
+    ...runtime,
+    openWorld(onFail) {
+      const world = runtime.openWorld(onFail)
+      // Only that of a server can fail. The others are those of waits, which have a caller.
+      if (onFail === undefined) return world
+      return inBackground({ ...world, network: observed(world.network, observer.onConnection) })
+    },
+    startInThread: async (options, onEvent, fallback, signal) =>
+      startInThread(options, onEvent, fallback, signal, observer),
+  }
+}
 
 export function openOnNode(
   given: OpenOptions,
@@ -42,8 +59,11 @@ export function openOnNode(
   // The first caller is `Skein.open`.
   const [file] = callingFiles(openOnNode, 1)
   const mode = variable('NODE_ENV')
+  const runtime = nodeRuntime(connect)
   const host: OpenHost = {
-    runtime: nodeRuntime(connect),
+    runtime,
+    serverRuntime: (observer) => (sandbox ? runtime : backgroundRuntime(runtime, observer)),
+    holdEventLoop,
     connectThrough,
     mode,
     mayBeReload: mode === 'development' || (mode !== 'production' && file?.includes('?') === true),

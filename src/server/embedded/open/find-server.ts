@@ -15,7 +15,8 @@ export const NO_SERVER: Obstacle = {
 const STANDBY_LEAD_MS = 3_000
 /** A killed process releases its claim and the directory lock one after the other. */
 const LOCK_LAG_MS = 300
-const POLL_MS = 20
+/** No event reports that another process's server has started. That can take minutes. */
+const POLL = { firstMs: 20, longestMs: 250 } as const
 
 /** Creates the data directory, unless a build runs or would delete it. Undefined if it is not shared. */
 export async function prepareDirectory(
@@ -51,15 +52,22 @@ export async function findServer(directory: SharedDirectory | undefined, request
     const { clock } = wait.world
     const beganMs = clock.monotonicMs()
     let firstClaimMs: number | undefined
-    for (; ; await wait.pause(NO_SERVER, POLL_MS)) {
+    const pauseMs = (): number => Math.min(POLL.firstMs + (clock.monotonicMs() - beganMs) / 20, POLL.longestMs)
+    for (; ; await wait.pause(NO_SERVER, pauseMs())) {
       const remote = await remoteLink(request, directory)
       if (remote !== undefined) return remote
       const isPatient = !isStandby() && clock.monotonicMs() - beganMs < STANDBY_LEAD_MS
       if (isPatient && (await directory.hasStandby())) continue
-      const release = await directory.claim(isStandby())
-      if (release === undefined) continue
+      const releaseClaim = await directory.claim(isStandby())
+      if (releaseClaim === undefined) continue
       firstClaimMs ??= clock.monotonicMs()
+      let withdraw: (() => void) | undefined
+      const release = (): void => {
+        withdraw?.()
+        releaseClaim()
+      }
       try {
+        if (request.isGuest) withdraw = await directory.offerServer(request.onYieldRequest)
         return await localLink(request, { sockets: directory.sockets, release })
       } catch (error) {
         release()

@@ -2,15 +2,16 @@
 import { refusedDial } from '../../../client/index.ts'
 import { err, type Failure, type SkeinError } from '../../../platform/base/index.ts'
 import type { Address, Network, World } from '../../../platform/world/index.ts'
+import { inBackground, observed, unreferenced, type OnConnection } from '../background.ts'
 import { restoreObstacle } from '../ready.ts'
 import type { Runtime } from '../runtime.ts'
-import { sleep } from '../waiting.ts'
 import type { Link } from './links.ts'
 
 type Links = {
   readonly link: () => Promise<Link>
   /** Why no server can be reached, if that is known. */
   readonly problem: () => string | undefined
+  readonly onConnection: OnConnection
 }
 
 const RESTORE_POLL_MS = 100
@@ -43,7 +44,8 @@ export class Gate {
     }))
   }
 
-  networkOf({ network, clock }: World): Network {
+  networkOf({ network: direct, clock }: World): Network {
+    const network = unreferenced(observed(direct, this.#links.onConnection))
     const dial: Network['dial'] = (address, options, opened) => {
       const dialOwn = (via: Address): void =>
         network.dial(address, { ...options, via }, (dialled) => {
@@ -60,7 +62,8 @@ export class Gate {
   }
 
   async #awaitRestore(): Promise<void> {
-    for (; ; await sleep(this.#runtime, RESTORE_POLL_MS)) {
+    const { clock } = inBackground(this.#runtime.openWorld())
+    for (; ; await new Promise<void>((resolve) => void clock.setTimer(RESTORE_POLL_MS, resolve))) {
       const link = await this.#links.link()
       if (!link.awaitsRestore) break
       const condition = await link.condition()

@@ -1,21 +1,21 @@
 /** What `Skein.open` needs from its process. `../node/open.ts` provides it. */
 import type { Client, ClientOptions } from '../../../client/index.ts'
 import type { Failure } from '../../../platform/base/index.ts'
-import type { Network, SharedDirectory, StopSignal, World } from '../../../platform/world/index.ts'
+import type { EventLoopHold, Network, SharedDirectory, StopSignal, World } from '../../../platform/world/index.ts'
 import type { OnConnection } from '../background.ts'
 import type { Runtime } from '../runtime.ts'
 
 /** The kinds of the application's functions that Skein calls. */
 export type Callee = 'job' | 'onStart' | 'onDrain'
 
-export type ServerObserver = {
-  readonly onConnection: OnConnection
-  /** The server's thread cannot be ended, so no process can take over while this one lives. */
-  readonly onHung: (why: string) => void
-}
+export type ServerObserver = { readonly onConnection: OnConnection }
 
 export type OpenHost = {
   readonly runtime: Runtime
+  /** That of a server which does not keep the process alive. */
+  readonly serverRuntime: (observer: ServerObserver) => Runtime
+  /** Undefined where a process does not exit when it has nothing left to do. */
+  readonly holdEventLoop: ((onIdle: () => void) => EventLoopHold) | undefined
   /** Its identity is that of this copy of the package. */
   readonly connectThrough: (
     networkOf: (world: World) => Network,

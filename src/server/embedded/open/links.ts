@@ -11,13 +11,15 @@ import type { Address, Connection, SharedDirectory } from '../../../platform/wor
 import type { SharedCondition, StatusReport } from '../../index.ts'
 import { launchServer } from '../life-cycle.ts'
 import { startError, type OnEvent, type Runtime } from '../runtime.ts'
-import type { ResolvedOptions } from '../start-options.ts'
 import type { EmbeddedServer } from '../types.ts'
 import { within } from '../waiting.ts'
+import type { ResolvedOpenOptions } from './options.ts'
 
 export type Link = {
   /** Undefined if another process runs it. */
   readonly server: EmbeddedServer | undefined
+  /** Whether this process runs the server, which has no peers. */
+  readonly isSingleServer: boolean
   readonly address: Address
   /** Where this process's client connects. */
   readonly via: Address
@@ -40,13 +42,15 @@ export type CloseLimits = {
 
 export type LinkRequest = {
   readonly runtime: Runtime
-  readonly options: ResolvedOptions
+  readonly options: ResolvedOpenOptions
   /** Whether the search began before this process called `start`. */
   readonly isGuest: boolean
   readonly isStandby: () => boolean
   readonly onEvent: OnEvent
   /** Receives what a starting server is doing, for `readiness`. */
   readonly onProgress: (progress: string) => void
+  /** Resolves once this process has stopped its server, or has declined to. */
+  readonly onYieldRequest: () => Promise<void>
   readonly signal: AbortSignal
 }
 
@@ -71,7 +75,18 @@ export async function localLink(
     .finally(claimed?.release)
   const { address } = server
   const close: Link['close'] = (limits) => void stopServer(runtime, server, limits)
-  return { server, address, via: sharing?.clients ?? address, clusterId, awaitsRestore, condition, ended, close }
+  const isSingleServer = (await condition())?.peers.length === 0
+  return {
+    server,
+    isSingleServer,
+    address,
+    via: sharing?.clients ?? address,
+    clusterId,
+    awaitsRestore,
+    condition,
+    ended,
+    close,
+  }
 }
 
 async function stopServer(runtime: Runtime, server: EmbeddedServer, limits: CloseLimits | undefined): Promise<void> {
@@ -103,6 +118,7 @@ export async function remoteLink(
   }
   return {
     server: undefined,
+    isSingleServer: false,
     address: report.address,
     via: sockets.clients,
     clusterId: BigInt(report.clusterId),
@@ -131,6 +147,7 @@ class StatusConnection {
         return undefined
       }
       this.#state = dialled.value
+      dialled.value.unref?.()
       if (this.#waiting.length > 0) this.#send()
       return { onData: (bytes) => this.#receive(bytes), onDrain() {}, onClose: () => this.close() }
     })

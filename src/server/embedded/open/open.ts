@@ -53,7 +53,7 @@ export function openSkein(
     start,
     readiness: async () => directory.readiness(),
     async server() {
-      const { address, server } = await directory.link()
+      const { address, server } = await directory.use()
       return { address, isLocal: server !== undefined }
     },
     leave: async (limits) => directory.leave(limits),

@@ -4,7 +4,8 @@ import type { WaitOptions } from '../../../client/index.ts'
 import { advertisedBy, type ServerEvent } from '../../../cluster/member/index.ts'
 import { callback, exceptionReporter, failure, jitteredBackoffMs, messageOf } from '../../../platform/base/index.ts'
 import { refuse, SkeinError, throttleWarnings, type Failure } from '../../../platform/base/index.ts'
-import type { SharedDirectory, StopSignal, Timer, World } from '../../../platform/world/index.ts'
+import type { EventLoopHold, SharedDirectory, StopSignal, Timer, World } from '../../../platform/world/index.ts'
+import { ConnectedClients, inBackground, type OnConnection } from '../background.ts'
 import { Activities } from '../hot-reload/activities.ts'
 import { clientOfCopy } from '../hot-reload/shared-server.ts'
 import { readinessOf, runSetUp, type ReadyHost } from '../ready.ts'
@@ -21,15 +22,19 @@ import type { CloseLimits, Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
 import { CallsInFlight, shutDown } from './shutdown.ts'
 import { StartHooks } from './start-hooks.ts'
-import { finalErrorOf, hasBegunToStop, INITIAL, isStandby, stoppedError, transition } from './state.ts'
+import { finalErrorOf, hasBegunToStop, holdsProcess, INITIAL, isStandby, stoppedError, transition } from './state.ts'
 import type { Effect, Event, State } from './state.ts'
 
 const SLOW_START_MS = 15_000
 /** How long a probe waits for a handover. */
 const PROBE_MS = 3_000
+/** How long a start waits for a guest to yield. One that is blocked yields later. */
+const YIELD_MS = 5_000
 const BACKOFF = { firstMs: 500, longestMs: 30_000 } as const
 /** A server that has run this long resets the backoff. */
 const STABLE_MS = 60_000
+
+const isSettled = ({ link }: State): boolean => link.type !== 'linking' && link.type !== 'yielding'
 
 export class OpenedDirectory {
   readonly options: ResolvedOpenOptions
@@ -39,9 +44,10 @@ export class OpenedDirectory {
   readonly #host: OpenHost
   readonly #forget: () => void
   /** For its clock and randomness. */
-  readonly #world: World & { stop(): void }
+  readonly #world: World
   readonly #gate: Gate
   readonly #calls = new CallsInFlight()
+  readonly #connected = new ConnectedClients()
   readonly #clients = new Map<object, Client>()
   readonly #startHooks: StartHooks
   readonly #drainHooks = new Hooks('onDrain')
@@ -53,6 +59,8 @@ export class OpenedDirectory {
   readonly #observers = new Set<(state: State) => boolean>()
   #state: State = INITIAL
   #prepared: { readonly shared: SharedDirectory | undefined } | undefined
+  #hold: EventLoopHold | undefined
+  #hasSharedAddress = false
   #backoff: Timer | undefined
   #stopSignal: StopSignal | undefined
   #closeLimits: CloseLimits | undefined
@@ -67,9 +75,13 @@ export class OpenedDirectory {
     this.#host = host
     this.options = options
     this.#forget = forget
-    this.#world = host.runtime.openWorld()
+    this.#world = inBackground(host.runtime.openWorld())
     this.activities = new Activities(host.runtime)
-    const links = { link: async () => this.link(), problem: () => this.#linkProblem() }
+    const links = {
+      link: async () => this.link(),
+      problem: () => this.#linkProblem(),
+      onConnection: this.#onConnection,
+    }
     this.#gate = new Gate(host.runtime, links, this.#address)
     this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn)
   }
@@ -111,10 +123,10 @@ export class OpenedDirectory {
         },
       })
       const onCall = (report: CallReport): void => this.listeners.onCall?.(report)
-      const bound = boundToOpenedStore(
-        typeof options.onCall === 'function' ? { ...options, onCall } : options,
-        this.#calls,
-      )
+      const bound = boundToOpenedStore(typeof options.onCall === 'function' ? { ...options, onCall } : options, {
+        calls: this.#calls,
+        whileStarted: () => (isStandby(this.#state) ? this.signal : undefined),
+      })
       const onFailed = ({ message }: Error): void => this.#warn(`the client has failed, and is closed: ${message}`)
       return connectThrough((world) => this.#gate.networkOf(world), bound, onFailed)
     })
@@ -165,14 +177,21 @@ export class OpenedDirectory {
 
   async link(): Promise<Link> {
     this.#dispatch({ type: 'link-wanted' })
-    const { link } = await this.#until((state) => state.link.type !== 'linking')
+    const { link } = await this.#until(isSettled)
     if (link.type === 'linked') return link.link
     if ('error' in link) throw link.error
     return this.link()
   }
 
+  /** The link for a caller that needs the server to stay. */
+  async use(): Promise<Link> {
+    this.#hasSharedAddress = true
+    this.#updateUse()
+    return this.link()
+  }
+
   async leave(options: WaitOptions | undefined): Promise<void> {
-    const { server } = await this.link()
+    const { server } = await this.use()
     if (server === undefined)
       refuse('invalid-request', 'cannot leave: another process runs the server', 'Stop the others that have opened it.')
     await server.leave(options)
@@ -190,8 +209,31 @@ export class OpenedDirectory {
   #dispatch(event: Event): void {
     const { state, effects } = transition(this.#state, event)
     this.#state = state
+    this.#holdProcess()
     for (const observer of this.#observers) if (observer(state)) this.#observers.delete(observer)
     for (const effect of effects) this.#perform(effect)
+  }
+
+  #holdProcess(): void {
+    const isHeld = holdsProcess(this.#state)
+    // A build must not run the `onDrain` hooks at its end.
+    if (isHeld && this.#host.runningBuild() === undefined)
+      this.#hold ??= this.#host.holdEventLoop?.(() => this.#dispatch({ type: 'idle' }))
+    this.#hold?.set(isHeld)
+    if (isHeld || this.#state.phase.type !== 'stopped') return
+    this.#hold?.close()
+    this.#hold = undefined
+  }
+
+  readonly #onConnection: OnConnection = (change) => {
+    this.#connected.update(change)
+    if (!isStandby(this.#state)) this.#updateUse()
+  }
+
+  /** The clients of a cluster fail over, and its peers never disconnect. */
+  #updateUse(): void {
+    const hasClients = this.currentLink?.isSingleServer === true && this.#connected.hasAny
+    this.#dispatch({ type: 'use-changed', isInUse: this.#hasSharedAddress || hasClients })
   }
 
   /** Resolves with the first state that passes the test, however briefly it lasts. */
@@ -215,6 +257,8 @@ export class OpenedDirectory {
         return this.#search.abort()
       case 'close-link':
         return void effect.link.close(this.#closeLimits)
+      case 'request-server':
+        return void this.#requestServer()
       case 'back-off':
         return this.#backOff(effect.failures)
       case 'warn-of-retry': {
@@ -240,6 +284,8 @@ export class OpenedDirectory {
       await checkPort(runtime, server.listen, await this.link())
       const withdraw = await this.#prepared?.shared?.standBy()
       void this.#until((state) => !isStandby(state)).then(withdraw)
+      await within(runtime, YIELD_MS, this.#requestServer(), this.signal)
+      await this.link()
       await this.#gate.open()
       await this.#setUp(async () => undefined)
       await this.#startHooks.run(this.#startHooks.hooks.all)
@@ -276,12 +322,13 @@ export class OpenedDirectory {
     try {
       const { shared } = (this.#prepared ??= { shared: await this.#prepare() })
       link = await findServer(shared, {
-        runtime: this.#host.runtime,
+        runtime: this.#host.serverRuntime({ onConnection: this.#onConnection }),
         options: this.options,
         isGuest,
         isStandby: () => isStandby(this.#state),
         onEvent: (event) => this.#onServerEvent(event),
         onProgress: (progress) => this.#dispatch({ type: 'progress', progress }),
+        onYieldRequest: async () => this.#yieldServer(),
         signal: this.#search.signal,
       })
     } catch (thrown) {
@@ -291,8 +338,20 @@ export class OpenedDirectory {
     const linkedMs = clock.monotonicMs()
     this.#clusterId = link.clusterId
     this.#dispatch({ type: 'linked', link })
+    this.#updateUse()
     await link.ended
+    this.#connected.onServerEnded()
     return this.#dispatch({ type: 'link-ended', wasStable: clock.monotonicMs() - linkedMs > STABLE_MS })
+  }
+
+  async #requestServer(): Promise<void> {
+    if (this.currentLink?.server === undefined) await this.#prepared?.shared?.requestServer(this.signal)
+  }
+
+  async #yieldServer(): Promise<void> {
+    await this.#until(isSettled)
+    this.#dispatch({ type: 'yield-requested' })
+    await this.#until(({ link }) => link.type !== 'yielding')
   }
 
   async #prepare(): Promise<SharedDirectory | undefined> {
@@ -311,8 +370,6 @@ export class OpenedDirectory {
     this.#backoff?.cancel()
     const pauseMs = jitteredBackoffMs(BACKOFF, failures, random.fraction())
     this.#backoff = clock.setTimer(pauseMs, () => this.#dispatch({ type: 'backoff-ended' }))
-    if (!isStandby(this.#state)) this.#backoff.unref?.()
-    else void this.#until((state) => !isStandby(state) || state.link.type !== 'backoff').then(this.#backoff.unref)
   }
 
   async #runStop(): Promise<void> {

@@ -1,5 +1,4 @@
 /** The order of a stop, and each step's share of the grace period. */
-import type { OpenedStore } from '../../../client/index.ts'
 import type { StopSignal } from '../../../platform/world/index.ts'
 import type { Activities } from '../hot-reload/activities.ts'
 import type { Runtime } from '../runtime.ts'
@@ -60,15 +59,15 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
 }
 
 /** Counts the RPCs of a directory's clients. */
-export class CallsInFlight implements OpenedStore {
+export class CallsInFlight {
   #count = 0
   #onIdle: (() => void) | undefined
 
-  onCallBegin(): void {
+  onBegin(): void {
     this.#count++
   }
 
-  onCallEnd(): void {
+  onEnd(): void {
     if (--this.#count === 0) this.#onIdle?.()
   }
 

@@ -4,11 +4,20 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { Link } from './links.ts'
-import { finalErrorOf, INITIAL, isStandby, transition, type Effect, type Event, type State } from './state.ts'
+import {
+  finalErrorOf,
+  holdsProcess,
+  INITIAL,
+  isStandby,
+  transition,
+  type Effect,
+  type Event,
+  type State,
+} from './state.ts'
 
 const REFUSAL = new SkeinError(failure('data-in-use', 'a refusal'))
 const REMOVAL = new SkeinError(failure('member-removed', 'a removal'))
-const linkTo = (server: object | undefined): Link => ({ server }) as Link
+const linkTo = (server: object | undefined): Link => ({ server, isSingleServer: server !== undefined }) as Link
 
 /** What the driver has under way, judged only by the effects that it was given. */
 class Model {
@@ -43,6 +52,7 @@ class Model {
   inputs(): Event[] {
     const events: Event[] = [{ type: 'start' }, { type: 'link-wanted' }, { type: 'progress', progress: 'half' }]
     if (this.link !== undefined) events.push({ type: 'link-ended', wasStable: false })
+    events.push({ type: 'yield-requested' }, { type: 'use-changed', isInUse: !this.state.isInUse })
     return events
   }
 
@@ -89,9 +99,11 @@ class Model {
         return assert.ok(this.search !== undefined && this.isRetired)
       case 'close-link':
         assert.ok(this.link?.link === effect.link && !this.link.isClosing, 'a link is closed once')
-        assert.ok(this.isRetired, 'the store lives until the application has drained')
+        assert.ok(this.isRetired || !this.hasCalledStart, 'only a guest gives up its server before it has drained')
         this.link.isClosing = true
         return
+      case 'request-server':
+        return assert.ok(this.hasCalledStart && this.link !== undefined && this.link.link.server === undefined)
       case 'back-off':
         this.hasTimer = true
         return
@@ -112,11 +124,14 @@ class Model {
     if (link.type === 'linking') assert.ok(this.search !== undefined, 'no request waits for nothing')
     if (link.type === 'backoff') assert.ok(this.hasTimer, 'a backoff ends')
     if (link.type === 'closed') assert.ok(this.search === undefined && this.link === undefined, 'nothing is left open')
+    const isBusy = this.search !== undefined || this.link?.isClosing === true || this.isStarting
+    if (isBusy && this.stop !== 'done')
+      assert.ok(holdsProcess(this.state), 'the process does not exit in mid-operation')
     if (phase.type === 'starting') assert.ok(this.isStarting, 'no start waits for nothing')
   }
 }
 
-const ENDINGS: readonly Event[] = [{ type: 'stop' }, { type: 'retired', error: REMOVAL }]
+const ENDINGS: readonly Event[] = [{ type: 'stop' }, { type: 'idle' }, { type: 'retired', error: REMOVAL }]
 
 function play(draws: readonly number[]): Model {
   const model = new Model()
@@ -148,9 +163,23 @@ test('after any history, a stop completes and leaves nothing open', () => {
     model.apply({ type: 'stop' })
     model.settle()
     assert.deepEqual([model.state.phase.type, model.state.link.type], ['stopped', 'closed'])
-    assert.ok(!isStandby(model.state))
+    assert.ok(!isStandby(model.state) && !holdsProcess(model.state))
   })
   fc.assert(stops, RUNS)
+})
+
+test('after any history, a guest that nothing uses lets its process exit, and stops first', () => {
+  const exits = fc.property(DRAWS, (draws) => {
+    const model = play(draws)
+    model.apply({ type: 'use-changed', isInUse: false })
+    model.settle()
+    if (model.hasCalledStart) return
+    assert.ok(!holdsProcess(model.state))
+    model.apply({ type: 'idle' })
+    model.settle()
+    assert.deepEqual([model.state.phase.type, model.state.link.type], ['stopped', 'closed'])
+  })
+  fc.assert(exits, RUNS)
 })
 
 test('what a guest is refused does not fail a start', () => {

@@ -22,6 +22,8 @@ export type LinkState =
   /** It has no deadline, because a server may wait for a quorum or a restore. `progress` is that server's report. */
   | { readonly type: 'linking'; readonly isGuest: boolean; readonly progress?: string }
   | { readonly type: 'linked'; readonly link: Link }
+  /** A guest stops its server for a process that has called `start`. */
+  | { readonly type: 'yielding' }
   /** Requests get the error, or each would start a thread. */
   | { readonly type: 'backoff'; readonly error: SkeinError }
   /** A search or a link is being ended for good. */
@@ -33,6 +35,8 @@ export type State = {
   readonly link: LinkState
   /** Consecutive failures of the link. */
   readonly failures: number
+  /** Whether the application has handed out the server's address, or another program is connected to it. */
+  readonly isInUse: boolean
 }
 
 export type Event =
@@ -46,6 +50,10 @@ export type Event =
   /** A link that `wasStable` resets the backoff. */
   | { readonly type: 'link-ended'; readonly wasStable: boolean }
   | { readonly type: 'backoff-ended' }
+  | { readonly type: 'yield-requested' }
+  | { readonly type: 'use-changed'; readonly isInUse: boolean }
+  /** The event loop is empty. */
+  | { readonly type: 'idle' }
   /** The directory must never be served again, as after its member's removal. */
   | { readonly type: 'retired'; readonly error: SkeinError }
   | { readonly type: 'stop' }
@@ -61,6 +69,8 @@ export type Effect =
   | { readonly type: 'cancel-search' }
   /** Ends with `link-ended`. */
   | { readonly type: 'close-link'; readonly link: Link }
+  /** Asks a guest that runs the server to yield it. */
+  | { readonly type: 'request-server' }
   /** Ends with `backoff-ended`, unless another one replaces it. */
   | { readonly type: 'back-off'; readonly failures: number }
   | { readonly type: 'warn-of-retry'; readonly error: SkeinError }
@@ -69,7 +79,7 @@ export type Effect =
 
 export type Step = { readonly state: State; readonly effects: readonly Effect[] }
 
-export const INITIAL: State = { phase: { type: 'guest' }, link: { type: 'unlinked' }, failures: 0 }
+export const INITIAL: State = { phase: { type: 'guest' }, link: { type: 'unlinked' }, failures: 0, isInUse: false }
 
 export const stoppedError = (): SkeinError =>
   new SkeinError({
@@ -85,6 +95,16 @@ export const hasBegunToStop = ({ phase }: State): boolean => phase.type === 'sto
 
 export const finalErrorOf = ({ link }: State): SkeinError | undefined =>
   link.type === 'closing' || link.type === 'closed' ? link.error : undefined
+
+/** Whether the store keeps the process alive. Calls, streams and locks do so themselves. */
+export function holdsProcess(state: State): boolean {
+  const { phase, link } = state
+  if (phase.type === 'stopped') return link.type !== 'closed'
+  if (phase.type === 'starting' || phase.type === 'stopping') return true
+  if (phase.type === 'started') return link.type !== 'closed'
+  const isBusy = link.type === 'linking' || link.type === 'yielding' || link.type === 'closing'
+  return isBusy || (state.isInUse && link.type === 'linked')
+}
 
 export function transition(before: State, event: Event): Step {
   const step = stepOf(before, event)
@@ -115,6 +135,12 @@ function stepOf(state: State, event: Event): Step {
       return onLinkEnded(event.wasStable ? { ...state, failures: 0 } : state)
     case 'backoff-ended':
       return link.type === 'backoff' ? unlink(state) : to(state)
+    case 'yield-requested':
+      return onYieldRequested(state)
+    case 'use-changed':
+      return to({ ...state, isInUse: event.isInUse })
+    case 'idle':
+      return holdsProcess(state) ? to(state) : onStop(state)
     case 'retired':
       return closeLink(state, event.error)
     case 'stop':
@@ -162,6 +188,7 @@ function onLinked(before: State, link: Link): Step {
   if (before.link.type === 'closing') return to(before, { type: 'close-link', link })
   invariant(before.link.type === 'linking', 'one-link-at-a-time', before.link.type)
   const state: State = { ...before, link: { type: 'linked', link } }
+  if (state.phase.type === 'started' && link.server === undefined) return to(state, { type: 'request-server' })
   if (state.phase.type !== 'failed') return to(state)
   // A framework may only log a failed start. Its requests would then push jobs that no worker runs.
   return to({ ...state, phase: { type: 'starting' } }, { type: 'run-start', isResumed: true })
@@ -180,9 +207,17 @@ function onLinkFailed(state: State, error: SkeinError): Step {
 function onLinkEnded(state: State): Step {
   const { link } = state
   if (link.type === 'closing') return to({ ...state, link: { type: 'closed', error: link.error } })
+  if (link.type === 'yielding') return unlink(state)
   invariant(link.type === 'linked', 'only-a-link-ends', link.type)
   if (link.link.server === undefined) return unlink(state)
   return backOff(state, new SkeinError(failure('unreachable', 'the server has stopped, and restarts')))
+}
+
+/** The stop of a cluster's member could cost a quorum. */
+function onYieldRequested(state: State): Step {
+  const { phase, link } = state
+  if (phase.type !== 'guest' || link.type !== 'linked' || !link.link.isSingleServer) return to(state)
+  return to({ ...state, link: { type: 'yielding' } }, { type: 'close-link', link: link.link })
 }
 
 const unlink = (state: State): Step =>
@@ -204,6 +239,8 @@ function closeLink(state: State, error: SkeinError): Step {
       return to(closing, { type: 'cancel-search' })
     case 'linked':
       return to(closing, { type: 'close-link', link: link.link })
+    case 'yielding':
+      return to(closing)
     case 'closing':
     case 'closed':
       return to(state)
