@@ -1,5 +1,5 @@
 /** Server-sent events (the HTML standard's `text/event-stream`) from a live query. */
-import { handleRejection, refuse, unknownOption, utf8 } from '../platform/base/index.ts'
+import { handleRejection, isEndOfStream, refuse, unknownOption, utf8 } from '../platform/base/index.ts'
 import type { Clock, Timer } from '../platform/world/index.ts'
 import { combineLatest } from './combine-latest.ts'
 
@@ -89,6 +89,8 @@ export function eventStream(values: object, options: EventStreamOptions<unknown>
       const data = toJson(await map(step.value))
       output?.enqueue(utf8(`data: ${data}\n\n`))
     } catch (error) {
+      // The browser reconnects, and so reaches the next process.
+      if (isEndOfStream(error)) return end()
       output?.error(error)
       release()
     } finally {

@@ -51,8 +51,11 @@ const WEB = 'src/ops/proof/web.ts'
 /** Observes the process's exit to stop worker threads safely, and calls `process.exit` only inside those. */
 const THREADS = 'src/platform/world/node/threads.ts'
 
-/** Only `skein.start()` calls it. */
-const STOP_SIGNALS = 'src/platform/world/node/stop-signals.ts'
+/** Only `skein.start()` calls them. */
+const STOP_SIGNALS: readonly string[] = [
+  'src/platform/world/node/stop-signals.ts',
+  'src/platform/world/node/deferred-exit.ts',
+]
 
 /** Layers that run inside a server, where results arrive by callback. */
 const CALLBACK_LAYERS: readonly string[] = ['raft', 'protocol', 'storage', 'replication', 'cluster', 'api', 'objects']
@@ -369,7 +372,7 @@ export const RULES: readonly Rule[] = [
           isSource(path) &&
           moduleOf(path) !== 'cli' &&
           moduleOf(path) !== 'ops/node' &&
-          ![THREADS, STOP_SIGNALS].includes(path),
+          ![THREADS, ...STOP_SIGNALS].includes(path),
         /(?<![.\w])process\.(?:exit|abort|exitCode|on|once|addListener|prependListener)\b/g,
       ),
   },

@@ -23,11 +23,28 @@ export interface SharedDirectory {
   close(): void
 }
 
+/** The part of the application to which the running code belongs. */
+export type Callee =
+  | { readonly type: 'job' }
+  /** `stops` collects what ends the workers that the hook starts. */
+  | { readonly type: 'onStart'; readonly isNamed: boolean; readonly stops: (() => void)[] }
+  | { readonly type: 'onDrain' }
+  /** What a request starts inherits its context, and may outlive its response. */
+  | { readonly type: 'request'; readonly hasResponded: () => boolean }
+  /** A handler of a stop signal, or the `close` callback of a server after one. */
+  | { readonly type: 'shutdown' }
+
+export type CallContext = { run<T>(callee: Callee, body: () => T): T; getStore(): Callee | undefined }
+
 /** Keeps the process alive, or lets it exit. It begins as held. */
 export type EventLoopHold = { set(isHeld: boolean): void; close(): void }
 
 /** A SIGTERM or SIGINT that is being handled. */
 export type StopSignal = {
+  /** Whether the application has a handler of its own, which may need the store until it exits. */
+  readonly hasOtherHandler: boolean
+  /** Resolves once the application has tried to end its process. */
+  readonly exiting: Promise<void>
   /** Resolves once the process's HTTP servers have finished their requests. */
   readonly drained: () => Promise<unknown>
   /** Aborted by a second Ctrl-C. */

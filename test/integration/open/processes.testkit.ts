@@ -35,7 +35,7 @@ export async function createSite(t: TestContext): Promise<Site> {
   })
   const write: Site['write'] = (code, more) => {
     const path = join(root, `app-${modules++}.mjs`)
-    const head = `import { Skein } from '${LIBRARY}'
+    const head = `import { eventStream, Skein } from '${LIBRARY}'
       import { once } from 'node:events'
       import { setTimeout as sleep } from 'node:timers/promises'
       export const skein = Skein.open(${JSON.stringify({ ...options, gracePeriodMs: 60_000, ...more })})

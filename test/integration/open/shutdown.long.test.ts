@@ -53,9 +53,11 @@ test('at the end of the grace period, a job is requeued and a hook is abandoned'
   assert.equal((await site.open().client.queue('jobs').counts()).waiting, 2)
 })
 
+const IN_TERMINAL = "import tty from 'node:tty'; tty.isatty = () => true"
+
 test('a later Ctrl-C requeues at once', async (t) => {
   const site = await createSite(t)
-  const app = site.run(BUSY, { options: { gracePeriodMs: 3_600_000 } })
+  const app = site.run(`${IN_TERMINAL}; ${BUSY}`, { options: { gracePeriodMs: 3_600_000 } })
   await app.prints('began 1')
   await app.until('it exits', () => !app.child.kill('SIGINT'))
   assert.equal((await site.open().client.queue('jobs').counts()).waiting, 2)
@@ -63,6 +65,20 @@ test('a later Ctrl-C requeues at once', async (t) => {
 
 const OTHER_HANDLERS: [name: string, code: string, exit: number | string][] = [
   ['a job finishes beside a signal handler that exits at once', "process.on('SIGTERM', () => process.exit(7))", 7],
+  [
+    'a job finishes beside an imported exit',
+    "import { exit } from 'node:process'; process.on('SIGTERM', () => exit(7))",
+    7,
+  ],
+  [
+    'a job finishes beside a captured exit, whose listeners wait too',
+    `const { exit } = process
+    let isDeferred = false
+    process.on('SIGTERM', () => sleep(0).then(() => (exit(7), process.nextTick(() => (isDeferred = true)))))
+    process.on('exit', () => isDeferred || console.log('too early'))`,
+    7,
+  ],
+  ['a job finishes beside a main program that awaits the signal', "signalled('SIGTERM').then(() => process.exit())", 0],
   [
     'a job finishes beside a signal handler that raises the signal again',
     "process.once('SIGTERM', () => process.kill(process.pid, 'SIGTERM'))",
@@ -179,4 +195,181 @@ test('a process whose own handler never exits ends with the grace period', async
   await app.prints('up')
   app.child.kill('SIGTERM')
   assert.equal(await app.exits(), 'SIGTERM')
+})
+
+const SECOND_SIGINTS: [name: string, code: string][] = [
+  [
+    'without a terminal',
+    "import { exec } from 'node:child_process'; const raise = () => exec(`kill -INT ${process.pid}`)",
+  ],
+  ['that the process sends to itself', `${IN_TERMINAL}; const raise = () => process.kill(process.pid, 'SIGINT')`],
+]
+for (const [name, code] of SECOND_SIGINTS)
+  test(`a later SIGINT ${name} does not hurry`, async (t) => {
+    const app = (await createSite(t)).run(`${code}
+      client.queue('jobs').work(async (job) => {
+        console.log('began')
+        await once(skein.signal, 'abort')
+        await sleep(1_200)
+        await Promise.all([signalled('SIGINT'), raise()])
+        await client.put('a', 'x')
+        console.log('aborted:', job.signal.aborted, await client.queue('jobs').counts().then(({ active }) => active))
+      })
+      await skein.start()
+      await client.queue('jobs').push(1)`)
+    await app.prints('began')
+    app.child.kill('SIGINT')
+    await app.exits()
+    assert.deepEqual(linesOf(app), ['began', 'aborted: false 1'])
+  })
+
+/** Each calls `guard` during the stop. */
+const GUARDED: [name: string, code: (port: number) => string, exit: number][] = [
+  ['a job', () => "client.queue('q').work(guard); await client.queue('q').push(1)", 0],
+  ['an onDrain hook', () => "skein.onDrain(guard); console.log('waiting')", 0],
+  ['an onStart hook', () => 'skein.onStart(guard)', 0],
+  ['a timer', () => 'setTimeout(guard)', 3],
+  [
+    'a request',
+    (port) => `const server = createServer((request) => request.resume().on('end', guard)).listen(${port}, '127.0.0.1')
+      fetch('http://127.0.0.1:${port}', { method: 'POST', body: 'x'.repeat(1e6) }).catch(() => {})`,
+    0,
+  ],
+]
+for (const [name, code, exit] of GUARDED)
+  test(`in ${name}, no statement after an exit runs`, async (t) => {
+    const site = await createSite(t)
+    const app = site.run(
+      `import { createServer } from 'node:http'
+      import { exit } from 'node:process'
+      async function guard() {
+        console.log('waiting')
+        if (!skein.signal.aborted) await once(skein.signal, 'abort')
+        try { ${name.length % 2 === 0 ? '' : 'process.'}exit(${exit}) } finally { console.log('ran on') }
+      }
+      await skein.start()
+      ${code(site.port)}`,
+      { options: { thread: false } },
+    )
+    await app.prints('waiting')
+    app.child.kill('SIGTERM')
+    assert.equal(await app.exits(), exit)
+    assert.doesNotMatch(app.output, /ran on/)
+  })
+
+for (const closer of ["process.on('SIGTERM', close)", 'skein.onDrain(close)'])
+  test(`the exit of a close callback waits for a job, with a request in flight and ${closer}`, async (t) => {
+    const site = await createSite(t)
+    const app = site.run(`import { createServer } from 'node:http'
+      const server = createServer(async (_, response) => {
+        console.log('request')
+        await once(skein.signal, 'abort')
+        response.end('whole')
+      }).listen(${site.port}, '127.0.0.1')
+      const close = () => void server.close(() => (console.log('closed'), process.exit(5)))
+      ${closer}; ${BUSY}`)
+    await app.prints('began 1')
+    const response = fetch(`http://127.0.0.1:${site.port}`)
+    await app.prints('request')
+    app.child.kill('SIGTERM')
+    assert.equal(await (await response).text(), 'whole')
+    await app.prints('closed')
+    app.child.kill('SIGUSR2')
+    assert.deepEqual([await app.exits(), linesOf(app).at(-1)], [5, 'finished 1'])
+  })
+
+test('an exception in a signal handler crashes the process, whose exit listeners run', async (t) => {
+  const code = "process.on('SIGTERM', () => { throw new Error('a bug') }).on('exit', () => console.log('exiting'))"
+  const app = (await createSite(t)).run(`${code}; ${BUSY}`)
+  await app.prints('began 1')
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 1)
+  assert.match(app.output, /exiting/)
+})
+
+test('a stream that the stop ends throws in a request, and ends quietly in an event stream or a loop', async (t) => {
+  const site = await createSite(t)
+  const app = site.run(`import { createServer } from 'node:http'
+    const view = client.with({ prefix: 'live/' })
+    const shared = view.followAll()
+    const streams = { watch: () => view.watch(), follow: () => view.follow('a'), shared: () => shared, observe: () => client.election('e').observe() }
+    const wait = async (stream) => { for await (const _ of stream); return 'quiet' }
+    await skein.start()
+    createServer(async ({ url }, response) => {
+      const name = url.slice(1)
+      console.log('began', name)
+      if (name === 'events') return response.end(await eventStream({ a: view.follow('a') }).text().then(() => 'quiet'))
+      if (name === 'loop') return (response.end('quiet'), console.log('loop', await wait(view.watch())))
+      if (name === 'uncaught') return (response.destroy(), wait(view.watch()))
+      response.end(await wait(streams[name]()).catch(({ code }) => code))
+    }).listen(${site.port}, '127.0.0.1', () => console.log('listens'))`)
+  await app.prints('listens')
+  const expected = {
+    watch: 'stopping',
+    follow: 'stopping',
+    shared: 'stopping',
+    observe: 'stopping',
+    events: 'quiet',
+    loop: 'quiet',
+    uncaught: 'closed',
+  }
+  const responses = Object.keys(expected).map(async (name) => [
+    name,
+    await fetch(`http://127.0.0.1:${site.port}/${name}`).then(
+      async (response) => response.text(),
+      () => 'closed',
+    ),
+  ])
+  for (const name of Object.keys(expected)) await app.prints(`began ${name}`)
+  app.child.kill('SIGTERM')
+  assert.deepEqual(Object.fromEntries(await Promise.all(responses)), expected)
+  assert.equal(await app.exits(), 'SIGTERM', app.output)
+  assert.match(app.output, /loop quiet/)
+})
+
+test('with strict, any stream that the stop ends throws, unless its owner has closed it', async (t) => {
+  const skein = (await createSite(t)).open({ strict: true })
+  const [ended, closed] = [skein.client.watch({ key: 'a' }), skein.client.watch({ key: 'a' })]
+  await ended.started
+  skein.signal.addEventListener('abort', () => closed.close())
+  const [thrown, quiet] = [ended, closed].map(async (watch) => watch[Symbol.asyncIterator]().next())
+  await Promise.all([assert.rejects(thrown ?? assert.fail(), { code: 'stopping' }), skein.stop()])
+  assert.equal((await quiet)?.done, true)
+})
+
+const HANDLER_ENDS: [name: string, code: string, exit: number | string][] = [
+  ['stops it', 'await skein.stop(); process.exit(4)', 4],
+  ['exits', 'process.exit(4)', 4],
+  ['raises the signal again', "process.kill(process.pid, 'SIGTERM')", 'SIGTERM'],
+  ['has nothing left to do', 'clearInterval(busy)', 0],
+]
+for (const [name, code, exit] of HANDLER_ENDS)
+  test(`the store lives until the application's handler ${name}`, async (t) => {
+    const app = (await createSite(t)).run(
+      `const busy = setInterval(() => {}, 1_000)
+      skein.onStart(() => () => client.put('b', 'x').then(() => console.log('cleaned up')))
+      await skein.start()
+      await (await client.lock('mutex')).release()
+      process.once('SIGTERM', async () => {
+        const watch = client.watch({ key: 'a' })
+        await sleep(1_000)
+        await Promise.all([watch[Symbol.asyncIterator]().next().then(({ done }) => console.log('saved', !done)), client.put('a', 'x')])
+        watch.close()
+        ${code}
+      })
+      console.log('up')`,
+      { options: { gracePeriodMs: 3_600_000 } },
+    )
+    await app.prints('up')
+    app.child.kill('SIGTERM')
+    assert.deepEqual([await app.exits(), linesOf(app)], [exit, ['up', 'saved true', 'cleaned up']])
+  })
+
+test('a clean-up has time of its own after a job has used up the period', async (t) => {
+  const hook = "skein.onStart(() => () => sleep(100).then(() => console.log('cleaned up')))"
+  const app = (await createSite(t)).run(`${hook}; ${BUSY}`, { options: { gracePeriodMs: 6_000 } })
+  await app.prints('began 1')
+  app.child.kill('SIGTERM')
+  await app.exits()
+  assert.match(app.output, /cleaned up/)
 })

@@ -9,12 +9,12 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { time } from './time.ts'
 
-const CHANNEL = 'http.server.request.start'
+export const REQUEST_CHANNEL = 'http.server.request.start'
 const SWEEP_MS = 100
 /** Time for a request that is on its way, and for an event stream to end by itself. */
 const LINGER_SWEEPS = 5
 
-type Exchange = {
+export type Exchange = {
   readonly server: Server
   readonly socket: Socket
   readonly request: IncomingMessage
@@ -47,7 +47,7 @@ export class HttpRequests {
   }
 
   constructor() {
-    subscribe(CHANNEL, this.#onRequest)
+    subscribe(REQUEST_CHANNEL, this.#onRequest)
   }
 
   drain(): void {
@@ -69,7 +69,7 @@ export class HttpRequests {
 
   /** After a drain, this ends the requests that have outlasted it, so that their framework exits. */
   close(): void {
-    unsubscribe(CHANNEL, this.#onRequest)
+    unsubscribe(REQUEST_CHANNEL, this.#onRequest)
     if (this.#sweeper === undefined) return
     time().clearInterval(this.#sweeper)
     this.#disconnectExcept(new Set())

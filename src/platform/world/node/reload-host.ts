@@ -1,5 +1,4 @@
 /** What hot reloads need to know about the application's process. */
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { resolve } from 'node:path'
 import process from 'node:process'
 
@@ -8,9 +7,6 @@ const MAX_FRAMES = 50
 const FRAME = /^\s*at (?!async )(?:.*? \()?(.+):\d+:\d+\)?$/gm
 
 export const isProduction = (): boolean => process.env['NODE_ENV'] === 'production'
-
-/** The kind of the application's function that Skein has called. */
-export const callContext: AsyncLocalStorage<'job' | 'onStart' | 'onDrain'> = new AsyncLocalStorage()
 
 export const absolutePath = (path: string): string => resolve(path)
 

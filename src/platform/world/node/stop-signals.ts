@@ -5,7 +5,10 @@
  */
 import { constants } from 'node:os'
 import process from 'node:process'
+import tty from 'node:tty'
 import type { StopSignal } from '../index.ts'
+import { callContext } from './call-context.ts'
+import { deferExit, intercept, type ExitCode } from './deferred-exit.ts'
 import type { Variables } from './environment.ts'
 import { HttpRequests } from './http-requests.ts'
 import { time } from './time.ts'
@@ -18,10 +21,35 @@ const MIN_EXIT_MS = 500
 type Signal = (typeof SIGNALS)[number]
 type StopStore = (signal: StopSignal) => Promise<void>
 /** What would have ended the process by now. */
-type Ending =
-  | { readonly type: 'exit'; readonly code: Parameters<typeof process.exit>[0] }
-  | { readonly type: 'signal'; readonly signal: Signal }
-type Shutdown = { readonly sinceSeconds: number; readonly hurry: AbortController; ending: Ending | undefined }
+type Ending = { readonly type: 'exit'; readonly code: ExitCode } | { readonly type: 'signal'; readonly signal: Signal }
+
+/** From the first signal until the stores have stopped. */
+class Shutdown {
+  readonly sinceSeconds = process.uptime()
+  readonly hurry = new AbortController()
+  #onEnding = (): void => {}
+  readonly exiting = new Promise<void>((resolve) => (this.#onEnding = resolve))
+  ending: Ending | undefined
+  /** The signals that the process has sent to itself, and has yet to receive. NestJS ends its shutdown with one. */
+  ownSignals = 0
+
+  /** An exit outweighs a signal, and the first failure any later exit. */
+  endWith(ending: Ending): void {
+    const hasFailed = this.ending?.type === 'exit' && Boolean(this.ending.code)
+    if (this.ending === undefined || (ending.type === 'exit' && !hasFailed)) this.ending = ending
+    this.#onEnding()
+  }
+
+  /** Only a person hurries. A platform that repeats its signal still grants the grace period. */
+  onLaterSignal(signal: Signal): void {
+    if (this.ownSignals > 0) return void this.ownSignals--
+    const hasTerminal = [0, 1, 2].some((descriptor) => tty.isatty(descriptor))
+    const isRepeated = signal === 'SIGINT' && process.uptime() - this.sinceSeconds > DUPLICATE_SECONDS
+    if (!hasTerminal || !isRepeated) return undefined
+    this.hurry.abort()
+    return this.#onEnding()
+  }
+}
 
 /** Global, because each of an application's bundles may have a copy of this file. */
 const HANDLER: unique symbol = Symbol.for('skein.stopSignals')
@@ -66,39 +94,38 @@ class SignalHandler {
 
   #onSignal(signal: Signal): void {
     const isFirst = this.#shutdown === undefined
-    const shutdown = (this.#shutdown ??= {
-      sinceSeconds: process.uptime(),
-      hurry: new AbortController(),
-      ending: undefined,
-    })
-    if (!hasOtherHandler(signal)) shutdown.ending ??= { type: 'signal', signal }
+    const shutdown = (this.#shutdown ??= new Shutdown())
+    if (!hasOtherHandler(signal)) shutdown.endWith({ type: 'signal', signal })
     if (isFirst) void this.#stopStores(signal, shutdown)
-    else if (signal === 'SIGINT' && process.uptime() - shutdown.sinceSeconds > DUPLICATE_SECONDS) shutdown.hurry.abort()
+    else shutdown.onLaterSignal(signal)
+    // For the application's handlers, which run next.
+    callContext().enterWith({ type: 'shutdown' })
   }
 
   async #stopStores(signal: Signal, shutdown: Shutdown): Promise<void> {
     const gracePeriodMs = Math.max(...this.#stores.values())
-    const exit = Reflect.get(process, 'exit')
-    let onExit = (): void => {}
-    const exited = new Promise<void>((resolve) => (onExit = resolve))
-    Reflect.set(process, 'exit', (code?: number): void => {
-      if (shutdown.ending?.type !== 'exit' || !shutdown.ending.code) shutdown.ending = { type: 'exit', code }
-      onExit()
+    const restoreExit = deferExit((code) => shutdown.endWith({ type: 'exit', code }))
+    const restoreKill = intercept(process, 'kill', (proceed, [processId, sent = 'SIGTERM']) => {
+      if (processId === process.pid && SIGNALS.some((one) => one === sent)) shutdown.ownSignals++
+      return proceed()
     })
     this.#requests.drain()
-    // Next.js runs the callbacks of `after` between its last response and its exit.
-    const awaitsExit = process.title.startsWith('next-server') && process.env['NEXT_MANUAL_SIG_HANDLE'] === undefined
-    const drained = async (): Promise<void> => (awaitsExit ? exited : Promise.race([exited, this.#requests.finished()]))
-    await Promise.allSettled(
-      [...this.#stores.keys()].map(async (stop) => stop({ drained, hurry: shutdown.hurry.signal })),
-    )
-    Reflect.set(process, 'exit', exit)
+    const stopSignal: StopSignal = {
+      hasOtherHandler: shutdown.ending === undefined,
+      exiting: shutdown.exiting,
+      drained: async () => this.#requests.finished(),
+      hurry: shutdown.hurry.signal,
+    }
+    await Promise.allSettled([...this.#stores.keys()].map(async (stop) => stop(stopSignal)))
+    restoreKill()
+    restoreExit()
     this.#uninstall()
     if (shutdown.ending !== undefined) return end(shutdown.ending)
     // The other handler may have left the exit to this one. The process must not live on without its store.
     const leftMs = gracePeriodMs - (process.uptime() - shutdown.sinceSeconds) * 1_000
+    const waitMs = shutdown.hurry.signal.aborted ? 0 : leftMs
     return void time()
-      .setTimeout(() => end({ type: 'signal', signal }), Math.max(leftMs, MIN_EXIT_MS))
+      .setTimeout(() => end({ type: 'signal', signal }), Math.max(waitMs, MIN_EXIT_MS))
       .unref()
   }
 }

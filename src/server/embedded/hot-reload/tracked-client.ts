@@ -16,6 +16,8 @@ export type Tracking = Evaluation & {
   readonly onceStarted?: (begin: () => void) => void
   /** Whether a wait ends by itself, and so may continue through a reload or a shutdown. */
   readonly mayContinue?: (options: WaitOptions | undefined) => boolean
+  /** Called by the reader of a stream that its owner has not closed. Throws if the end must not be quiet. */
+  readonly onStreamEnded?: () => void
 }
 
 export function trackedClient(client: Client, evaluation: Tracking, space: string = 'default'): Client {
@@ -74,7 +76,7 @@ function trackedQueue<T, R>(queue: JobQueue<T, R>, evaluation: Evaluation, name:
   }
 }
 
-function trackedElection(election: Election, evaluation: Evaluation): Election {
+function trackedElection(election: Election, evaluation: Tracking): Election {
   const { retired } = evaluation
   return {
     ...election,
@@ -92,6 +94,7 @@ function trackedElection(election: Election, evaluation: Evaluation): Election {
         yield* election.observe({ ...options, signal })
       } catch (error) {
         if (retired.reason !== SHUTDOWN) await rethrowUnlessRetired(error, retired, options?.signal)
+        else if (options?.signal?.aborted !== true) evaluation.onStreamEnded?.()
       } finally {
         release()
       }
@@ -141,7 +144,7 @@ async function rethrowUnlessRetired(
   return new Promise((_resolve, reject) => own?.addEventListener('abort', () => reject(error)))
 }
 
-function trackedWatches<T extends object>(target: T, evaluation: Evaluation): T {
+function trackedWatches<T extends object>(target: T, evaluation: Tracking): T {
   const tracked = { ...target }
   for (const name of [...WATCHING, ...DERIVING]) {
     const method: unknown = Reflect.get(target, name)
@@ -159,33 +162,45 @@ function trackedWatches<T extends object>(target: T, evaluation: Evaluation): T 
 type Stream = AsyncIterable<unknown> & AsyncDisposable & { close(): void }
 
 /** Tracks a stream until it is closed. A watch also ends with its iterator, and with the signal in its arguments. */
-function trackStream(stream: Stream, evaluation: Evaluation, watchArguments: readonly unknown[] | undefined): void {
+function trackStream(stream: Stream, evaluation: Tracking, watchArguments: readonly unknown[] | undefined): void {
   const [close, iterate] = [stream.close.bind(stream), stream[Symbol.asyncIterator].bind(stream)]
   const signal = (watchArguments?.at(-1) as WaitOptions | undefined)?.signal
   if (signal?.aborted === true) return
-  const remove = evaluation.addStream(() => stream.close())
+  let isClosedByOwner = false
+  const remove = evaluation.addStream(() => {
+    forget()
+    close()
+  })
   const unsubscribe = signals.on(signal, remove)
   const forget = (): void => {
     remove()
     unsubscribe()
   }
+  const onIteratorEnded = watchArguments === undefined ? () => undefined : forget
   stream.close = () => {
+    isClosedByOwner = true
     forget()
     close()
   }
   stream[Symbol.asyncDispose] = async () => stream.close()
-  if (watchArguments === undefined) return
   stream[Symbol.asyncIterator] = () => {
     const iterator = iterate()
+    let hasReturned = false
     return {
       ...iterator,
-      next() {
-        const next = iterator.next()
-        next.then(({ done }) => done === true && forget(), forget)
-        return next
+      async next() {
+        const step = await iterator.next().catch((error: unknown) => {
+          onIteratorEnded()
+          throw error
+        })
+        if (step.done !== true) return step
+        onIteratorEnded()
+        if (!isClosedByOwner && !hasReturned && signal?.aborted !== true) evaluation.onStreamEnded?.()
+        return step
       },
       async return() {
-        forget()
+        hasReturned = true
+        onIteratorEnded()
         return iterator.return?.() ?? { done: true, value: undefined }
       },
     }

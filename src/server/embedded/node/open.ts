@@ -76,7 +76,7 @@ export function openOnNode(
     openSharedDirectory,
     handleStopSignals,
     bind: (body) => bindContext(asyncContext, body),
-    callContext,
+    callContext: callContext(),
     ...(sandbox && IN_SANDBOX),
   }
   const holder = (sandbox?.world ?? globalThis) as { [DIRECTORIES]?: Map<string, OpenedDirectory> }

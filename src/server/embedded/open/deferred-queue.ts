@@ -2,6 +2,8 @@
 import type { JobQueue, Repetition, Worker } from '../../../client/index.ts'
 import type { OpenHost } from './host.ts'
 
+const JOB = { type: 'job' } as const
+
 export type Deferred = { readonly begin: () => void; readonly cancel: () => void }
 
 /** `defer` calls one of the two functions, perhaps at once. */
@@ -14,7 +16,7 @@ export function deferredQueue<T, R>(
     ...queue,
     work(handle, options) {
       const marked: typeof handle =
-        typeof handle === 'function' ? (job) => callContext.run('job', () => handle(job)) : handle
+        typeof handle === 'function' ? (job) => callContext.run(JOB, () => handle(job)) : handle
       let worker: Worker | 'deferred' | 'cancelled' = 'deferred'
       let onStopped = (_stopped?: Promise<void>): void => {}
       const stopped = new Promise<void>((resolve) => (onStopped = resolve))

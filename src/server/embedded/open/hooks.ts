@@ -3,8 +3,9 @@
  * so a hook replaces the one that an earlier evaluation registered at the same place.
  */
 import { refuse } from '../../../platform/base/index.ts'
+import type { Callee } from '../../../platform/world/index.ts'
 import type { Evaluation } from '../hot-reload/activities.ts'
-import type { Callee, OpenHost } from './host.ts'
+import type { OpenHost } from './host.ts'
 
 /** One call of `Skein.open`. */
 export type Opening = {
@@ -16,11 +17,13 @@ export type Opening = {
   readonly isInOwnModule: () => boolean
 }
 
+export type HookBody = (signal: AbortSignal) => unknown
+
 export type Hook = {
   readonly opening: Opening
   readonly place: string
   readonly source: string
-  readonly run: (signal: AbortSignal) => unknown
+  readonly run: (signal: AbortSignal, callee: Callee) => unknown
 }
 
 export const isOfOwnModule = ({ place }: Hook): boolean => place.startsWith('#')
@@ -30,20 +33,20 @@ type Count = { hooks: number; isOver: boolean }
 
 export class Hooks {
   readonly all: Set<Hook> = new Set()
-  readonly #name: Callee
+  readonly #name: 'onStart' | 'onDrain'
   readonly #onRemoved: (hook: Hook, successor?: Hook) => void
   readonly #counts = new WeakMap<Opening, Map<string, Count>>()
 
-  constructor(name: Callee, onRemoved: (hook: Hook, successor?: Hook) => void = () => {}) {
+  constructor(name: 'onStart' | 'onDrain', onRemoved: (hook: Hook, successor?: Hook) => void = () => {}) {
     this.#name = name
     this.#onRemoved = onRemoved
   }
 
   /** Returns undefined if the same code is in force already. */
-  add(opening: Opening, run: Hook['run'], isStarted: boolean): Hook | undefined {
+  add(opening: Opening, run: HookBody, isStarted: boolean): Hook | undefined {
     if (typeof run !== 'function') refuse('invalid-request', `skein.${this.#name} takes a function`)
     const { bind, callContext } = opening.host
-    const bound = bind((signal: AbortSignal) => callContext.run(this.#name, () => run(signal)))
+    const bound = bind((signal: AbortSignal, callee: Callee) => callContext.run(callee, () => run(signal)))
     const hook = { opening, place: this.#placeOf(opening, isStarted), source: String(run), run: bound }
     const predecessor = [...this.all].findLast((other) => replaces(hook, other))
     if (opening.host.mode === 'production' && predecessor?.source === hook.source) return undefined

@@ -1,12 +1,16 @@
 /** What `Skein.open` needs from its process. `../node/open.ts` provides it. */
 import type { Client, ClientOptions } from '../../../client/index.ts'
 import type { Failure } from '../../../platform/base/index.ts'
-import type { EventLoopHold, Network, SharedDirectory, StopSignal, World } from '../../../platform/world/index.ts'
+import type {
+  CallContext,
+  EventLoopHold,
+  Network,
+  SharedDirectory,
+  StopSignal,
+  World,
+} from '../../../platform/world/index.ts'
 import type { OnConnection } from '../background.ts'
 import type { Runtime } from '../runtime.ts'
-
-/** The kinds of the application's functions that Skein calls. */
-export type Callee = 'job' | 'onStart' | 'onDrain'
 
 export type ServerObserver = { readonly onConnection: OnConnection }
 
@@ -41,5 +45,5 @@ export type OpenHost = {
     | undefined
   /** Binds a function to the caller's asynchronous context. */
   readonly bind: <F>(body: F) => F
-  readonly callContext: { run<T>(callee: Callee, body: () => T): T; getStore(): Callee | undefined }
+  readonly callContext: CallContext
 }

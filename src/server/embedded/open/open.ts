@@ -1,10 +1,11 @@
 /** `Skein.open`: each call gets a handle of its own, so that a hot reload knows what the old code has started. */
-import { refuse } from '../../../platform/base/index.ts'
+import { endOfStream, refuse } from '../../../platform/base/index.ts'
+import type { Callee } from '../../../platform/world/index.ts'
 import { changedSettings, refuseChanges } from '../hot-reload/shared-server.ts'
 import { trackedClient } from '../hot-reload/tracked-client.ts'
 import type { OnEvent } from '../runtime.ts'
 import { deferredQueue } from './deferred-queue.ts'
-import type { Callee, OpenHost } from './host.ts'
+import type { OpenHost } from './host.ts'
 import { OpenedDirectory } from './opened-directory.ts'
 import { resolveOpenOptions, type ResolvedOpenOptions } from './options.ts'
 import type { OpenedSkein, OpenOptions } from './types.ts'
@@ -34,16 +35,26 @@ export function openSkein(
   })
   const opening = { host, evaluation, isRepetition: !directory.isGuest, isInOwnModule }
   evaluation.retired.addEventListener('abort', () => directory.retire(opening))
-  const isIn = (callee: Callee): boolean => host.callContext.getStore() === callee
+  const isIn = (type: Callee['type']): boolean => host.callContext.getStore()?.type === type
+  // These may finish, and would take the end of a watch for a result.
+  const outlastsDrain = (): boolean => isIn('job') || isIn('shutdown')
+  const onStreamEnded = (): void => {
+    const callee = host.callContext.getStore()
+    const isInRequest = callee?.type === 'request' && !callee.hasResponded()
+    const mustThrow = directory.signal.aborted
+      ? isInRequest || outlastsDrain() || options.strict
+      : isInRequest && evaluation.retired.aborted
+    if (mustThrow) throw endOfStream()
+  }
   // A hook must not wait for itself.
   const start = async (): Promise<void> => (isIn('onStart') && directory.isStartingUp ? undefined : directory.start())
   const stop = async (): Promise<void> => (isIn('onDrain') && directory.signal.aborted ? undefined : directory.stop())
   return {
     client: trackedClient(shared, {
       ...evaluation,
-      // A job may finish, and would take the end of its watch for a result.
-      addStream: (close) => (isIn('job') ? () => undefined : evaluation.addStream(close)),
-      mayContinue: (limits) => isIn('job') || (!host.mayBeReload && limits?.timeoutMs !== undefined),
+      onStreamEnded,
+      addStream: (close) => (outlastsDrain() ? () => undefined : evaluation.addStream(close)),
+      mayContinue: (limits) => outlastsDrain() || (!host.mayBeReload && limits?.timeoutMs !== undefined),
       onceStarted: (begin) => directory.defer({ begin, cancel() {} }),
       adaptQueue: (queue) => deferredQueue(queue, host, (deferred) => directory.defer(deferred)),
     }),

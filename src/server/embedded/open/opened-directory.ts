@@ -16,7 +16,7 @@ import { within } from '../waiting.ts'
 import type { Deferred } from './deferred-queue.ts'
 import { checkPort, findServer, NO_SERVER, prepareDirectory } from './find-server.ts'
 import { Gate } from './gate.ts'
-import { Hooks, isOfOwnModule, type Hook, type Opening } from './hooks.ts'
+import { Hooks, isOfOwnModule, type Hook, type HookBody, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import type { CloseLimits, Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
@@ -132,7 +132,7 @@ export class OpenedDirectory {
     })
   }
 
-  onStart(opening: Opening, run: Hook['run']): void {
+  onStart(opening: Opening, run: HookBody): void {
     const { type } = this.#state.phase
     const hook = this.#startHooks.hooks.add(opening, run, type === 'started')
     if (hook === undefined || type === 'guest' || hasBegunToStop(this.#state)) return
@@ -143,7 +143,7 @@ export class OpenedDirectory {
     running.catch((error: unknown) => this.signal.aborted || report(error))
   }
 
-  onDrain(opening: Opening, run: Hook['run']): void {
+  onDrain(opening: Opening, run: HookBody): void {
     // An application may add these at any time, so a later one is no sign of a reload.
     this.#drainHooks.add(opening, run, false)
   }
@@ -171,7 +171,8 @@ export class OpenedDirectory {
 
   async stop(signal?: StopSignal): Promise<void> {
     if (!hasBegunToStop(this.#state)) this.#stopSignal = signal
-    this.#dispatch({ type: 'stop' })
+    this.#dispatch({ type: 'stop', hasHandler: signal?.hasOtherHandler === true })
+    void signal?.exiting.then(() => this.#dispatch({ type: 'stop', hasHandler: false }))
     await this.#until(({ phase }) => phase.type === 'stopped')
   }
 
@@ -375,7 +376,7 @@ export class OpenedDirectory {
   async #runStop(): Promise<void> {
     const { runtime, callContext } = this.#host
     const report = exceptionReporter(runtime.warn, 'an onDrain hook')
-    const drain = async ({ run }: Hook): Promise<unknown> => run(this.signal)
+    const drain = async ({ run }: Hook): Promise<unknown> => run(this.signal, { type: 'onDrain' })
     // After a signal, a bundle that a last request loads must not open the store again.
     if (this.#stopSignal === undefined) this.#forget()
     this.#stopping.abort()
@@ -386,11 +387,13 @@ export class OpenedDirectory {
     await shutDown({
       runtime,
       gracePeriodMs: this.options.gracePeriodMs,
+      hasBackup: this.options.hasBackup,
       activities: this.activities,
       calls: this.#calls,
       signal: this.#stopSignal,
-      drain: async () => Promise.all([...this.#drainHooks.all].map(async (hook) => drain(hook).catch(report))),
-      cleanUp: async () => callContext.run('onDrain', async () => this.#startHooks.cleanUp()),
+      drain: () => new Map([...this.#drainHooks.all].map((hook) => [hook, drain(hook).catch(report)])),
+      awaitHandler: async (limitMs) => this.#awaitHandler(limitMs),
+      cleanUp: async () => callContext.run({ type: 'onDrain' }, async () => this.#startHooks.cleanUp()),
       close: async (limits) => this.#close(limits),
       warn: (message) => this.#warn(message),
     })
@@ -400,6 +403,13 @@ export class OpenedDirectory {
     this.#releaseSignals?.()
     this.#forget()
     this.#dispatch({ type: 'stopped' })
+  }
+
+  async #awaitHandler(limitMs: number): Promise<void> {
+    const deadline = this.#world.clock.setTimer(limitMs, () => this.#dispatch({ type: 'stop', hasHandler: false }))
+    this.#dispatch({ type: 'await-handler' })
+    await this.#until(({ phase }) => phase.type === 'stopping' && phase.handler === 'none')
+    deadline.cancel()
   }
 
   async #close(limits: CloseLimits): Promise<void> {

@@ -7,19 +7,26 @@ import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '.
 import type { OpenHost } from './host.ts'
 import type { OpenOptions } from './types.ts'
 
-type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess'>>
-export type ResolvedOpenOptions = ResolvedOptions & OwnOptions & { readonly settings: Settings }
+type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'strict'>>
+export type ResolvedOpenOptions = ResolvedOptions &
+  OwnOptions & { readonly settings: Settings; readonly hasBackup: boolean }
 
 const MAX_GRACE_PERIOD_MS = 86_400_000
 
 export function resolveOpenOptions(host: OpenHost, given: OpenOptions): ResolvedOpenOptions {
   if (typeof given?.dataDirectory !== 'string' || given.dataDirectory === '')
     refuse('invalid-request', 'the option dataDirectory must be the path of a directory')
-  const { gracePeriodMs = host.gracePeriodMs, handleSignals = true, singleProcess = false, ...rest } = given
-  const own = { gracePeriodMs, handleSignals, singleProcess }
+  const {
+    gracePeriodMs = host.gracePeriodMs,
+    handleSignals = true,
+    singleProcess = false,
+    strict = false,
+    ...rest
+  } = given
+  const own = { gracePeriodMs, handleSignals, singleProcess, strict }
   const unknown = unknownOption('Skein.open', given, Object.keys({ ...START_OPTION_NAMES, ...own }))
   if (unknown !== undefined) refuse('invalid-request', unknown)
-  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess }))
+  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess, strict }))
     if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
   if (typeof gracePeriodMs !== 'number' || !(gracePeriodMs > 0 && gracePeriodMs <= MAX_GRACE_PERIOD_MS))
     refuse('invalid-request', `the option gracePeriodMs must be a number from 1 to ${MAX_GRACE_PERIOD_MS}`)
@@ -30,5 +37,6 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
   const checked = resolveOptions(resolved.server)
   if (!checked.ok) throw startError(checked.error)
   const ownSettings = Object.fromEntries(Object.entries(own).map(([name, value]) => [name, String(value)]))
-  return { ...resolved, ...own, settings: { ...settingsOf(rest, dataDirectory), ...ownSettings } }
+  const hasBackup = 'backup' in given && given.backup !== undefined
+  return { ...resolved, ...own, hasBackup, settings: { ...settingsOf(rest, dataDirectory), ...ownSettings } }
 }

@@ -3,21 +3,27 @@ import type { StopSignal } from '../../../platform/world/index.ts'
 import type { Activities } from '../hot-reload/activities.ts'
 import type { Runtime } from '../runtime.ts'
 import { sleep, within } from '../waiting.ts'
+import type { Hook } from './hooks.ts'
 import type { CloseLimits } from './links.ts'
 
-/** The end of the grace period, and at most half of it. A third each for requeueing, `keepQuorum` and the server's stop. */
-const RESERVE_MS = 3_000
+/** The end of the grace period is reserved, in shares: for requeueing, clean-ups, `keepQuorum` and the server's stop. */
+const SHARE_MS = 750
+/** The server's stop gets more for the last upload of a continuous backup. */
+const SERVER_SHARES = { plain: 1, withBackup: 3 } as const
 /** Lets a call that the application has not awaited reach its next RPC. */
 const QUIET_MS = 10
 
 export type ShutdownSteps = {
   readonly runtime: Runtime
   readonly gracePeriodMs: number
+  readonly hasBackup: boolean
   readonly activities: Activities
   readonly calls: CallsInFlight
   readonly signal: StopSignal | undefined
   /** Calls the application's hooks. Never rejects. */
-  readonly drain: () => Promise<unknown>
+  readonly drain: () => ReadonlyMap<Hook, Promise<unknown>>
+  /** Resolves once the application's own signal handler, if any, has no more use for the store. */
+  readonly awaitHandler: (limitMs: number) => Promise<void>
   /** Closes what jobs and requests have used. Never rejects. */
   readonly cleanUp: () => Promise<unknown>
   /** Ends the link, and with it a server in this process. */
@@ -29,33 +35,41 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
   const { runtime, gracePeriodMs, activities, signal } = steps
   const { clock } = runtime.openWorld()
   const endMs = clock.monotonicMs() + gracePeriodMs
-  const shareMs = Math.min(RESERVE_MS, gracePeriodMs / 2) / 3
-  const leftMs = (reservedShares: number): number => Math.max(0, endMs - reservedShares * shareMs - clock.monotonicMs())
-  const unfinished = new Set<string>()
+  const serverShares = steps.hasBackup ? SERVER_SHARES.withBackup : SERVER_SHARES.plain
+  const shareMs = Math.min(SHARE_MS, gracePeriodMs / 2 / (3 + serverShares))
+  const serverMs = serverShares * shareMs
+  /** The time until only the server's shares and these others remain. */
+  const leftMs = (shares: number): number => Math.max(0, endMs - serverMs - shares * shareMs - clock.monotonicMs())
+  const unfinished = new Map<unknown, string>()
   const track = async (what: string, work: Promise<unknown> | undefined): Promise<void> => {
-    unfinished.add(what)
+    unfinished.set(work, what)
     await Promise.allSettled([work])
-    unfinished.delete(what)
+    unfinished.delete(work)
   }
 
   const jobs = track('running jobs', activities.drain(Number.POSITIVE_INFINITY))
   activities.endStreams()
-  const hooks = track('a hook', steps.drain())
-  // Last, because a hook may close a server, whose later requests then count too.
-  const requests = Promise.all([jobs, hooks]).then(async () => track('HTTP requests', signal?.drained()))
-  await within(runtime, leftMs(3), requests, signal?.hurry)
-  const abandoned = [...unfinished]
+  const hooks = [...steps.drain().values()].map(async (running) => track('a hook', running))
+  const drainRequests = async (): Promise<void> => track('HTTP requests', signal?.drained())
+  await within(runtime, leftMs(3), Promise.all([jobs, ...hooks]), signal?.hurry)
+  // After the hooks, and again after the handler: either may close a server, whose later requests then count too.
+  await within(runtime, leftMs(3), drainRequests(), signal?.hurry)
+  await steps.awaitHandler(leftMs(3))
+  await within(runtime, leftMs(3), drainRequests(), signal?.hurry)
+  const abandoned = [...unfinished.values()]
+
   // Requeueing may use the share of `keepQuorum`: a job that keeps its claim waits for its lease to expire.
   await within(runtime, leftMs(1), activities.drain(0))
-  await within(runtime, Math.max(QUIET_MS, leftMs(3)), track('a clean-up', steps.cleanUp()), signal?.hurry)
-  const late = [...new Set([...abandoned, ...unfinished])]
-  if (late.length > 0 && leftMs(3) === 0)
+  const cleanUpMs = signal?.hurry.aborted === true ? shareMs : Math.max(shareMs, leftMs(1))
+  await within(runtime, cleanUpMs, track('a clean-up', steps.cleanUp()))
+  const late = [...new Set([...abandoned, ...unfinished.values()])]
+  if (late.length > 0 && signal?.hurry.aborted !== true)
     steps.warn(`the stop waits no longer for ${late.join(' and ')}: gracePeriodMs is ${gracePeriodMs}`)
-  await within(runtime, Math.min(shareMs, leftMs(2)), steps.calls.quiet(runtime))
+  await within(runtime, Math.min(shareMs, leftMs(0)), steps.calls.quiet(runtime))
 
-  const closed = steps.close({ keepQuorumMs: leftMs(1), stopMs: shareMs, hurry: signal?.hurry })
+  const closed = steps.close({ keepQuorumMs: leftMs(0), stopMs: serverMs, hurry: signal?.hurry })
   // The caller of `stop` may delete the directory next. After a signal, the WAL has all that was acknowledged.
-  await (signal === undefined ? closed : within(runtime, Math.max(leftMs(0), shareMs), closed))
+  await (signal === undefined ? closed : within(runtime, leftMs(0) + serverMs, closed))
 }
 
 /** Counts the RPCs of a directory's clients. */

@@ -63,7 +63,7 @@ export class StartHooks {
     this.#runs.set(hook, run)
     this.running = hook
     try {
-      run.result = await hook.run(run.cancel.signal)
+      run.result = await hook.run(run.cancel.signal, { type: 'onStart', isNamed: false, stops: [] })
     } catch (error) {
       this.#end(hook)
       throw error

@@ -17,6 +17,7 @@ import {
 
 const REFUSAL = new SkeinError(failure('data-in-use', 'a refusal'))
 const REMOVAL = new SkeinError(failure('member-removed', 'a removal'))
+const STOP: Event = { type: 'stop', hasHandler: false }
 const linkTo = (server: object | undefined): Link => ({ server, isSingleServer: server !== undefined }) as Link
 
 /** What the driver has under way, judged only by the effects that it was given. */
@@ -26,8 +27,9 @@ class Model {
   link: { readonly link: Link; isClosing: boolean } | undefined
   hasTimer = false
   isStarting = false
-  stop: 'none' | 'draining' | 'closing' | 'done' = 'none'
+  stop: 'none' | 'draining' | 'drained' | 'closing' | 'done' = 'none'
   hasCalledStart = false
+  hasHandler = false
   isRetired = false
 
   /** The events that operations under way may report. The first is the one of a healthy system. */
@@ -42,7 +44,8 @@ class Model {
     if (this.link?.isClosing === true) events.push({ type: 'link-ended', wasStable: true })
     if (this.hasTimer) events.push({ type: 'backoff-ended' })
     if (this.isStarting) events.push({ type: 'start-succeeded' }, { type: 'start-failed', error: REFUSAL })
-    if (this.stop === 'draining') events.push({ type: 'drained' })
+    if (this.stop === 'draining') events.push({ type: 'await-handler' })
+    if (this.stop === 'drained') events.push(this.hasHandler ? STOP : { type: 'drained' })
     // After a signal, the stop does not wait for the link beyond the grace period.
     if (this.stop === 'closing') events.push({ type: 'stopped' })
     return events
@@ -79,6 +82,9 @@ class Model {
     if (event.type === 'backoff-ended') this.hasTimer = false
     if (event.type === 'start-succeeded' || event.type === 'start-failed') this.isStarting = false
     if (event.type === 'retired' || event.type === 'drained') this.isRetired = true
+    if (event.type === 'stop') this.hasHandler = event.hasHandler && (this.stop === 'none' || this.hasHandler)
+    if (event.type === 'idle' && !holdsProcess(this.state)) this.hasHandler = false
+    if (event.type === 'await-handler') this.stop = 'drained'
     if (event.type === 'drained') this.stop = 'closing'
     if (event.type === 'stopped') this.stop = 'done'
   }
@@ -124,14 +130,19 @@ class Model {
     if (link.type === 'linking') assert.ok(this.search !== undefined, 'no request waits for nothing')
     if (link.type === 'backoff') assert.ok(this.hasTimer, 'a backoff ends')
     if (link.type === 'closed') assert.ok(this.search === undefined && this.link === undefined, 'nothing is left open')
-    const isBusy = this.search !== undefined || this.link?.isClosing === true || this.isStarting
+    const isBusy = this.search !== undefined || this.link?.isClosing === true || this.stop === 'draining'
     if (isBusy && this.stop !== 'done')
       assert.ok(holdsProcess(this.state), 'the process does not exit in mid-operation')
     if (phase.type === 'starting') assert.ok(this.isStarting, 'no start waits for nothing')
   }
 }
 
-const ENDINGS: readonly Event[] = [{ type: 'stop' }, { type: 'idle' }, { type: 'retired', error: REMOVAL }]
+const ENDINGS: readonly Event[] = [
+  STOP,
+  { type: 'stop', hasHandler: true },
+  { type: 'idle' },
+  { type: 'retired', error: REMOVAL },
+]
 
 function play(draws: readonly number[]): Model {
   const model = new Model()
@@ -160,7 +171,7 @@ test('after any history, a start gets a server, unless the store has stopped or 
 test('after any history, a stop completes and leaves nothing open', () => {
   const stops = fc.property(DRAWS, (draws) => {
     const model = play(draws)
-    model.apply({ type: 'stop' })
+    model.apply(STOP)
     model.settle()
     assert.deepEqual([model.state.phase.type, model.state.link.type], ['stopped', 'closed'])
     assert.ok(!isStandby(model.state) && !holdsProcess(model.state))

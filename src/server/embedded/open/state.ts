@@ -13,7 +13,8 @@ export type Phase =
   /** The next `start`, hook or link tries again. */
   | { readonly type: 'failed'; readonly error: unknown }
   | { readonly type: 'started' }
-  | { readonly type: 'stopping'; readonly isGuest: boolean }
+  /** The application's own signal `handler` may need the store. It is `awaited` once jobs and requests have finished. */
+  | { readonly type: 'stopping'; readonly isGuest: boolean; readonly handler: 'none' | 'running' | 'awaited' }
   | { readonly type: 'stopped' }
 
 /** How this process reaches the directory's server. */
@@ -56,7 +57,10 @@ export type Event =
   | { readonly type: 'idle' }
   /** The directory must never be served again, as after its member's removal. */
   | { readonly type: 'retired'; readonly error: SkeinError }
-  | { readonly type: 'stop' }
+  /** One that `hasHandler` comes from a signal that the application handles too. Any other ends the wait for it. */
+  | { readonly type: 'stop'; readonly hasHandler: boolean }
+  /** The stop waits for nothing else. */
+  | { readonly type: 'await-handler' }
   /** The application no longer needs the server. */
   | { readonly type: 'drained' }
   | { readonly type: 'stopped' }
@@ -100,10 +104,12 @@ export const finalErrorOf = ({ link }: State): SkeinError | undefined =>
 export function holdsProcess(state: State): boolean {
   const { phase, link } = state
   if (phase.type === 'stopped') return link.type !== 'closed'
-  if (phase.type === 'starting' || phase.type === 'stopping') return true
+  if (phase.type === 'starting') return true
+  // An empty event loop shows that the handler has nothing left to do.
+  if (phase.type === 'stopping' && phase.handler !== 'awaited') return true
   if (phase.type === 'started') return link.type !== 'closed'
   const isBusy = link.type === 'linking' || link.type === 'yielding' || link.type === 'closing'
-  return isBusy || (state.isInUse && link.type === 'linked')
+  return isBusy || (state.isInUse && link.type === 'linked' && phase.type !== 'stopping')
 }
 
 export function transition(before: State, event: Event): Step {
@@ -140,13 +146,16 @@ function stepOf(state: State, event: Event): Step {
     case 'use-changed':
       return to({ ...state, isInUse: event.isInUse })
     case 'idle':
-      return holdsProcess(state) ? to(state) : onStop(state)
+      return holdsProcess(state) ? to(state) : onStop(state, false)
     case 'retired':
       return closeLink(state, event.error)
     case 'stop':
-      return onStop(state)
+      return onStop(state, event.hasHandler)
+    case 'await-handler':
+      invariant(phase.type === 'stopping', 'handler-follows-stop', phase.type)
+      return to(phase.handler === 'running' ? { ...state, phase: { ...phase, handler: 'awaited' } } : state)
     case 'drained':
-      invariant(phase.type === 'stopping', 'drain-follows-stop', phase.type)
+      invariant(phase.type === 'stopping' && phase.handler === 'none', 'store-outlives-handler', phase.type)
       return closeLink(state, stoppedError())
     case 'stopped':
       invariant(phase.type === 'stopping', 'stops-once', phase.type)
@@ -173,9 +182,16 @@ function onStartEnded(state: State, phase: Phase): Step {
   return to({ ...state, phase })
 }
 
-function onStop(state: State): Step {
-  if (hasBegunToStop(state)) return to(state)
-  return to({ ...state, phase: { type: 'stopping', isGuest: state.phase.type === 'guest' } }, { type: 'run-stop' })
+function onStop(state: State, hasHandler: boolean): Step {
+  const { phase } = state
+  if (phase.type === 'stopped') return to(state)
+  if (phase.type === 'stopping') return to(hasHandler ? state : { ...state, phase: { ...phase, handler: 'none' } })
+  const stopping: Phase = {
+    type: 'stopping',
+    isGuest: phase.type === 'guest',
+    handler: hasHandler ? 'running' : 'none',
+  }
+  return to({ ...state, phase: stopping }, { type: 'run-stop' })
 }
 
 function findServer(state: State): Step {

@@ -17,6 +17,11 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
      * exclude one, as in some shared folders of virtual machines. Default: false.
      */
     readonly singleProcess?: boolean
+    /**
+     * Turns likely mistakes into errors. A stream that the stop ends throws, hooks need names under Next.js, Nuxt and
+     * Vite, and a production store needs a volume or `backup`. Recommended. Default: false.
+     */
+    readonly strict?: boolean
   }
 
 /** An application's store, which this process or another one on the same directory serves. */
