@@ -20,6 +20,7 @@ const DECLARES = `
   jobs.work(async (job) => console.log('ran', job.value))
   client.queue('ticks').repeat('tick', { everyMs: 3_600_000 }, 1)
   skein.onStart(() => console.log('hook'))`
+const NEXT = { NEXT_RUNTIME: 'nodejs' }
 const HERE = { options: { thread: false } }
 
 test('an import has no effect, and a request starts no worker', async (t) => {
@@ -134,7 +135,7 @@ test('an edit replaces hooks and workers, and a second bundle repeats none', asy
       await client.queue('jobs').push(1)
       while (await client.queue('jobs').size()) await sleep(20)
       await skein.stop()`,
-      { ...HERE, env: { NODE_ENV } },
+      { ...HERE, env: { NODE_ENV, ...NEXT } },
     )
     assert.equal(await app.exits(), 0, app.output)
     return linesOf(app)
@@ -154,7 +155,7 @@ test('a module that only imports the store replaces its own hooks', async (t) =>
     for (const n of [1, 2]) await Promise.all([signalled('loaded'), import('./route.mjs?' + n)])
     console.log('stop')
     await sleep(0).then(skein.stop)`,
-    { ...HERE, env: { NODE_ENV: 'development' } },
+    { ...HERE, env: { NODE_ENV: 'development', ...NEXT } },
   )
   assert.equal(await app.exits(), 0, app.output)
   assert.deepEqual(linesOf(app), ['down 1', 'stop', 'down 2', 'store down'])

@@ -49,7 +49,7 @@ test('at the end of the grace period, a job is requeued and a hook is abandoned'
   await app.prints('began 1')
   app.child.kill('SIGTERM')
   assert.equal(await app.exits(), 'SIGTERM')
-  assert.match(app.output, /onDrain hook has thrown: oops[^]*no longer for running jobs and a hook/)
+  assert.match(app.output, /onDrain hook has thrown: oops[^]*no longer for running jobs and an onDrain hook/)
   assert.equal((await site.open().client.queue('jobs').counts()).waiting, 2)
 })
 

@@ -30,6 +30,21 @@ export function runningBuild({ env, argv }: Pick<NodeJS.Process, 'env' | 'argv'>
   return tool !== undefined && BUILD_COMMANDS.includes(command) ? `${tool} ${command}` : undefined
 }
 
+/** A framework's own code, or what it has built. Vitest runs on Vite, but evaluates a module once. */
+const FRAMEWORK_FILE =
+  /[/\\](?:node_modules[/\\](?:next|nitro|nitropack|nuxt|vite|vite-node)|\.next|\.nuxt|\.output|\.svelte-kit)[/\\]|webpack-internal:/
+
+/** Whether Next.js, Nuxt or Vite runs the code on this `stack`. They evaluate a module for each edit and each bundle. */
+export function isUnderFramework(
+  stack: string,
+  { env, argv, title }: Pick<NodeJS.Process, 'env' | 'argv' | 'title'> = process,
+): boolean {
+  if (env['VITEST'] !== undefined) return false
+  const isNext = env['NEXT_RUNTIME'] !== undefined || title.startsWith('next-server')
+  const isNitro = '_importMeta_' in globalThis
+  return isNext || isNitro || BUILD_TOOL.test(basename(argv[1] ?? '')) || FRAMEWORK_FILE.test(stack)
+}
+
 /** The error for a data directory that a build would delete, or whose link it would. */
 export function buildOutputOf(dataDirectory: string): Failure | undefined {
   const path = resolve(dataDirectory)

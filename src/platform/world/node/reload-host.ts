@@ -10,13 +10,18 @@ export const isProduction = (): boolean => process.env['NODE_ENV'] === 'producti
 
 export const absolutePath = (path: string): string => resolve(path)
 
-/** The files on the stack, from the caller of `callee` outwards, except those of Node.js and of installed packages. */
-export function callingFiles(callee: (...args: never[]) => unknown, skippedFrames: number = 0): readonly string[] {
+/** The stack, from the caller of `callee` outwards. */
+export function stackAbove(callee: (...args: never[]) => unknown): string {
   const trace: { stack?: unknown } = {}
   const { stackTraceLimit } = Error
   Error.stackTraceLimit = MAX_FRAMES
   Error.captureStackTrace(trace, callee)
   Error.stackTraceLimit = stackTraceLimit
-  const files = [...String(trace.stack).matchAll(FRAME)].slice(skippedFrames).map(([, file = '']) => file)
+  return String(trace.stack)
+}
+
+/** The files on that stack, except those of Node.js and of installed packages. */
+export function callingFiles(callee: (...args: never[]) => unknown, skippedFrames: number = 0): readonly string[] {
+  const files = [...stackAbove(callee).matchAll(FRAME)].slice(skippedFrames).map(([, file = '']) => file)
   return files.filter((file) => !file.startsWith('node:') && !file.includes('node_modules'))
 }

@@ -24,6 +24,8 @@ export type Activity = {
   readonly stop: () => void
   /** Resolves once its jobs have finished, or were requeued after `withinMs`. */
   readonly drain?: (withinMs: number) => Promise<void>
+  /** It neither replaces a namesake nor is replaced by one. */
+  readonly isIndependent?: boolean
 }
 
 export type Evaluation = {
@@ -35,8 +37,10 @@ export type Evaluation = {
   readonly add: (activity: Activity) => () => void
   /** Stops only this evaluation's activities. */
   readonly stopActivities: () => void
-  /** Its activities that are running now. */
-  readonly running: () => readonly Activity[]
+  /** Ends it as a shutdown does, and leaves the others running. Resolves like `Activity.drain`. */
+  readonly drain: (withinMs: number) => Promise<void>
+  /** Aborts `signal`. */
+  readonly end: () => void
   /** Closes a watch when the evaluation is retired. Call the result once it has ended. */
   readonly addStream: (close: () => void) => () => void
 }
@@ -77,17 +81,23 @@ export class Activities {
     const [ended, retired] = [new AbortController(), new AbortController()]
     const running = (): Running[] => [...this.#running].filter((one) => one.evaluation === evaluation && !one.isStopped)
     const stopActivities = (): void => running().forEach((one) => this.#stop(one))
+    const retire = (reason?: typeof SHUTDOWN): void => {
+      this.#unretired.delete(retired)
+      retired.abort(reason)
+      for (const stream of this.#streams) if (stream.evaluation === evaluation) stream.close()
+      stopActivities()
+    }
+    const end = (): void => {
+      this.#live.delete(ended)
+      ended.abort()
+    }
     this.#live.add(ended)
     this.#unretired.add(retired)
     if (this.#isShuttingDown) retired.abort(SHUTDOWN)
     this.#retireByFile.set(host.file, () => {
       for (const { name } of running()) this.#unreplaced.add(name)
-      this.#unretired.delete(retired)
-      retired.abort()
-      for (const stream of this.#streams) if (stream.evaluation === evaluation) stream.close()
-      stopActivities()
-      this.#live.delete(ended)
-      ended.abort()
+      retire()
+      end()
       this.#cancelWarning?.()
       this.#warnUnlessReplaced()
     })
@@ -102,7 +112,12 @@ export class Activities {
         return () => void this.#running.delete(added)
       },
       stopActivities,
-      running,
+      drain: async (withinMs) => {
+        retire(SHUTDOWN)
+        const own = [...this.#running].filter((one) => one.evaluation === evaluation)
+        await Promise.all(own.map(async ({ drain }) => drain?.(withinMs)))
+      },
+      end,
       addStream: (close) => {
         const stream = { evaluation, close }
         this.#streams.add(stream)
@@ -138,7 +153,9 @@ export class Activities {
 
   #replace(added: Running, host: EvaluationHost): void {
     this.#unreplaced.delete(added.name)
-    const namesakes = [...this.#running].filter((one) => one !== added && one.name === added.name && !one.isStopped)
+    if (added.isIndependent === true) return
+    const rivals = [...this.#running].filter((one) => one !== added && !one.isStopped && one.isIndependent !== true)
+    const namesakes = rivals.filter(({ name }) => name === added.name)
     if (namesakes.length === 0) return
     if (namesakes.some(({ evaluation }) => evaluation > added.evaluation)) return this.#stop(added)
     // A module that only imports the server is evaluated again without a call of `Skein.start`.

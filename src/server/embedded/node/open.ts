@@ -8,6 +8,8 @@ import {
   currentSandbox,
   handleStopSignals,
   holdEventLoop,
+  isUnderFramework,
+  stackAbove,
   callContext,
   openSharedDirectory,
   platformGracePeriodMs,
@@ -59,6 +61,7 @@ export function openOnNode(
   // The first caller is `Skein.open`.
   const [file] = callingFiles(openOnNode, 1)
   const mode = variable('NODE_ENV')
+  const hasFramework = isUnderFramework(stackAbove(openOnNode))
   const runtime = nodeRuntime(connect)
   const host: OpenHost = {
     runtime,
@@ -66,7 +69,8 @@ export function openOnNode(
     holdEventLoop,
     connectThrough,
     mode,
-    mayBeReload: mode === 'development' || (mode !== 'production' && file?.includes('?') === true),
+    hasFramework,
+    mayBeReload: hasFramework && (mode === 'development' || (mode !== 'production' && file?.includes('?') === true)),
     file: file && withoutQuery(file),
     callers,
     gracePeriodMs: platformGracePeriodMs(),

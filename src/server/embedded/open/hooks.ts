@@ -1,16 +1,19 @@
 /**
- * The hooks of one kind that are in force. A framework evaluates a module again after an edit, and once for each bundle,
- * so a hook replaces the one that an earlier evaluation registered at the same place.
+ * The hooks of one kind that are in force. A framework evaluates a module again after an edit, and once for each bundle.
+ * A name identifies a hook across those evaluations. Under a framework, so does the place of a hook without a name.
  */
+import type { ClientOptions } from '../../../client/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
 import type { Callee } from '../../../platform/world/index.ts'
 import type { Evaluation } from '../hot-reload/activities.ts'
+import type { OnEvent } from '../runtime.ts'
 import type { OpenHost } from './host.ts'
 
 /** One call of `Skein.open`. */
 export type Opening = {
   readonly host: OpenHost
   readonly evaluation: Evaluation
+  readonly listeners: { readonly onEvent: OnEvent | undefined; readonly onCall: ClientOptions['onCall'] }
   /** It came after `start`, and so is taken for a repetition of an earlier one. */
   readonly isRepetition: boolean
   /** Whether the running code was called by the module that made the call. */
@@ -18,9 +21,13 @@ export type Opening = {
 }
 
 export type HookBody = (signal: AbortSignal) => unknown
+export type HookArguments = readonly [run: HookBody] | readonly [name: string, run: HookBody]
 
 export type Hook = {
   readonly opening: Opening
+  readonly name: string | undefined
+  /** For warnings, such as `the onStart hook "mail worker"`. */
+  readonly label: string
   readonly place: string
   readonly source: string
   readonly run: (signal: AbortSignal, callee: Callee) => unknown
@@ -33,23 +40,35 @@ type Count = { hooks: number; isOver: boolean }
 
 export class Hooks {
   readonly all: Set<Hook> = new Set()
-  readonly #name: 'onStart' | 'onDrain'
+  readonly #kind: 'onStart' | 'onDrain'
+  readonly #isStrict: boolean
   readonly #onRemoved: (hook: Hook, successor?: Hook) => void
   readonly #counts = new WeakMap<Opening, Map<string, Count>>()
+  /** Those since the last `await`, which no reload can have repeated. */
+  readonly #fresh = new Set<Hook>()
 
-  constructor(name: 'onStart' | 'onDrain', onRemoved: (hook: Hook, successor?: Hook) => void = () => {}) {
-    this.#name = name
+  constructor(
+    kind: 'onStart' | 'onDrain',
+    isStrict: boolean,
+    onRemoved: (hook: Hook, successor?: Hook) => void = () => {},
+  ) {
+    this.#kind = kind
+    this.#isStrict = isStrict
     this.#onRemoved = onRemoved
   }
 
-  /** Returns undefined if the same code is in force already. */
-  add(opening: Opening, run: HookBody, isStarted: boolean): Hook | undefined {
-    if (typeof run !== 'function') refuse('invalid-request', `skein.${this.#name} takes a function`)
-    const { bind, callContext } = opening.host
-    const bound = bind((signal: AbortSignal, callee: Callee) => callContext.run(callee, () => run(signal)))
-    const hook = { opening, place: this.#placeOf(opening, isStarted), source: String(run), run: bound }
+  /** Returns undefined if the same hook is in force already. */
+  add(opening: Opening, given: HookArguments, isStarted: boolean): Hook | undefined {
+    const hook = this.#hookOf(opening, given, isStarted)
+    if (
+      [...this.#fresh].some((other) => other.opening === opening && hook.name !== undefined && other.name === hook.name)
+    )
+      refuse('invalid-request', `${hook.label} is registered twice`, 'Give each hook a name of its own.')
+    this.#fresh.add(hook)
+    void Promise.resolve().then(() => this.#fresh.delete(hook))
     const predecessor = [...this.all].findLast((other) => replaces(hook, other))
-    if (opening.host.mode === 'production' && predecessor?.source === hook.source) return undefined
+    const isSameCode = predecessor !== undefined && (hook.name !== undefined || predecessor.source === hook.source)
+    if (opening.host.mode === 'production' && isSameCode) return undefined
     if (predecessor !== undefined) this.#remove(predecessor, hook)
     this.all.add(hook)
     return hook
@@ -58,6 +77,35 @@ export class Hooks {
   /** Removes the hooks of the module that has opened the store. Those of other modules wait for their successors. */
   retire(opening: Opening): void {
     for (const hook of this.all) if (hook.opening === opening && isOfOwnModule(hook)) this.#remove(hook)
+  }
+
+  /** Removes and returns all the hooks of a handle. */
+  release(opening: Opening): readonly Hook[] {
+    const hooks = [...this.all].filter((hook) => hook.opening === opening)
+    for (const hook of hooks) this.#remove(hook)
+    return hooks
+  }
+
+  #hookOf(opening: Opening, given: HookArguments, isStarted: boolean): Hook {
+    const kind = this.#kind
+    const { bind, callContext, hasFramework } = opening.host
+    const [name, run] = typeof given[0] === 'string' ? [given[0], given[1]] : [undefined, given[0]]
+    if (typeof run !== 'function' || name === '')
+      refuse('invalid-request', `skein.${kind} takes a function, or a name and a function`)
+    if (name === undefined && hasFramework && this.#isStrict)
+      refuse(
+        'invalid-request',
+        `with strict, a hook needs a name under Next.js, Nuxt and Vite, which evaluate a module several times`,
+        `Write skein.${kind}('mail worker', hook).`,
+      )
+    return {
+      opening,
+      name,
+      label: name === undefined ? `an ${kind} hook` : `the ${kind} hook ${JSON.stringify(name)}`,
+      place: this.#placeOf(opening, isStarted),
+      source: String(run),
+      run: bind((signal: AbortSignal, callee: Callee) => callContext.run(callee, () => run(signal))),
+    }
   }
 
   #remove(hook: Hook, successor?: Hook): void {
@@ -80,8 +128,9 @@ export class Hooks {
   }
 }
 
-function replaces({ opening, place, source }: Hook, other: Hook): boolean {
-  if (place !== other.place) return false
+function replaces({ opening, name, place, source }: Hook, other: Hook): boolean {
+  if (name !== undefined || other.name !== undefined) return name === other.name
+  if (!opening.host.hasFramework || place !== other.place) return false
   if (opening === other.opening) return true
   // Without an edit, other code is that of another module which opens the same directory.
   return opening.isRepetition && (opening.host.mayBeReload || unminified(source) === unminified(other.source))

@@ -28,6 +28,8 @@ export type OpenHost = {
   ) => Client
   /** `NODE_ENV`. */
   readonly mode: string | undefined
+  /** Whether Next.js, Nuxt or Vite runs the application. Elsewhere, nothing is taken for a repetition unless it has a name. */
+  readonly hasFramework: boolean
   /** Whether the calling module's code may have changed since an earlier call. */
   readonly mayBeReload: boolean
   /** The file that has called `Skein.open`. */

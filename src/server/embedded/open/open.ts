@@ -1,14 +1,20 @@
-/** `Skein.open`: each call gets a handle of its own, so that a hot reload knows what the old code has started. */
+/** `Skein.open`: each call gets a handle of its own, which knows what it has started, for a hot reload and for `stop`. */
+import { createSignals } from '../../../client/index.ts'
 import { endOfStream, refuse } from '../../../platform/base/index.ts'
 import type { Callee } from '../../../platform/world/index.ts'
+import { SHUTDOWN } from '../hot-reload/activities.ts'
 import { changedSettings, refuseChanges } from '../hot-reload/shared-server.ts'
-import { trackedClient } from '../hot-reload/tracked-client.ts'
+import { trackedClient, type Tracking } from '../hot-reload/tracked-client.ts'
 import type { OnEvent } from '../runtime.ts'
 import { deferredQueue } from './deferred-queue.ts'
+import type { HookArguments, Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import { OpenedDirectory } from './opened-directory.ts'
 import { resolveOpenOptions, type ResolvedOpenOptions } from './options.ts'
+import { stoppedError } from './state.ts'
 import type { OpenedSkein, OpenOptions } from './types.ts'
+
+const signals = createSignals()
 
 /** A build has neither the secrets nor the addresses of production, and opens nothing. */
 const BUILD_OPTIONS: OpenOptions = { dataDirectory: 'unopened' }
@@ -24,52 +30,92 @@ export function openSkein(
     refuse('invalid-request', 'the second argument of Skein.open must be a function, which receives events')
   const options = resolveOpenOptions(host, host.runningBuild() === undefined ? given : BUILD_OPTIONS)
   const directory = directoryOf(host, directories, options)
-  const shared = directory.clientFor(host)
-  if (onEvent !== undefined) directory.listeners.onEvent = host.bind(onEvent)
-  directory.listeners.onCall = host.bind(options.client.onCall)
+  const client = directory.clientFor(host)
   const isInOwnModule = ownModuleCheck(host)
   const evaluation = directory.activities.begin({
     file: host.file,
     isProduction: !host.mayBeReload,
     isInStartModule: () => host.mode !== 'development' || directory.isStartingUp || isInOwnModule(),
   })
-  const opening = { host, evaluation, isRepetition: !directory.isGuest, isInOwnModule }
-  evaluation.retired.addEventListener('abort', () => directory.retire(opening))
-  const isIn = (type: Callee['type']): boolean => host.callContext.getStore()?.type === type
-  // These may finish, and would take the end of a watch for a result.
-  const outlastsDrain = (): boolean => isIn('job') || isIn('shutdown')
-  const onStreamEnded = (): void => {
-    const callee = host.callContext.getStore()
-    const isInRequest = callee?.type === 'request' && !callee.hasResponded()
-    const mustThrow = directory.signal.aborted
-      ? isInRequest || outlastsDrain() || options.strict
-      : isInRequest && evaluation.retired.aborted
-    if (mustThrow) throw endOfStream()
+  const listeners = { onEvent: host.bind(onEvent), onCall: host.bind(options.client.onCall) }
+  const opening = { host, evaluation, listeners, isRepetition: !directory.isGuest, isInOwnModule }
+  directory.addHandle(opening)
+  evaluation.retired.addEventListener(
+    'abort',
+    () => evaluation.retired.reason === SHUTDOWN || directory.retire(opening),
+  )
+  const handle = handleOf(directory, opening)
+  return { client: trackedClient(client, trackingOf(directory, opening, handle.signal)), ...handle }
+}
+
+const isIn = ({ callContext }: OpenHost, type: Callee['type']): boolean => callContext.getStore()?.type === type
+
+function handleOf(directory: OpenedDirectory, opening: Opening): Omit<OpenedSkein, 'client'> {
+  const { host } = opening
+  const stopping = new AbortController()
+  const { signal } = stopping
+  if (directory.signal.aborted) stopping.abort()
+  const unsubscribe = signals.on(directory.signal, () => stopping.abort())
+  let role: { readonly type: 'user' | 'owner' } | { readonly type: 'released'; readonly done: Promise<void> } = {
+    type: 'user',
   }
-  // A hook must not wait for itself.
-  const start = async (): Promise<void> => (isIn('onStart') && directory.isStartingUp ? undefined : directory.start())
-  const stop = async (): Promise<void> => (isIn('onDrain') && directory.signal.aborted ? undefined : directory.stop())
+  const start = async (): Promise<void> => {
+    if (role.type === 'released') throw stoppedError()
+    role = { type: 'owner' }
+    // A hook must not wait for itself.
+    return isIn(host, 'onStart') && directory.isStartingUp ? undefined : directory.start()
+  }
+  const stop = async (): Promise<void> => {
+    if (isIn(host, 'onDrain') && signal.aborted) return undefined
+    if (role.type === 'released') return role.done
+    if (role.type === 'owner' || directory.isLastHandle(opening)) return directory.stop()
+    const done = Promise.resolve().then(async () => directory.release(opening, signal))
+    directory.removeHandle(opening)
+    role = { type: 'released', done }
+    unsubscribe()
+    stopping.abort()
+    return done
+  }
   return {
-    client: trackedClient(shared, {
-      ...evaluation,
-      onStreamEnded,
-      addStream: (close) => (outlastsDrain() ? () => undefined : evaluation.addStream(close)),
-      mayContinue: (limits) => outlastsDrain() || (!host.mayBeReload && limits?.timeoutMs !== undefined),
-      onceStarted: (begin) => directory.defer({ begin, cancel() {} }),
-      adaptQueue: (queue) => deferredQueue(queue, host, (deferred) => directory.defer(deferred)),
-    }),
-    signal: directory.signal,
-    onStart: (hook) => directory.onStart(opening, hook),
-    onDrain: (hook) => directory.onDrain(opening, hook),
+    signal,
+    onStart: (...given: HookArguments) => void (role.type === 'released' || directory.onStart(opening, given)),
+    onDrain: (...given: HookArguments) => void (role.type === 'released' || directory.onDrain(opening, given)),
     start,
     readiness: async () => directory.readiness(),
     async server() {
-      const { address, server } = await directory.use()
+      const { address, server } = await (role.type === 'released' ? directory.link() : directory.use(opening))
       return { address, isLocal: server !== undefined }
     },
-    leave: async (limits) => directory.leave(limits),
+    leave: async (limits) => directory.leave(opening, limits),
     stop,
     [Symbol.asyncDispose]: stop,
+  }
+}
+
+/** What the handle's client does differently in a job, a hook or a request. `stopping` is the handle's signal. */
+function trackingOf(directory: OpenedDirectory, { host, evaluation }: Opening, stopping: AbortSignal): Tracking {
+  // These may finish during a stop, and would take the end of a watch for a result.
+  const outlastsDrain = (): boolean => isIn(host, 'job') || isIn(host, 'shutdown')
+  return {
+    ...evaluation,
+    add(activity) {
+      const callee = host.callContext.getStore()
+      const hook = callee?.type === 'onStart' ? callee : undefined
+      const remove = evaluation.add({ ...activity, isIndependent: !host.hasFramework || hook?.isNamed === true })
+      hook?.stops.push(activity.stop)
+      return remove
+    },
+    addStream: (close) => (outlastsDrain() ? () => undefined : evaluation.addStream(close)),
+    onStreamEnded() {
+      const callee = host.callContext.getStore()
+      const isInRequest = callee?.type === 'request' && !callee.hasResponded()
+      if (stopping.aborted && (isInRequest || outlastsDrain() || directory.options.strict)) throw endOfStream()
+      // An unhandled rejection in a background loop would end the development server.
+      if (evaluation.retired.aborted && isInRequest) throw endOfStream()
+    },
+    mayContinue: (limits) => outlastsDrain() || (!host.mayBeReload && limits?.timeoutMs !== undefined),
+    onceStarted: (begin) => directory.defer({ begin, cancel() {} }),
+    adaptQueue: (queue) => deferredQueue(queue, host, (deferred) => directory.defer(deferred)),
   }
 }
 

@@ -1,5 +1,5 @@
 /** Drives `state.ts` for one data directory. All calls of `Skein.open` on that directory in a process share it. */
-import { boundToOpenedStore, type CallReport, type Client, type ClientOptions } from '../../../client/index.ts'
+import { boundToOpenedStore, type CallReport, type Client } from '../../../client/index.ts'
 import type { WaitOptions } from '../../../client/index.ts'
 import { advertisedBy, type ServerEvent } from '../../../cluster/member/index.ts'
 import { callback, exceptionReporter, failure, jitteredBackoffMs, messageOf } from '../../../platform/base/index.ts'
@@ -9,14 +9,13 @@ import { ConnectedClients, inBackground, type OnConnection } from '../background
 import { Activities } from '../hot-reload/activities.ts'
 import { clientOfCopy } from '../hot-reload/shared-server.ts'
 import { readinessOf, runSetUp, type ReadyHost } from '../ready.ts'
-import type { OnEvent } from '../runtime.ts'
 import { clientOptionsOf } from '../start-options.ts'
 import type { Readiness } from '../types.ts'
 import { within } from '../waiting.ts'
 import type { Deferred } from './deferred-queue.ts'
 import { checkPort, findServer, NO_SERVER, prepareDirectory } from './find-server.ts'
 import { Gate } from './gate.ts'
-import { Hooks, isOfOwnModule, type Hook, type HookBody, type Opening } from './hooks.ts'
+import { Hooks, isOfOwnModule, type Hook, type HookArguments, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import type { CloseLimits, Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
@@ -39,8 +38,6 @@ const isSettled = ({ link }: State): boolean => link.type !== 'linking' && link.
 export class OpenedDirectory {
   readonly options: ResolvedOpenOptions
   readonly activities: Activities
-  /** Those of the newest call of `Skein.open`. */
-  readonly listeners: { onEvent?: OnEvent | undefined; onCall?: ClientOptions['onCall'] } = {}
   readonly #host: OpenHost
   readonly #forget: () => void
   /** For its clock and randomness. */
@@ -50,7 +47,11 @@ export class OpenedDirectory {
   readonly #connected = new ConnectedClients()
   readonly #clients = new Map<object, Client>()
   readonly #startHooks: StartHooks
-  readonly #drainHooks = new Hooks('onDrain')
+  readonly #drainHooks: Hooks
+  /** The handles that are neither released nor replaced by a hot reload, oldest first. */
+  readonly #handles = new Set<Opening>()
+  /** Those whose caller needs the server to stay. */
+  readonly #users = new Set<Opening>()
   readonly #deferred = new Set<Deferred>()
   readonly #stopping = new AbortController()
   readonly #search = new AbortController()
@@ -58,9 +59,10 @@ export class OpenedDirectory {
   /** Each sees every state, until it returns true. */
   readonly #observers = new Set<(state: State) => boolean>()
   #state: State = INITIAL
+  /** The newest that a handle has. */
+  #listeners: Opening['listeners'] = { onEvent: undefined, onCall: undefined }
   #prepared: { readonly shared: SharedDirectory | undefined } | undefined
   #hold: EventLoopHold | undefined
-  #hasSharedAddress = false
   #backoff: Timer | undefined
   #stopSignal: StopSignal | undefined
   #closeLimits: CloseLimits | undefined
@@ -83,7 +85,8 @@ export class OpenedDirectory {
       onConnection: this.#onConnection,
     }
     this.#gate = new Gate(host.runtime, links, this.#address)
-    this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn)
+    this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn, options.strict)
+    this.#drainHooks = new Hooks('onDrain', options.strict)
   }
 
   get signal(): AbortSignal {
@@ -122,7 +125,7 @@ export class OpenedDirectory {
           return clusterId()
         },
       })
-      const onCall = (report: CallReport): void => this.listeners.onCall?.(report)
+      const onCall = (report: CallReport): void => this.#listeners.onCall?.(report)
       const bound = boundToOpenedStore(typeof options.onCall === 'function' ? { ...options, onCall } : options, {
         calls: this.#calls,
         whileStarted: () => (isStandby(this.#state) ? this.signal : undefined),
@@ -132,20 +135,25 @@ export class OpenedDirectory {
     })
   }
 
-  onStart(opening: Opening, run: HookBody): void {
+  addHandle(opening: Opening): void {
+    this.#handles.add(opening)
+    this.#adoptListeners(opening)
+  }
+
+  onStart(opening: Opening, given: HookArguments): void {
     const { type } = this.#state.phase
-    const hook = this.#startHooks.hooks.add(opening, run, type === 'started')
+    const hook = this.#startHooks.hooks.add(opening, given, type === 'started')
     if (hook === undefined || type === 'guest' || hasBegunToStop(this.#state)) return
-    const report = exceptionReporter(this.#host.runtime.warn, 'an onStart hook')
+    const report = exceptionReporter(this.#host.runtime.warn, hook.label)
     const runHook = async (): Promise<void> => this.#startHooks.run([hook])
     // The caller of a running `start` gets its error.
     const running = type === 'starting' ? this.start().then(runHook, () => undefined) : this.start().then(runHook)
     running.catch((error: unknown) => this.signal.aborted || report(error))
   }
 
-  onDrain(opening: Opening, run: HookBody): void {
+  onDrain(opening: Opening, given: HookArguments): void {
     // An application may add these at any time, so a later one is no sign of a reload.
-    this.#drainHooks.add(opening, run, false)
+    this.#drainHooks.add(opening, given, false)
   }
 
   /** Drops the hooks of code that a hot reload has replaced. */
@@ -153,6 +161,30 @@ export class OpenedDirectory {
     if (this.signal.aborted) return
     this.#startHooks.hooks.retire(opening)
     this.#drainHooks.retire(opening)
+    this.#handles.delete(opening)
+  }
+
+  removeHandle(opening: Opening): void {
+    this.#handles.delete(opening)
+  }
+
+  isLastHandle(opening: Opening): boolean {
+    return [...this.#handles].every((other) => other === opening)
+  }
+
+  /** Ends what one handle has started, and leaves the store to the others. */
+  async release(opening: Opening, signal: AbortSignal): Promise<void> {
+    const { evaluation } = opening
+    const { runtime } = this.#host
+    const hooks = this.#drainHooks.release(opening).map(async (hook) => this.#runDrainHook(hook, signal))
+    await within(runtime, this.options.gracePeriodMs, Promise.all([evaluation.drain(Infinity), ...hooks]))
+    await evaluation.drain(0)
+    this.#startHooks.hooks.release(opening)
+    await within(runtime, this.options.gracePeriodMs, this.#startHooks.cleanedUp())
+    evaluation.end()
+    for (const other of this.#handles) this.#adoptListeners(other)
+    this.#users.delete(opening)
+    this.#updateUse()
   }
 
   defer(deferred: Deferred): void {
@@ -185,14 +217,14 @@ export class OpenedDirectory {
   }
 
   /** The link for a caller that needs the server to stay. */
-  async use(): Promise<Link> {
-    this.#hasSharedAddress = true
+  async use(opening: Opening): Promise<Link> {
+    this.#users.add(opening)
     this.#updateUse()
     return this.link()
   }
 
-  async leave(options: WaitOptions | undefined): Promise<void> {
-    const { server } = await this.use()
+  async leave(opening: Opening, options: WaitOptions | undefined): Promise<void> {
+    const { server } = await this.use(opening)
     if (server === undefined)
       refuse('invalid-request', 'cannot leave: another process runs the server', 'Stop the others that have opened it.')
     await server.leave(options)
@@ -215,6 +247,11 @@ export class OpenedDirectory {
     for (const effect of effects) this.#perform(effect)
   }
 
+  #adoptListeners({ listeners }: Opening): void {
+    const { onEvent = this.#listeners.onEvent, onCall } = listeners
+    this.#listeners = { onEvent, onCall }
+  }
+
   #holdProcess(): void {
     const isHeld = holdsProcess(this.#state)
     // A build must not run the `onDrain` hooks at its end.
@@ -234,7 +271,7 @@ export class OpenedDirectory {
   /** The clients of a cluster fail over, and its peers never disconnect. */
   #updateUse(): void {
     const hasClients = this.currentLink?.isSingleServer === true && this.#connected.hasAny
-    this.#dispatch({ type: 'use-changed', isInUse: this.#hasSharedAddress || hasClients })
+    this.#dispatch({ type: 'use-changed', isInUse: this.#users.size > 0 || hasClients })
   }
 
   /** Resolves with the first state that passes the test, however briefly it lasts. */
@@ -375,8 +412,6 @@ export class OpenedDirectory {
 
   async #runStop(): Promise<void> {
     const { runtime, callContext } = this.#host
-    const report = exceptionReporter(runtime.warn, 'an onDrain hook')
-    const drain = async ({ run }: Hook): Promise<unknown> => run(this.signal, { type: 'onDrain' })
     // After a signal, a bundle that a last request loads must not open the store again.
     if (this.#stopSignal === undefined) this.#forget()
     this.#stopping.abort()
@@ -391,9 +426,10 @@ export class OpenedDirectory {
       activities: this.activities,
       calls: this.#calls,
       signal: this.#stopSignal,
-      drain: () => new Map([...this.#drainHooks.all].map((hook) => [hook, drain(hook).catch(report)])),
+      drain: () => new Map([...this.#drainHooks.all].map((hook) => [hook, this.#runDrainHook(hook, this.signal)])),
       awaitHandler: async (limitMs) => this.#awaitHandler(limitMs),
       cleanUp: async () => callContext.run({ type: 'onDrain' }, async () => this.#startHooks.cleanUp()),
+      unfinishedCleanUps: () => this.#startHooks.unfinished,
       close: async (limits) => this.#close(limits),
       warn: (message) => this.#warn(message),
     })
@@ -403,6 +439,14 @@ export class OpenedDirectory {
     this.#releaseSignals?.()
     this.#forget()
     this.#dispatch({ type: 'stopped' })
+  }
+
+  async #runDrainHook({ run, label }: Hook, signal: AbortSignal): Promise<void> {
+    try {
+      await run(signal, { type: 'onDrain' })
+    } catch (error) {
+      exceptionReporter(this.#host.runtime.warn, label)(error)
+    }
   }
 
   async #awaitHandler(limitMs: number): Promise<void> {
@@ -442,7 +486,8 @@ export class OpenedDirectory {
         return 'skein.start() has not been called'
       case 'starting':
         return (
-          this.#gate.problem ?? (this.#startHooks.running ? 'an onStart hook has not returned' : this.#lastObstacle)
+          this.#gate.problem ??
+          (this.#startHooks.running ? `${this.#startHooks.running.label} has not returned` : this.#lastObstacle)
         )
       case 'failed':
         return `the start has failed: ${messageOf(phase.error)}`
@@ -467,7 +512,7 @@ export class OpenedDirectory {
   }
 
   #emit(event: ServerEvent): void {
-    const { onEvent } = this.listeners
+    const { onEvent } = this.#listeners
     const { warn, guardExitHandler } = this.#host.runtime
     const isFinal = event.type === 'failed' || event.type === 'removed'
     if (onEvent !== undefined)

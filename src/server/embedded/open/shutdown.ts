@@ -26,6 +26,7 @@ export type ShutdownSteps = {
   readonly awaitHandler: (limitMs: number) => Promise<void>
   /** Closes what jobs and requests have used. Never rejects. */
   readonly cleanUp: () => Promise<unknown>
+  readonly unfinishedCleanUps: () => readonly string[]
   /** Ends the link, and with it a server in this process. */
   readonly close: (limits: CloseLimits) => Promise<void>
   readonly warn: (message: string) => void
@@ -49,7 +50,7 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
 
   const jobs = track('running jobs', activities.drain(Number.POSITIVE_INFINITY))
   activities.endStreams()
-  const hooks = [...steps.drain().values()].map(async (running) => track('a hook', running))
+  const hooks = [...steps.drain()].map(async ([{ label }, running]) => track(label, running))
   const drainRequests = async (): Promise<void> => track('HTTP requests', signal?.drained())
   await within(runtime, leftMs(3), Promise.all([jobs, ...hooks]), signal?.hurry)
   // After the hooks, and again after the handler: either may close a server, whose later requests then count too.
@@ -61,8 +62,8 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
   // Requeueing may use the share of `keepQuorum`: a job that keeps its claim waits for its lease to expire.
   await within(runtime, leftMs(1), activities.drain(0))
   const cleanUpMs = signal?.hurry.aborted === true ? shareMs : Math.max(shareMs, leftMs(1))
-  await within(runtime, cleanUpMs, track('a clean-up', steps.cleanUp()))
-  const late = [...new Set([...abandoned, ...unfinished.values()])]
+  await within(runtime, cleanUpMs, steps.cleanUp())
+  const late = [...new Set([...abandoned, ...steps.unfinishedCleanUps()])]
   if (late.length > 0 && signal?.hurry.aborted !== true)
     steps.warn(`the stop waits no longer for ${late.join(' and ')}: gracePeriodMs is ${gracePeriodMs}`)
   await within(runtime, Math.min(shareMs, leftMs(0)), steps.calls.quiet(runtime))

@@ -1,6 +1,5 @@
 /** Runs the `onStart` hooks one at a time, and ends what each has started. */
 import { exceptionReporter, type Warn } from '../../../platform/base/index.ts'
-import type { Activity } from '../hot-reload/activities.ts'
 import { Hooks, type Hook } from './hooks.ts'
 
 /** Waits until the store is ready, and runs `steps` until they meet no transient error. */
@@ -8,23 +7,25 @@ type SetUp = (steps: () => Promise<void>) => Promise<void>
 
 type HookRun = {
   readonly cancel: AbortController
-  /** The workers and repeated jobs that began during the run. */
-  activities: readonly Activity[]
+  readonly hook: Hook
+  /** For the workers and repeated jobs that the run has started. */
+  readonly stops: (() => void)[]
   result: unknown
 }
 
 export class StartHooks {
-  readonly hooks: Hooks = new Hooks('onStart', (hook, successor) => this.#end(hook, successor))
+  readonly hooks: Hooks
   readonly #setUp: SetUp
-  readonly #report: (thrown: unknown) => void
+  readonly #warn: Warn
   readonly #runs = new Map<Hook, HookRun>()
-  readonly #cleanUps = new Set<Promise<unknown>>()
+  readonly #cleanUps = new Map<Promise<unknown>, Hook>()
   #queue: Promise<unknown> = Promise.resolve()
   running: Hook | undefined
 
-  constructor(setUp: SetUp, warn: Warn) {
+  constructor(setUp: SetUp, warn: Warn, isStrict: boolean) {
+    this.hooks = new Hooks('onStart', isStrict, (hook, successor) => this.#end(hook, successor))
     this.#setUp = setUp
-    this.#report = exceptionReporter(warn, 'the clean-up of an onStart hook')
+    this.#warn = warn
   }
 
   /** Runs those of the hooks that have not run yet, and rejects at the first that fails. */
@@ -46,7 +47,18 @@ export class StartHooks {
   async cleanUp(): Promise<void> {
     for (const hook of [...this.#runs.keys()].reverse()) this.#end(hook)
     await this.#queue
-    await Promise.all(this.#cleanUps)
+    await this.cleanedUp()
+  }
+
+  /** Resolves once the clean-ups that have begun have finished. */
+  async cleanedUp(): Promise<void> {
+    await Promise.all(this.#cleanUps.keys())
+  }
+
+  /** What `cleanUp` still waits for. */
+  get unfinished(): readonly string[] {
+    const cleanUps = [...this.#cleanUps.values()].map(({ label }) => `the clean-up of ${label}`)
+    return this.running === undefined ? cleanUps : [this.running.label, ...cleanUps]
   }
 
   #isDue(hook: Hook): boolean {
@@ -55,21 +67,22 @@ export class StartHooks {
 
   async #attempt(hook: Hook): Promise<void> {
     // The predecessor may hold a port.
-    await Promise.all(this.#cleanUps)
+    await this.cleanedUp()
     if (!this.#isDue(hook)) return
-    const { running } = hook.opening.evaluation
-    const before = new Set(running())
-    const run: HookRun = { cancel: new AbortController(), activities: [], result: undefined }
+    const run: HookRun = { hook, cancel: new AbortController(), stops: [], result: undefined }
     this.#runs.set(hook, run)
     this.running = hook
     try {
-      run.result = await hook.run(run.cancel.signal, { type: 'onStart', isNamed: false, stops: [] })
+      run.result = await hook.run(run.cancel.signal, {
+        type: 'onStart',
+        isNamed: hook.name !== undefined,
+        stops: run.stops,
+      })
     } catch (error) {
       this.#end(hook)
       throw error
     } finally {
       this.running = undefined
-      run.activities = running().filter((activity) => !before.has(activity))
       if (this.#runs.get(hook) !== run) this.#cleanUp(run, true)
     }
   }
@@ -79,16 +92,16 @@ export class StartHooks {
     if (run === undefined) return
     this.#runs.delete(hook)
     run.cancel.abort()
-    // Another bundle may have other hooks, so its workers replace only those of the same queue.
-    this.#cleanUp(run, successor === undefined || successor.opening === hook.opening)
+    // Another bundle may have other hooks, so without a name its workers replace only those of the same queue.
+    this.#cleanUp(run, successor === undefined || successor.opening === hook.opening || hook.name !== undefined)
   }
 
-  #cleanUp({ activities, result }: HookRun, stopsActivities: boolean): void {
-    if (stopsActivities) for (const activity of activities) activity.stop()
+  #cleanUp({ hook, stops, result }: HookRun, stopsActivities: boolean): void {
+    if (stopsActivities) for (const stop of stops.splice(0)) stop()
     const done = close(result)
-      .catch(this.#report)
+      .catch(exceptionReporter(this.#warn, `the clean-up of ${hook.label}`))
       .finally(() => this.#cleanUps.delete(done))
-    this.#cleanUps.add(done)
+    this.#cleanUps.set(done, hook)
   }
 }
 

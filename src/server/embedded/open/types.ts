@@ -28,7 +28,7 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
 export interface OpenedSkein {
   /** Its first request opens the store. Its workers and repeated jobs wait for `start`. */
   readonly client: Client
-  /** Aborted when the stop begins. End your own streams and timers with it. */
+  /** Aborted when the stop begins, or this handle is released. End your own streams and timers with it. */
   readonly signal: AbortSignal
   /**
    * Runs `hook` once `start` was called and the store is ready, after the earlier hooks. It must be idempotent: it runs
@@ -42,6 +42,15 @@ export interface OpenedSkein {
    */
   onStart(hook: (signal: AbortSignal) => unknown): void
   /**
+   * The same with a name, which identifies the hook across hot reloads and bundles, and in warnings.
+   *
+   * ```ts
+   * const skein = Skein.open({ dataDirectory: 'data' })
+   * skein.onStart('documents bucket', () => skein.client.buckets.create('documents'))
+   * ```
+   */
+  onStart(name: string, hook: (signal: AbortSignal) => unknown): void
+  /**
    * Runs `hook` during the stop, which waits for it within the grace period. The client still works.
    *
    * ```ts
@@ -50,6 +59,15 @@ export interface OpenedSkein {
    * ```
    */
   onDrain(hook: () => unknown): void
+  /**
+   * The same with a name, as for `onStart`.
+   *
+   * ```ts
+   * const skein = Skein.open({ dataDirectory: 'data' })
+   * skein.onDrain('count stops', () => skein.client.counter('stops').add())
+   * ```
+   */
+  onDrain(name: string, hook: () => unknown): void
   /**
    * Opens the store, handles stop signals, waits for a quorum and an awaited restore, and runs the `onStart` hooks. From
    * now on this process takes over when the one that runs the server exits. Idempotent, and does nothing during a build.
@@ -61,7 +79,8 @@ export interface OpenedSkein {
    */
   start(): Promise<void>
   /**
-   * Stops in order, as a signal does, and closes `client`. A script calls it to exit.
+   * Stops the store in order, as a signal does, if this handle has called `start` or is the process's last. Otherwise it
+   * releases this handle: its workers, streams and hooks end, and the store stays open for the others.
    *
    * ```ts
    * const skein = Skein.open({ dataDirectory: 'data' })
@@ -80,7 +99,8 @@ export interface OpenedSkein {
    */
   readiness(): Promise<Readiness>
   /**
-   * Opens the store, and returns its server's `HOST:PORT`, and whether this process runs it.
+   * Opens the store, and returns its server's `HOST:PORT`, and whether this process runs it. The process then stays alive
+   * until `stop`.
    *
    * ```ts
    * const skein = Skein.open({ dataDirectory: 'data' })
