@@ -66,7 +66,7 @@ export async function withSession(
   parsed: GuardedParsed,
   use: (session: CommandSession) => Promise<number>,
 ): Promise<number> {
-  const endpoints = findEndpoints(parsed)
+  const endpoints = await findEndpoints(parsed)
   if (endpoints.from === 'option') warnIfGiven(parsed, ['data'], 'with --endpoints')
   const timeoutMs = parsed.durationMs('timeout', 1, 3_600_000)
   const connectOptions = {
@@ -241,6 +241,8 @@ export function describeEndpoints({ addresses }: Endpoints): string {
 
 /** Returns the hint on how to start a server, for when no endpoint accepts connections. */
 export function howToReach({ from, directory }: Endpoints): string {
+  if (from === 'store')
+    return 'Run the command on the machine, and in the container, of the process that serves the store.'
   return from === 'option' || from === 'environment'
     ? `Start it there, name other servers with --endpoints HOST:PORT,… or start a cluster on this machine: ${commandLine('up')}`
     : `Start one with: ${howToStart(directory)}`
@@ -272,7 +274,7 @@ export function tlsHint(reason: string, usesTls: boolean): string | undefined {
 
 /** SKEIN_TLS_CA applies only to explicit endpoints. Discovered `skein up` servers do not use TLS. */
 function clientTls(parsed: Parsed, { from }: Endpoints): { tls?: TlsOptions } {
-  const isNamed = from === 'option' || from === 'environment'
+  const isNamed = from !== 'data' && from !== 'default'
   const paths: Partial<Record<PemPart, string>> = {}
   const load = (part: PemPart, path: string, name: string): string => {
     const pem = readPemFile(part, path, name)

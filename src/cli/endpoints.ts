@@ -1,10 +1,12 @@
 /**
- * Resolves a command's endpoints, in order of precedence: `--endpoints`, `SKEIN_ENDPOINTS`, the cluster in the `--data`
- * directory, the default ports.
+ * Resolves a command's endpoints, in order of precedence: `--endpoints`, `SKEIN_ENDPOINTS`, the cluster or the
+ * embedded store in the `--data` directory, the default ports.
  */
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { addressesOf, DEFAULT_PORT, DEFAULT_SERVERS, readClusterFile } from '../ops/node/supervisor/index.ts'
-import { variable } from '../platform/world/node/index.ts'
+import { refuse } from '../platform/base/index.ts'
+import { servedAddressOf, variable } from '../platform/world/node/index.ts'
 import { usage } from './exit.ts'
 import { DEFAULT_DATA } from './command-name.ts'
 import { option, type OptionSpecs, type Parsed } from './options.ts'
@@ -21,12 +23,12 @@ export const DATA_OPTION: OptionSpecs = {
 
 export type Endpoints = {
   readonly addresses: readonly string[]
-  readonly from: 'option' | 'environment' | 'data' | 'default'
+  readonly from: 'option' | 'environment' | 'data' | 'store' | 'default'
   /** The local cluster's directory, through which its supervisor can be reached. */
   readonly directory: string | undefined
 }
 
-export function findEndpoints(parsed: Parsed): Endpoints {
+export async function findEndpoints(parsed: Parsed): Promise<Endpoints> {
   const option = parsed.text('endpoints')
   if (option !== undefined) return { addresses: parseEndpoints(option), from: 'option', directory: undefined }
   const directory = dataDirectory(parsed)
@@ -39,6 +41,7 @@ export function findEndpoints(parsed: Parsed): Endpoints {
   const cluster = readClusterFile(directory)
   if (cluster !== undefined) return { addresses: addressesOf(cluster), from: 'data', directory }
   if (parsed.text('data') !== undefined) {
+    if (existsSync(join(directory, 'identity.json'))) return endpointsOfStore(directory)
     usage(`${directory} holds no cluster: there is no ${join(directory, 'cluster.json')}`)
   }
   return {
@@ -46,6 +49,18 @@ export function findEndpoints(parsed: Parsed): Endpoints {
     from: 'default',
     directory: undefined,
   }
+}
+
+async function endpointsOfStore(directory: string): Promise<Endpoints> {
+  const address = await servedAddressOf(directory)
+  if (address === undefined)
+    refuse(
+      'unreachable',
+      `no process serves the store in ${directory} through Skein.open`,
+      'Start the application. Name any other server, also one with singleProcess, with --endpoints HOST:PORT.',
+    )
+  const reachable = address.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:')
+  return { addresses: [reachable], from: 'store', directory }
 }
 
 export function parseEndpoints(text: string, variableName?: string): string[] {

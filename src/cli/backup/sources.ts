@@ -19,6 +19,7 @@ export const sourceOptions = (parsed: Parsed, output: Output): SourceOptions => 
   checksums: nodeChecksums,
   serializable: parsed.flag('serializable') || isOffline(parsed),
   format: isForEtcd(parsed) ? 'etcd' : 'skein',
-  servers: async (client) => (isOffline(parsed) ? [] : reachableAddresses(client, findEndpoints(parsed).addresses)),
+  servers: async (client) =>
+    isOffline(parsed) ? [] : reachableAddresses(client, (await findEndpoints(parsed)).addresses),
   warn: (message) => output.progress(`warning: ${message}`),
 })

@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { failure, SkeinError } from '../../base/index.ts'
 import type { SharedDirectory } from '../index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
@@ -19,6 +19,7 @@ import { onNetwork, SOCKET_FOLDER, socketWeakness } from './lock.ts'
 import { time } from './time.ts'
 
 const REMOVAL_POLL_MS = 2_000
+const STATUS_TIMEOUT_MS = 10_000
 const STANDBY = 'standby-'
 const SAME_USER = 'Run every process that opens this `dataDirectory` as the user who owns it.'
 const GUEST = 'guest'
@@ -66,21 +67,51 @@ export async function openSharedDirectory(directory: string): Promise<SharedDire
   }
 }
 
+/** The `HOST:PORT` of the server that `Skein.open` runs on `directory`, or undefined if none is running. */
+export async function servedAddressOf(directory: string): Promise<string | undefined> {
+  const folder = join(directory, SOCKET_FOLDER)
+  const fail = (error: unknown): undefined => {
+    if (['ENOENT', 'ECONNREFUSED', 'ECONNRESET'].includes(errnoOf(error))) return undefined
+    throw lockError(directory, error)
+  }
+  const short = await shortenFolder(folder).catch(fail)
+  if (short === undefined) return undefined
+  const socket = net.connect({ path: join(short.path, 'status') }).setEncoding('utf8')
+  socket.setTimeout(STATUS_TIMEOUT_MS, () =>
+    socket.destroy(Object.assign(new Error('its server does not respond'), { code: 'ETIMEDOUT' })),
+  )
+  try {
+    socket.write('\n')
+    let line = ''
+    for await (const text of socket)
+      if ((line += text).endsWith('\n')) return (JSON.parse(line) as { address: string }).address
+    return undefined
+  } catch (error) {
+    return fail(error)
+  } finally {
+    socket.destroy()
+    short.close()
+  }
+}
+
 /** The user id of the store's owner, if that is not this process's. */
 async function otherOwnerOf(directory: string): Promise<number | undefined> {
   const stats = await fs.promises.stat(join(directory, 'identity.json')).catch(() => undefined)
   return stats?.uid === process.geteuid?.() ? undefined : stats?.uid
 }
 
-/** Returns a path that is short enough for sockets, and valid until `close`. */
-async function openFolder(
-  folder: string,
-  owner: number | undefined,
-): Promise<{ readonly path: string; readonly close: () => void }> {
+/** A path that is short enough for sockets, and valid until `close`. */
+type ShortPath = { readonly path: string; readonly close: () => void }
+
+async function openFolder(folder: string, owner: number | undefined): Promise<ShortPath> {
   await fs.promises.mkdir(folder, { recursive: true, mode: 0o700 })
   if (owner !== undefined && process.geteuid?.() === 0) await fs.promises.lchown(folder, owner, -1)
   // A copy of the directory, or Kubernetes' fsGroup, may have widened the mode.
   await fs.promises.chmod(folder, 0o700)
+  return shortenFolder(folder)
+}
+
+async function shortenFolder(folder: string): Promise<ShortPath> {
   const fd = fs.openSync(folder, 'r')
   try {
     return { path: shortPath(folder, fd), close: () => fs.closeSync(fd) }
@@ -88,7 +119,7 @@ async function openFolder(
     fs.closeSync(fd)
     // macOS has no /proc.
     const links = await fs.promises.mkdtemp(join(tmpdir(), 'skein-'))
-    await fs.promises.symlink(folder, join(links, 'd'))
+    await fs.promises.symlink(resolve(folder), join(links, 'd'))
     return { path: join(links, 'd'), close: () => fs.rmSync(links, { recursive: true, force: true }) }
   }
 }
@@ -123,7 +154,7 @@ async function offerServer(folder: string, yieldServer: () => Promise<void>): Pr
 
 async function requestServer(folder: string, signal: AbortSignal): Promise<void> {
   const socket = net.connect({ path: join(folder, GUEST), signal })
-  return new Promise((resolve) => void socket.on('error', () => undefined).once('close', () => resolve()))
+  return new Promise((done) => void socket.on('error', () => undefined).once('close', () => done()))
 }
 
 /** Removes the sockets of standbys that have crashed, and returns whether any is left. */

@@ -1,15 +1,17 @@
 /** A process's link to its directory's server, which it either runs, or reaches through the directory's sockets. */
+import type { ServerOptions } from '../../../cluster/member/index.ts'
 import {
   concatBytes,
   EMPTY,
   MAX_SUPPORTED_LEVEL,
   failure,
+  SkeinError,
   text,
   unsupportedLevel,
 } from '../../../platform/base/index.ts'
 import type { Address, Connection, SharedDirectory } from '../../../platform/world/index.ts'
 import type { SharedCondition, StatusReport } from '../../index.ts'
-import { launchServer } from '../life-cycle.ts'
+import { launchServer, type Launched } from '../life-cycle.ts'
 import { startError, type OnEvent, type Runtime } from '../runtime.ts'
 import type { EmbeddedServer } from '../types.ts'
 import { within } from '../waiting.ts'
@@ -55,6 +57,7 @@ export type LinkRequest = {
 }
 
 const DIAL_TIMEOUT_MS = 2_000
+const ANY_PORT = '127.0.0.1:0'
 const NEWLINE = 10
 
 /** Starts the server in this process. `release` is called once it has stopped. */
@@ -65,8 +68,14 @@ export async function localLink(
   const awaitsRestore = options.awaitRestore
   const sharing = claimed && { ...claimed.sockets, awaitsRestore }
   const listeners = { onEvent, onProgress }
-  const shared = { ...options, isGuest, server: { ...options.server, ...(sharing && { sharing }) } }
-  const { server, clusterId, condition } = await launchServer(runtime, shared, listeners, signal)
+  const launch = async (moved?: Partial<ServerOptions>): Promise<Launched> => {
+    const shared = { ...options, isGuest, server: { ...options.server, ...moved, ...(sharing && { sharing }) } }
+    return launchServer(runtime, shared, listeners, signal)
+  }
+  const { server, clusterId, condition } = await launch().catch(async (error: unknown) => {
+    if (!options.mayChoosePort || !(error instanceof SkeinError) || error.code !== 'address-in-use') throw error
+    return launch({ listen: ANY_PORT, cluster: [{ name: options.server.name, address: ANY_PORT }] })
+  })
   const ended = new Promise<void>((resolve) => {
     if (server.signal.aborted) resolve()
     else server.signal.addEventListener('abort', () => resolve())

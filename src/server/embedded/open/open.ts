@@ -134,7 +134,9 @@ function directoryOf(
   const path = options.server.dataDirectory
   const { listen } = options.server
   const hasPort = (other: OpenedDirectory): boolean => other.currentLink?.address === listen
-  const known = directories.get(path) ?? (host.mayBeReload ? [...directories.values()].find(hasPort) : undefined)
+  const known =
+    directories.get(path) ??
+    (host.mayBeReload && !options.mayChoosePort ? [...directories.values()].find(hasPort) : undefined)
   if (known !== undefined) {
     const { settings, server } = known.options
     if (changedSettings(settings, options.settings).length === 0) return known

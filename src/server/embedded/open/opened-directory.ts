@@ -319,7 +319,8 @@ export class OpenedDirectory {
     try {
       if (handleSignals)
         this.#releaseSignals ??= handleStopSignals?.(async (signal) => this.stop(signal), gracePeriodMs)
-      await checkPort(runtime, server.listen, await this.link())
+      const link = await this.link()
+      if (!this.options.mayChoosePort) await checkPort(runtime, server.listen, link)
       const withdraw = await this.#prepared?.shared?.standBy()
       void this.#until((state) => !isStandby(state)).then(withdraw)
       await within(runtime, YIELD_MS, this.#requestServer(), this.signal)

@@ -9,7 +9,12 @@ import type { OpenOptions } from './types.ts'
 
 type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'strict'>>
 export type ResolvedOpenOptions = ResolvedOptions &
-  OwnOptions & { readonly settings: Settings; readonly hasBackup: boolean }
+  OwnOptions & {
+    readonly settings: Settings
+    readonly hasBackup: boolean
+    /** Without `listen` and `advertise`, nobody relies on the default port. */
+    readonly mayChoosePort: boolean
+  }
 
 const MAX_GRACE_PERIOD_MS = 86_400_000
 
@@ -38,5 +43,12 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
   if (!checked.ok) throw startError(checked.error)
   const ownSettings = Object.fromEntries(Object.entries(own).map(([name, value]) => [name, String(value)]))
   const hasBackup = 'backup' in given && given.backup !== undefined
-  return { ...resolved, ...own, hasBackup, settings: { ...settingsOf(rest, dataDirectory), ...ownSettings } }
+  const mayChoosePort = given.listen === undefined && given.advertise === undefined
+  return {
+    ...resolved,
+    ...own,
+    hasBackup,
+    mayChoosePort,
+    settings: { ...settingsOf(rest, dataDirectory), ...ownSettings },
+  }
 }
