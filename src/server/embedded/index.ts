@@ -5,7 +5,7 @@
  * Guarantees: (1) a server that fails emits `failed` and closes; (2) all I/O goes through `Runtime`, so the simulator
  * runs the same life cycle.
  *
- * Never: exits the application's process.
+ * Never: exits the application's process, except for `Skein.open` after a stop signal, or if the server's thread hangs.
  */
 export { inBackground, observed, type ConnectionChange, type OnConnection } from './background.ts'
 export { startShared, type ReloadHost, type SharedServers } from './hot-reload/shared-server.ts'

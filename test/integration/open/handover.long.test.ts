@@ -219,3 +219,31 @@ test('0.9.0 is not joined, and opens a directory that was shared', { skip: missi
   await older.kill()
   await untilTrue('the start resumes', async () => (await skein.readiness()).isReady)
 })
+
+/** Reports a failure of the server's thread, whose exit then never arrives, as in a deadlock. */
+const HANGS = `
+  import { Worker } from 'node:worker_threads'
+  const { emit } = Worker.prototype
+  Worker.prototype.terminate = () => new Promise(() => {})
+  Worker.prototype.emit = function (event, message) {
+    if (message?.type === 'started')
+      process.once('SIGUSR2', () => emit.call(this, 'message', { type: 'failed', invariant: 'fsync', message: 'EIO' }))
+    return event !== 'exit' && emit.call(this, event, message)
+  }`
+
+test('a failed server whose thread hangs ends the process of Skein.open, but not that of Skein.start', async (t) => {
+  const site = await createSite(t)
+  const opened = site.run(`${HANGS}; ${REPORTS_ROLE}`)
+  const bare = { dataDirectory: join(site.root, 'bare'), listen: '127.0.0.1:0' }
+  const started = site.run(`${HANGS}
+    const server = await Skein.start(${JSON.stringify(bare)}, ({ type }) => type === 'failed' && server.stop().then(() => console.log('stopped')))
+    console.log('serves')`)
+  for (const app of [opened, started]) {
+    await app.prints('serves')
+    app.child.kill('SIGUSR2')
+  }
+  assert.equal(await opened.exits(), 'SIGKILL')
+  assert.match(opened.output, /server-hung.*has not exited.*EIO/)
+  await started.prints('stopped')
+  await site.open().client.put('a', 'x')
+})

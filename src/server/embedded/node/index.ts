@@ -3,7 +3,7 @@
  *
  * Guarantees: (1) a server in a worker thread keeps sending heartbeats while the application's event loop is blocked.
  *
- * Never: exits the application's process.
+ * Never: exits the application's process, except for `Skein.open` after a stop signal, or if the server's thread hangs.
  */
 export { openOnNode } from './open.ts'
 export { startOnNode } from './start.ts'

@@ -1,6 +1,7 @@
 /** The `OpenHost` of `Skein.open`. */
 import { bindContext } from '../../../platform/world/index.ts'
 import {
+  abandonThreads,
   absolutePath,
   asyncContext,
   buildOutputOf,
@@ -67,6 +68,7 @@ export function openOnNode(
     runtime,
     serverRuntime: (observer) => (sandbox ? runtime : backgroundRuntime(runtime, observer)),
     holdEventLoop,
+    kill: abandonThreads,
     connectThrough,
     mode,
     hasFramework,

@@ -12,12 +12,18 @@ import type {
 import type { OnConnection } from '../background.ts'
 import type { Runtime } from '../runtime.ts'
 
-export type ServerObserver = { readonly onConnection: OnConnection }
+export type ServerObserver = {
+  readonly onConnection: OnConnection
+  /** The server's thread cannot be ended, so no process can take over while this one lives. */
+  readonly onHung: (why: string) => void
+}
 
 export type OpenHost = {
   readonly runtime: Runtime
   /** That of a server which does not keep the process alive. */
   readonly serverRuntime: (observer: ServerObserver) => Runtime
+  /** Reports the message, and ends the process at once. */
+  readonly kill: (message: string) => void
   /** Undefined where a process does not exit when it has nothing left to do. */
   readonly holdEventLoop: ((onIdle: () => void) => EventLoopHold) | undefined
   /** Its identity is that of this copy of the package. */

@@ -70,6 +70,7 @@ export class OpenedDirectory {
   /** Of the last link. */
   #clusterId = 0n
   #lastRefusal: Failure | undefined
+  #lastFailure: string | undefined
   #lastObstacle = 'starting'
 
   /** `forget` makes the next `Skein.open` begin again. */
@@ -361,7 +362,7 @@ export class OpenedDirectory {
     try {
       const { shared } = (this.#prepared ??= { shared: await this.#prepare() })
       link = await findServer(shared, {
-        runtime: this.#host.serverRuntime({ onConnection: this.#onConnection }),
+        runtime: this.#host.serverRuntime({ onConnection: this.#onConnection, onHung: (why) => this.#onHung(why) }),
         options: this.options,
         isGuest,
         isStandby: () => isStandby(this.#state),
@@ -504,8 +505,16 @@ export class OpenedDirectory {
 
   #onServerEvent(event: ServerEvent): void {
     if (event.type === 'peer-refused') this.#lastRefusal = event.reason
+    if (event.type === 'failed') this.#lastFailure = event.violation.message
     if (event.type === 'removed') this.#dispatch({ type: 'retired', error: new SkeinError(event.reason) })
     this.#emit(event)
+  }
+
+  #onHung(why: string): void {
+    const cause = this.#lastFailure === undefined ? '' : `. It had failed: ${this.#lastFailure}`
+    const message = `${why}, so this process ends, and a standby or its supervisor can take over${cause}`
+    this.#warn(message)
+    this.#host.kill(`SkeinWarning [server-hung]: ${message}`)
   }
 
   #warn(message: string): void {
