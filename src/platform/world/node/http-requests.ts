@@ -57,6 +57,7 @@ export class HttpRequests {
     this.#sweeper = time().setInterval(() => {
       if (++sweeps >= LINGER_SWEEPS) this.#sweep()
     }, SWEEP_MS)
+    this.#sweeper.unref()
   }
 
   /** A server that keeps listening may never be idle, so only its earlier requests count. */
