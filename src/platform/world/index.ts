@@ -142,4 +142,4 @@ export interface World {
 }
 export { replaceWithin } from './bounded-file.ts'
 export { GITIGNORE, keepOutOfGit } from './gitignore.ts'
-export type { CallContext, Callee, EventLoopHold, SharedDirectory, StopSignal } from './process-host.ts'
+export type { CallContext, Callee, EventLoopHold, Place, SharedDirectory, StopSignal } from './process-host.ts'

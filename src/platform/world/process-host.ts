@@ -1,6 +1,16 @@
 /** What `Skein.open` needs from the operating system beyond a `World`. */
 import type { Address } from './network.ts'
 
+/** The file system of a data directory. */
+export type Place = {
+  /** Whether one kernel sees every process that opens it. Only then does a socket that refuses prove a death. */
+  readonly isLocal: boolean
+  /** The name of a known network file system. */
+  readonly network: string | undefined
+  /** Where it is, if a deploy or a reboot erases that. */
+  readonly ephemeral: string | undefined
+}
+
 /** A data directory that several processes have opened. Its methods reject with a `SkeinError`. */
 export interface SharedDirectory {
   /** The server's Unix sockets. */

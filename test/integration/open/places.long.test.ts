@@ -1,5 +1,6 @@
 /** Where a store lives: its port, its file system and its owner. */
 import assert from 'node:assert/strict'
+import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runHere } from '../../../src/cli/cli.testkit.ts'
@@ -37,4 +38,67 @@ test('stores without listen share a machine, and commands reach each by its dire
   } finally {
     await Promise.all(stores.map(async (skein) => skein.stop()))
   }
+})
+
+const statfsAs = (type: number): string => `import fs from 'node:fs'
+  const { statfs } = fs.promises
+  fs.promises.statfs = async (path) => ({ ...(await statfs(path)), type: ${type} })`
+const STORES =
+  "await client.put('a', 'x').then(() => console.log('stored'), ({ code, hint }) => console.log(code, hint))"
+
+test('a production store that a deploy would erase warns, and strict refuses it', async (t) => {
+  const site = await createSite(t)
+  const [EXT4, OVERLAY, TMPFS] = [0xef_53, 0x79_4c_76_30, 0x01_02_19_94]
+  const run = async (type: number, options: object, env: object = {}): Promise<string> => {
+    const sameDevice =
+      'const { stat } = fs.promises; fs.promises.stat = async (path, how) => stat(path === "/" ? "." : path, how)'
+    const app = site.run(`${statfsAs(type)}; ${sameDevice}; ${STORES}`, {
+      options: { thread: false, ...options },
+      env: { NODE_ENV: 'production', ...env },
+    })
+    assert.equal(await app.exits(), 0, app.output)
+    return app.output
+  }
+  assert.match(await run(OVERLAY, { strict: true }), /^invalid-request .*allowEphemeral/)
+  assert.ok(!existsSync(site.options.dataDirectory))
+  assert.match(await run(OVERLAY, {}), /data-not-on-volume.*container's own layer[^]*stored/)
+  assert.match(await run(TMPFS, {}), /in memory/)
+  assert.match(await run(EXT4, {}, { FLY_MACHINE_ID: '1' }), /own layer/)
+  assert.equal(await run(EXT4, { strict: true }), 'stored\n')
+  assert.equal(await run(OVERLAY, { strict: true, allowEphemeral: true }), 'stored\n')
+  assert.equal(await run(OVERLAY, { strict: true }, { NODE_ENV: 'development' }), 'stored\n')
+})
+
+/** A FUSE mount. No socket of another `device` accepts, and the abstract ones have other names. */
+const onMount = (device: number): string => `${statfsAs(0x65_73_55_46)}
+  import net from 'node:net'
+  const [{ statSync }, { stat }, { connect }] = [fs, fs.promises, net]
+  fs.statSync = (...given) => Object.assign(statSync(...given) ?? {}, { dev: ${device} })
+  fs.promises.stat = async (...given) => Object.assign(await stat(...given), { dev: ${device} })
+  net.connect = (to) => connect(${device} !== 1 && to.path && !globalThis.isServing?.() ? { path: '/nowhere' } : to)
+  globalThis.isServing = () => readOwner().startsWith(process.pid + ' ')
+  const readOwner = () => { try { return fs.readFileSync('data/LOCK', 'utf8') } catch { return '' } }`
+
+test('on a file system that is not known to be local, a server on another mount is excluded until it has died', async (t) => {
+  const site = await createSite(t)
+  mkdirSync(site.options.dataDirectory)
+  const options = { thread: false, listen: '127.0.0.1:0' }
+  const serves = "await skein.start(); console.log('count', await client.counter('starts').add())"
+  const first = site.run(`${onMount(1)}; ${serves}`, { options })
+  await first.prints('count 1')
+  const refused = site.run(`${onMount(2)}; ${serves}`, { options })
+  assert.equal(await refused.exits(), 1)
+  assert.match(refused.output, /mounted it separately/)
+
+  const neighbour = site.run(
+    `${onMount(1)}; ${serves}; while (!(await skein.server()).isLocal) await sleep(20); console.log('serves')`,
+    { options },
+  )
+  await neighbour.prints('count 2')
+  await first.kill()
+  await neighbour.prints('serves')
+  neighbour.child.kill('SIGSTOP')
+  await site.run(`${onMount(2)}; ${serves}`, { options }).prints('count 3')
+  neighbour.child.kill('SIGCONT')
+  await neighbour.prints('holds-lock')
 })

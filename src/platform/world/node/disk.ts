@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
-import { err, failure, ok, type Done, type Result } from '../../base/index.ts'
+import { err, failure, InvariantViolation, ok, type Done, type Result } from '../../base/index.ts'
 import type { Disk } from '../index.ts'
 import { createDiskFile, readAll, writeAll, type Settled } from './disk-file.ts'
 import { diskFailure, syncFailure } from './failures.ts'
@@ -268,7 +268,9 @@ export function createDisk(turns: Turns, directory: string, thread?: FileThread)
 
     lock(path, done) {
       if (!begin()) return
-      void takeLock(absolute(path)).then((result) => {
+      const onLost = (): void =>
+        turns.fail(new InvariantViolation('holds-lock', `another server may have taken ${path}`))
+      void takeLock(absolute(path), onLost).then((result) => {
         if (!result.ok) {
           finish(done, result)
           return

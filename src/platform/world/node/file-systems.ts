@@ -1,8 +1,26 @@
 /**
- * Recognises network file systems. A data directory must be on a local one: LMDB maps its file into memory and relies
- * on locks, and neither is kept consistent between machines.
+ * Classifies the place of a data directory. It must be on a local file system: LMDB maps its file into memory and relies
+ * on locks, and neither is kept consistent between machines. Only what is on a list of good places is trusted.
  */
 import fs from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import type { Place } from '../index.ts'
+import type { Variables } from './environment.ts'
+
+/** The statfs(2) magic numbers of Linux's file systems for block devices. */
+const DISK_TYPES: ReadonlyMap<number, string> = new Map([
+  [0xef_53, 'ext4'],
+  [0x58_46_53_42, 'XFS'],
+  [0x91_23_68_3e, 'Btrfs'],
+  [0x2f_c1_2f_c1, 'ZFS'],
+  [0xf2_f5_20_10, 'F2FS'],
+  [0xca_45_1a_4e, 'bcachefs'],
+  [0x31_53_46_4a, 'JFS'],
+  [0x24_05_19_05, 'UBIFS'],
+])
+/** tmpfs and ramfs. */
+const MEMORY_TYPES: readonly number[] = [0x01_02_19_94, 0x85_84_58_f6]
+const OVERLAY_TYPE = 0x79_4c_76_30
 
 /**
  * The statfs(2) magic numbers of network file systems on Linux. FUSE is left out, because many local file systems use
@@ -31,13 +49,48 @@ export function networkFileSystem(type: number): string | undefined {
   return process.platform === 'linux' ? NETWORK_TYPES.get(type >>> 0) : undefined
 }
 
-/**
- * Returns the name of the network file system that holds `path`, or undefined if it is local, unknown or cannot be
- * read.
- */
-export async function networkFileSystemOf(path: string): Promise<string | undefined> {
-  return fs.promises.statfs(path).then(
-    ({ type }) => networkFileSystem(type),
-    () => undefined,
-  )
+/** A directory that does not exist yet has the place of its nearest ancestor. */
+export async function placeOf(directory: string, variables: Variables = process.env): Promise<Place> {
+  const path = await nearestExisting(resolve(directory))
+  const [own, root] = await Promise.all([mountOf(path), mountOf('/')])
+  // Elsewhere the types have no fixed numbers, and the system's own is local.
+  if (process.platform !== 'linux') return { isLocal: own.type === root.type, network: undefined, ephemeral: undefined }
+  const isLocal = DISK_TYPES.has(own.type) || MEMORY_TYPES.includes(own.type) || own.type === OVERLAY_TYPE
+  const place = { isLocal, network: networkFileSystem(own.type) }
+  if (MEMORY_TYPES.includes(own.type)) return { ...place, ephemeral: 'in memory' }
+  if (variables['DYNO'] !== undefined) return { ...place, ephemeral: 'on the file system of a dyno' }
+  if (own.device === root.device && !isPersistentRoot(root.type, variables))
+    return { ...place, ephemeral: "in the container's own layer" }
+  return { ...place, ephemeral: (await isEmptyDir(path)) ? 'in an emptyDir' : undefined }
+}
+
+function isPersistentRoot(type: number, variables: Variables): boolean {
+  const name = DISK_TYPES.get(type)
+  if (name === undefined || variables['FLY_MACHINE_ID'] !== undefined) return false
+  // On these, a container's layer is a snapshot instead of an overlay.
+  const mayBeLayer = name === 'Btrfs' || name === 'ZFS'
+  return !mayBeLayer || !['/.dockerenv', '/run/.containerenv'].some((marker) => fs.existsSync(marker))
+}
+
+/** Kubernetes deletes such a volume with its pod. */
+async function isEmptyDir(path: string): Promise<boolean> {
+  const mounts = await fs.promises.readFile('/proc/self/mountinfo', 'utf8').catch(() => '')
+  let nearest = { root: '', point: '' }
+  for (const line of mounts.split('\n')) {
+    const [root = '', point = ''] = line.split(' ').slice(3)
+    if (`${path}/`.startsWith(`${point}/`) && point.length >= nearest.point.length) nearest = { root, point }
+  }
+  return nearest.root.includes('/kubernetes.io~empty-dir/')
+}
+
+async function mountOf(path: string): Promise<{ readonly type: number; readonly device: number | undefined }> {
+  const [system, stats] = await Promise.all([
+    fs.promises.statfs(path).catch(() => undefined),
+    fs.promises.stat(path).catch(() => undefined),
+  ])
+  return { type: (system?.type ?? 0) >>> 0, device: stats?.dev }
+}
+
+async function nearestExisting(path: string): Promise<string> {
+  return fs.promises.realpath(path).catch(async () => (dirname(path) === path ? path : nearestExisting(dirname(path))))
 }

@@ -6,3 +6,4 @@ export { absolutePath, callingFiles, isProduction, stackAbove } from './reload-h
 export { openSharedDirectory, servedAddressOf } from './shared-directory.ts'
 export { handleStopSignals, platformGracePeriodMs } from './stop-signals.ts'
 export { abandonThreads } from './threads.ts'
+export { placeOf } from './file-systems.ts'

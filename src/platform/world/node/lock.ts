@@ -1,12 +1,15 @@
 /**
  * The data directory lock, made of two locks that are both released on process exit: that of older versions, which
- * covers this machine or container, then one in the file system, which also covers other containers.
+ * covers this machine or container, then one in the file system, which also covers other containers. Where
+ * that may not suffice, a heartbeat covers other mounts.
  */
 import fs from 'node:fs'
+import { join } from 'node:path'
 import { err, ok, type Result } from '../../base/index.ts'
 import type { DirectoryLock } from '../index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
-import { networkFileSystemOf } from './file-systems.ts'
+import { placeOf } from './file-systems.ts'
+import { heldElsewhere, isHeldElsewhere, startHeartbeat } from './lock-heartbeat.ts'
 import { isNameOfLock, lockBySocket } from './lock-socket.ts'
 import { describeSelf, ownerFile, readOwner, usedByContainer } from './lock-owner.ts'
 import { lockByAbstractName, lockByFile } from './lock-process.ts'
@@ -23,39 +26,56 @@ export function isLockFile(name: string): boolean {
   return name === 'LOCK' || name === SOCKET_FOLDER || isNameOfLock(name)
 }
 
-export async function takeLock(path: string): Promise<Result<DirectoryLock>> {
+/** `onLost` is called if a server on another mount has taken the lock. Its holder must then stop writing. */
+export async function takeLock(path: string, onLost: () => void = () => {}): Promise<Result<DirectoryLock>> {
   const problem = platformProblem()
   if (problem !== undefined) return err(problem)
   const first = await (process.platform === 'linux' ? lockByAbstractName(path) : lockByFile(path))
   if (!first.ok) return first
-  const second = await lockInFileSystem(path)
+  const second = await lockInFileSystem(path, onLost)
   if (!second.ok) {
     first.value.release()
     return second
   }
-  const network = await networkFileSystemOf(path)
-  const weakness = network === undefined ? second.value.weakness : onNetwork(path, network)
+  const { release } = second.value
   return ok({
+    ...second.value,
     release() {
-      second.value.release()
+      release()
       first.value.release()
     },
-    ...(weakness !== undefined && { weakness }),
   })
 }
 
-async function lockInFileSystem(path: string): Promise<Result<DirectoryLock>> {
+async function lockInFileSystem(path: string, onLost: () => void): Promise<Result<DirectoryLock>> {
+  const folder = join(path, SOCKET_FOLDER)
+  const releases: (() => void)[] = []
+  const release = (): void => releases.splice(0).forEach((one) => one())
   try {
-    const lock = await lockBySocket(path).catch((error: unknown) => withoutSocketLock(path, error))
+    const { isLocal, network } = await placeOf(path)
+    // First, because the socket lock would delete that holder's sockets.
+    if (await isHeldElsewhere(folder)) return err(heldElsewhere(path))
+    const lock: DirectoryLock | undefined = await lockBySocket(path).catch((error: unknown) =>
+      withoutSocketLock(path, error),
+    )
     if (lock === undefined) return err(usedByContainer(path, await readOwner(path)))
+    releases.unshift(lock.release)
+    if (!isLocal) {
+      await fs.promises.mkdir(folder, { recursive: true, mode: 0o700 })
+      const stop = startHeartbeat(folder, onLost)
+      if (stop === undefined) {
+        release()
+        return err(heldElsewhere(path))
+      }
+      releases.unshift(stop)
+    }
     // The `LOCK` file only names the holder, but if it cannot be written the directory is unusable anyway.
-    await fs.promises.writeFile(ownerFile(path), describeSelf(), { mode: 0o600 }).catch((error: unknown) => {
-      // Release the lock, or this process would block its own next attempt.
-      lock.release()
-      throw error
-    })
-    return ok(lock)
+    await fs.promises.writeFile(ownerFile(path), describeSelf(), { mode: 0o600 })
+    const weakness = network === undefined ? lock.weakness : onNetwork(path, network)
+    return ok({ release, ...(weakness !== undefined && { weakness }) })
   } catch (error) {
+    // Release the lock, or this process would block its own next attempt.
+    release()
     return err(diskFailure('lock', path, error))
   }
 }
@@ -78,5 +98,5 @@ export function socketWeakness(path: string, error: unknown): string | undefined
 }
 
 export function onNetwork(path: string, name: string): string {
-  return `${path} is on a network file system (${name}): the database can be damaged there, and servers on other machines are not kept out; move the directory to a local disk`
+  return `${path} is on a network file system (${name}): the database can be damaged there, and servers on other machines are not reliably kept out; move the directory to a local disk`
 }

@@ -11,9 +11,9 @@ import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { failure, SkeinError } from '../../base/index.ts'
-import type { SharedDirectory } from '../index.ts'
+import type { Place, SharedDirectory } from '../index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
-import { networkFileSystemOf } from './file-systems.ts'
+import { heldElsewhere, isHeldElsewhere } from './lock-heartbeat.ts'
 import { accepts, listen, lockBySocket, remove, shortPath } from './lock-socket.ts'
 import { onNetwork, SOCKET_FOLDER, socketWeakness } from './lock.ts'
 import { time } from './time.ts'
@@ -26,8 +26,7 @@ const GUEST = 'guest'
 const SERVER_SOCKETS = ['clients', 'status', GUEST] as const
 
 /** `directory` must exist. Rejects if its lock has a weakness. */
-export async function openSharedDirectory(directory: string): Promise<SharedDirectory> {
-  const network = await networkFileSystemOf(directory)
+export async function openSharedDirectory(directory: string, { network }: Place): Promise<SharedDirectory> {
   if (network !== undefined) throw weakLock(onNetwork(directory, network))
   const folder = join(directory, SOCKET_FOLDER)
   const fail = (error: unknown): never => {
@@ -40,6 +39,8 @@ export async function openSharedDirectory(directory: string): Promise<SharedDire
   return {
     sockets: { clients: `unix:${path}/clients`, status: `unix:${path}/status` },
     async claim(isApplication) {
+      // The claim would look abandoned, and its holder's sockets stale.
+      if (await isHeldElsewhere(folder).catch(fail)) throw new SkeinError(heldElsewhere(directory))
       if (owner === undefined || isApplication) return claim(path).catch(fail)
       const message = `the server of ${directory} is not running, and belongs to the user ${owner}`
       throw new SkeinError({ ...failure('permission-denied', message), hint: SAME_USER })

@@ -1,6 +1,6 @@
 /** Links a process to its directory's server, and starts that server if no other process does. */
-import { failure, SkeinError, type Result } from '../../../platform/base/index.ts'
-import { parseAddress, type Address, type SharedDirectory } from '../../../platform/world/index.ts'
+import { failure, refuse, SkeinError, type Result } from '../../../platform/base/index.ts'
+import { parseAddress, type Address, type Place, type SharedDirectory } from '../../../platform/world/index.ts'
 import { startError, type Runtime } from '../runtime.ts'
 import { waitFor, type Obstacle } from '../waiting.ts'
 import type { OpenHost } from './host.ts'
@@ -21,8 +21,9 @@ const POLL = { firstMs: 20, longestMs: 250 } as const
 /** Creates the data directory, unless a build runs or would delete it. Undefined if it is not shared. */
 export async function prepareDirectory(
   host: OpenHost,
-  { server: { dataDirectory }, singleProcess }: ResolvedOpenOptions,
+  options: ResolvedOpenOptions,
 ): Promise<SharedDirectory | undefined> {
+  const { dataDirectory } = options.server
   const build = host.runningBuild()
   if (build !== undefined)
     throw new SkeinError({
@@ -39,10 +40,20 @@ export async function prepareDirectory(
       if (!names.ok || !names.value.includes('identity.json')) throw new SkeinError(output)
       host.runtime.warn('data-in-build-output', `${output.message}. ${output.hint}`)
     }
+    const place = await host.placeOf(dataDirectory)
+    checkPersistence(host, options, place)
     const created = await new Promise<Result<void>>((done) => disk.makeDirectory(dataDirectory, done))
     if (!created.ok) throw startError(created.error)
-    return singleProcess ? undefined : host.openSharedDirectory?.(dataDirectory)
+    return options.singleProcess ? undefined : host.openSharedDirectory?.(dataDirectory, place)
   })
+}
+
+function checkPersistence(host: OpenHost, options: ResolvedOpenOptions, { ephemeral }: Place): void {
+  if (ephemeral === undefined || host.mode !== 'production' || options.hasBackup || options.allowEphemeral) return
+  const message = `the data directory ${options.server.dataDirectory} is ${ephemeral}, so a deploy or a restart erases the store`
+  const hint = 'Put `dataDirectory` on a volume, or give `backup`. If the data may be lost, set `allowEphemeral: true`.'
+  if (options.strict) refuse('invalid-request', message, hint)
+  host.runtime.warn('data-not-on-volume', `${message}. ${hint}`)
 }
 
 export async function findServer(directory: SharedDirectory | undefined, request: LinkRequest): Promise<Link> {

@@ -5,6 +5,7 @@ import type {
   CallContext,
   EventLoopHold,
   Network,
+  Place,
   SharedDirectory,
   StopSignal,
   World,
@@ -46,8 +47,9 @@ export type OpenHost = {
   readonly absolutePath: (path: string) => string
   readonly runningBuild: () => string | undefined
   readonly buildOutputOf: (directory: string) => Failure | undefined
+  readonly placeOf: (directory: string) => Promise<Place>
   /** Undefined where a directory has only one process. */
-  readonly openSharedDirectory: ((directory: string) => Promise<SharedDirectory>) | undefined
+  readonly openSharedDirectory: ((directory: string, place: Place) => Promise<SharedDirectory>) | undefined
   readonly handleStopSignals:
     | ((stop: (signal: StopSignal) => Promise<void>, gracePeriodMs: number) => () => void)
     | undefined

@@ -7,7 +7,9 @@ import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '.
 import type { OpenHost } from './host.ts'
 import type { OpenOptions } from './types.ts'
 
-type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'strict'>>
+type OwnOptions = Required<
+  Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'strict' | 'allowEphemeral'>
+>
 export type ResolvedOpenOptions = ResolvedOptions &
   OwnOptions & {
     readonly settings: Settings
@@ -26,12 +28,13 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
     handleSignals = true,
     singleProcess = false,
     strict = false,
+    allowEphemeral = false,
     ...rest
   } = given
-  const own = { gracePeriodMs, handleSignals, singleProcess, strict }
+  const own = { gracePeriodMs, handleSignals, singleProcess, strict, allowEphemeral }
   const unknown = unknownOption('Skein.open', given, Object.keys({ ...START_OPTION_NAMES, ...own }))
   if (unknown !== undefined) refuse('invalid-request', unknown)
-  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess, strict }))
+  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess, strict, allowEphemeral }))
     if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
   if (typeof gracePeriodMs !== 'number' || !(gracePeriodMs > 0 && gracePeriodMs <= MAX_GRACE_PERIOD_MS))
     refuse('invalid-request', `the option gracePeriodMs must be a number from 1 to ${MAX_GRACE_PERIOD_MS}`)

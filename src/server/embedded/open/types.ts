@@ -22,6 +22,8 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
      * Vite, and a production store needs a volume or `backup`. Recommended. Default: false.
      */
     readonly strict?: boolean
+    /** Accepts that a production store is erased with its container, as for a cache. Default: false. */
+    readonly allowEphemeral?: boolean
   }
 
 /** An application's store, which this process or another one on the same directory serves. */
