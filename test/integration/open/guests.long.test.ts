@@ -33,10 +33,7 @@ for (const options of [{}, { thread: false }, { singleProcess: true, thread: fal
     const site = await createSite(t)
     const script = site.run(USES_EVERYTHING, { options })
     assert.deepEqual([await script.exits(), linesOf(script)], [0, ['']])
-    assert.deepEqual(
-      socketsIn(site.options.dataDirectory).filter((name) => !name.startsWith('LOCK.')),
-      [],
-    )
+    assert.deepEqual(socketsIn(site.options.dataDirectory), [])
     const { client } = site.open()
     assert.deepEqual([await client.counter('stops').get(), await client.counter('flushes').get()], [1, 1])
   })

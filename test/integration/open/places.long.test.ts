@@ -1,6 +1,6 @@
 /** Where a store lives: its port, its file system and its owner. */
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync } from 'node:fs'
+import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runHere } from '../../../src/cli/cli.testkit.ts'
@@ -102,3 +102,41 @@ test('on a file system that is not known to be local, a server on another mount 
   neighbour.child.kill('SIGCONT')
   await neighbour.prints('holds-lock')
 })
+
+const isRoot = process.geteuid?.() === 0 || process.env['CI'] === 'true'
+
+test(
+  'what root creates belongs to the owner of the directory, and no socket outlives a stop',
+  { skip: !isRoot && 'needs root' },
+  async (t) => {
+    const site = await createSite(t)
+    const { dataDirectory } = site.options
+    const OWNER = 54_321
+    mkdirSync(dataDirectory)
+    chownSync(dataDirectory, OWNER, OWNER)
+    const namesThat = (test: (stats: ReturnType<typeof lstatSync> & object) => boolean): string[] =>
+      readdirSync(dataDirectory, { recursive: true, encoding: 'utf8' }).filter((name) =>
+        test(lstatSync(join(dataDirectory, name))),
+      )
+    const code = `await skein.start()
+    await client.buckets.create('documents')
+    await client.bucket('documents').put('large', new Uint8Array(3e6))
+    await client.defragment(${JSON.stringify(site.options.listen)})
+    console.log('written')`
+    for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+      const app = site.run(code)
+      await app.prints('written')
+      app.child.kill(signal)
+      await app.exits()
+      // A crash may interrupt the creation of a file.
+      assert.deepEqual(
+        namesThat(({ uid }) => uid !== OWNER).filter((name) => !name.endsWith('.unfinished')),
+        [],
+      )
+    }
+    assert.deepEqual(
+      namesThat((stats) => stats.isSocket()),
+      [],
+    )
+  },
+)

@@ -8,6 +8,7 @@ import { err, failure, InvariantViolation, ok, type Done, type Result } from '..
 import type { Disk } from '../index.ts'
 import { createDiskFile, readAll, writeAll, type Settled } from './disk-file.ts'
 import { diskFailure, syncFailure } from './failures.ts'
+import { DirectoryOwners, giveTo, type FileOwner } from './file-owner.ts'
 import type { FileCalls, FileThread } from './file-thread.ts'
 import { isLockFile, takeLock } from './lock.ts'
 import { platformProblem } from './platform.ts'
@@ -76,13 +77,20 @@ function writeNew(calls: FileCalls, path: string, parts: readonly Uint8Array[], 
   })
 }
 
-function replaceFile(calls: FileCalls, path: string, parts: readonly Uint8Array[], settled: Settled): void {
+function replaceFile(
+  calls: FileCalls,
+  path: string,
+  parts: readonly Uint8Array[],
+  owner: FileOwner | undefined,
+  settled: Settled,
+): void {
   const unfinished = path + TEMP_SUFFIX
   writeNew(calls, unfinished, parts, (error) => {
     if (error) {
       fs.unlink(unfinished, () => settled(error))
       return
     }
+    giveTo(owner, unfinished)
     calls.rename(unfinished, path, (renameError) => {
       if (renameError) return settled(renameError)
       // The rename has succeeded, but may not survive a crash. So a failed directory sync is EIO, never `disk-full`,
@@ -155,6 +163,7 @@ export function createDisk(turns: Turns, directory: string, thread?: FileThread)
   const replacing = new Map<string, (() => void)[]>()
 
   const absolute = (path: string): string => (isAbsolute(path) ? path : join(root, path))
+  const owners = new DirectoryOwners()
   const logDirectories = new Set<string>()
   const callsIn = (path: string): FileCalls => (thread !== undefined && logDirectories.has(resolve(path)) ? thread : fs)
 
@@ -195,6 +204,7 @@ export function createDisk(turns: Turns, directory: string, thread?: FileThread)
           finish(done, err(diskFailure('open', where, error)))
           return
         }
+        giveTo(owners.of(where), where)
         const releaseHandle = (): void => calls.close(fd, () => {})
         held.add(releaseHandle)
         const onClosed = (): void => void held.delete(releaseHandle)
@@ -212,7 +222,7 @@ export function createDisk(turns: Turns, directory: string, thread?: FileThread)
       const where = absolute(path)
       const settled = settle('replace', where, done)
       const run = (): void => {
-        replaceFile(callsIn(dirname(where)), where, parts, (error) => {
+        replaceFile(callsIn(dirname(where)), where, parts, owners.of(where), (error) => {
           const next = replacing.get(where)?.shift()
           if (next === undefined) replacing.delete(where)
           else next()
@@ -255,7 +265,11 @@ export function createDisk(turns: Turns, directory: string, thread?: FileThread)
         return
       }
       const where = absolute(path)
-      makeDirectories(where, settle('make directory', where, done))
+      const settled = settle('make directory', where, done)
+      makeDirectories(where, (error) => {
+        owners.giveDirectories(where)
+        settled(error)
+      })
     },
 
     syncDirectory(path, done) {
@@ -275,6 +289,7 @@ export function createDisk(turns: Turns, directory: string, thread?: FileThread)
           finish(done, result)
           return
         }
+        owners.onLocked(absolute(path))
         const { release } = result.value
         held.add(release)
         const releaseHandle = (): void => {

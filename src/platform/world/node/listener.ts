@@ -11,6 +11,7 @@ import { formatAddress, parseAddress, socketPathOf } from '../index.ts'
 import { adoptSocket } from './connection.ts'
 import type { Credentials, Loaded } from './tls-credentials.ts'
 import { listenFailure, tlsProblem } from './failures.ts'
+import { keepOwner } from './file-owner.ts'
 import type { OfferListener } from './thread-listeners.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
@@ -68,9 +69,10 @@ function listenOn(server: net.Server, where: net.ListenOptions, settled: (error:
   // Workers of `node:cluster` would otherwise share the port, and clients would alternate between unrelated stores.
   server.listen({ ...where, backlog: BACKLOG, exclusive: true }, () => {
     server.off('error', onError)
-    if (where.path === undefined) settled(undefined)
+    if (where.path === undefined) return settled(undefined)
+    keepOwner(where.path)
     // Best effort: its directory is private too.
-    else fs.chmod(where.path, 0o600, () => settled(undefined))
+    return fs.chmod(where.path, 0o600, () => settled(undefined))
   })
 }
 

@@ -11,6 +11,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { failure, type Failure } from '../../base/index.ts'
 import { errnoOf } from './failures.ts'
+import { keepOwner } from './file-owner.ts'
 import { time } from './time.ts'
 
 const RENEWAL_MS = 1_000
@@ -59,6 +60,7 @@ export function startHeartbeat(folder: string, onLost: () => void): (() => void)
     fs.rmSync(file, { force: true })
     throw error
   }
+  keepOwner(file)
   const isOwn = (): boolean => read(folder)?.startsWith(holder) === true
   let renewedMs = time().performance.now()
   const renew = (): boolean => {

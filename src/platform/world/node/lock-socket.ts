@@ -12,7 +12,8 @@
  * lower, since deleted name, but sees the higher one in step 3, because the highest name is never deleted. Numbers only
  * grow, so there is no ABA problem.
  *
- * A crash leaves a name that refuses connections, as the next process expects. The name just below the holder's is kept
+ * A crash leaves a socket that refuses connections, as the next process expects. A release leaves an empty file, which
+ * refuses them too, because programs that copy or bundle a directory fail on a socket. The name just below the holder's is kept
  * too, so a non-atomic listing misses the highest only if the lock changes hands twice during it. Nothing needs to be
  * durable.
  *
@@ -21,8 +22,9 @@
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import net from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { errnoOf } from './failures.ts'
+import { keepOwner } from './file-owner.ts'
 
 export type SocketLock = { readonly release: () => void }
 
@@ -92,7 +94,37 @@ async function claim(
   }
   if (!isHolder) return undefined
   await sweep(directory, number, toSocket)
-  return { release: () => void socket.close() }
+  const [ownId, previous] = [socketIdOf(own), join(directory, numbered(number - 1))]
+  if (socketIdOf(previous) !== undefined) replaceByFile(previous)
+  return {
+    release() {
+      // The directory may have been replaced by one that another process has locked.
+      if (ownId !== undefined && socketIdOf(own) === ownId) replaceByFile(own)
+      socket.close()
+    },
+  }
+}
+
+/** Undefined unless there is a socket. */
+function socketIdOf(path: string): number | undefined {
+  try {
+    const stats = fs.lstatSync(path)
+    return stats.isSocket() ? stats.ino : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Atomically, because the name must never be missing. */
+function replaceByFile(path: string): void {
+  const file = join(dirname(path), temporaryName())
+  try {
+    fs.writeFileSync(file, '', { flag: 'wx', mode: 0o600 })
+    keepOwner(file)
+    fs.renameSync(file, path)
+  } catch {
+    // As on a full disk. The socket stays, as after a crash, and the next holder sweeps the file.
+  }
 }
 
 /** Deletes lock sockets left by earlier holders and interrupted attempts. If that fails, the next holder does it. */
@@ -149,6 +181,7 @@ export function listen(
     server.listen({ path, exclusive: true }, () => {
       server.off('error', reject)
       server.unref()
+      keepOwner(path)
       resolve(server)
     })
   })

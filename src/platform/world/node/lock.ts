@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { err, ok, type Result } from '../../base/index.ts'
 import type { DirectoryLock } from '../index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
+import { keepOwner } from './file-owner.ts'
 import { placeOf } from './file-systems.ts'
 import { heldElsewhere, isHeldElsewhere, startHeartbeat } from './lock-heartbeat.ts'
 import { isNameOfLock, lockBySocket } from './lock-socket.ts'
@@ -62,6 +63,7 @@ async function lockInFileSystem(path: string, onLost: () => void): Promise<Resul
     releases.unshift(lock.release)
     if (!isLocal) {
       await fs.promises.mkdir(folder, { recursive: true, mode: 0o700 })
+      keepOwner(folder)
       const stop = startHeartbeat(folder, onLost)
       if (stop === undefined) {
         release()
@@ -71,6 +73,7 @@ async function lockInFileSystem(path: string, onLost: () => void): Promise<Resul
     }
     // The `LOCK` file only names the holder, but if it cannot be written the directory is unusable anyway.
     await fs.promises.writeFile(ownerFile(path), describeSelf(), { mode: 0o600 })
+    keepOwner(ownerFile(path))
     const weakness = network === undefined ? lock.weakness : onNetwork(path, network)
     return ok({ release, ...(weakness !== undefined && { weakness }) })
   } catch (error) {

@@ -13,6 +13,7 @@ import { join, resolve } from 'node:path'
 import { failure, SkeinError } from '../../base/index.ts'
 import type { Place, SharedDirectory } from '../index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
+import { keepOwner } from './file-owner.ts'
 import { heldElsewhere, isHeldElsewhere } from './lock-heartbeat.ts'
 import { accepts, listen, lockBySocket, remove, shortPath } from './lock-socket.ts'
 import { onNetwork, SOCKET_FOLDER, socketWeakness } from './lock.ts'
@@ -33,7 +34,7 @@ export async function openSharedDirectory(directory: string, { network }: Place)
     throw lockError(directory, error)
   }
   const owner = await otherOwnerOf(directory)
-  const { path, close } = await openFolder(folder, owner).catch(fail)
+  const { path, close } = await openFolder(folder).catch(fail)
   const { ino } = await fs.promises.stat(folder).catch(fail)
   let poll: NodeJS.Timeout | undefined
   return {
@@ -104,9 +105,9 @@ async function otherOwnerOf(directory: string): Promise<number | undefined> {
 /** A path that is short enough for sockets, and valid until `close`. */
 type ShortPath = { readonly path: string; readonly close: () => void }
 
-async function openFolder(folder: string, owner: number | undefined): Promise<ShortPath> {
+async function openFolder(folder: string): Promise<ShortPath> {
   await fs.promises.mkdir(folder, { recursive: true, mode: 0o700 })
-  if (owner !== undefined && process.geteuid?.() === 0) await fs.promises.lchown(folder, owner, -1)
+  keepOwner(folder)
   // A copy of the directory, or Kubernetes' fsGroup, may have widened the mode.
   await fs.promises.chmod(folder, 0o700)
   return shortenFolder(folder)
