@@ -58,14 +58,18 @@ const utf8Text: Codec<string> = {
 }
 
 /** The property of a schema codec's `encode` that holds its validator. It takes a `Warn` as `encodeJson` does. */
-const VALIDATE: unique symbol = Symbol('validate')
+const VALIDATE: unique symbol = Symbol.for('skein.validate')
+
+/** Marks `encodeJson`, which another copy of the package cannot recognise by its identity. */
+const IS_JSON: unique symbol = Symbol.for('skein.isJson')
+const ENCODE_JSON: typeof encodeJson = Object.assign(encodeJson, { [IS_JSON]: true })
 
 const NOT_IDEMPOTENT =
   'the schema has a transform that is not idempotent, so a value changes each time it is read and written back'
 const TRANSFORM_HINT = 'Apply the transform before the write, and give the codec a schema without it.'
 
 function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
-  if (schema === undefined) return { name: 'json', encode: encodeJson, decode: (raw) => decodeJson(raw) as T }
+  if (schema === undefined) return { name: 'json', encode: ENCODE_JSON, decode: (raw) => decodeJson(raw) as T }
   const validate = validatorOf(schema)
   const decode = (raw: Uint8Array): T => validate(decodeJson(raw))
   const encode = (value: T, warn?: Warn): Uint8Array => {
@@ -171,8 +175,7 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
   return {
     name: codec.name,
     encode(value) {
-      if (codec.encode === encodeJson || VALIDATE in codec.encode)
-        return (codec.encode as typeof encodeJson)(value, warn)
+      if (IS_JSON in codec.encode || VALIDATE in codec.encode) return (codec.encode as typeof encodeJson)(value, warn)
       const encoded = codec.encode(value)
       // A custom codec may serialize a Map correctly, so warn of lost data only if its output is `{}`.
       const loss = isEmptyObject(encoded) ? jsonLossIn(value) : undefined
@@ -197,7 +200,7 @@ function codecFailed(what: string, codec: Codec<never>, key: Uint8Array, revisio
   return new SkeinError(what === 'encode' ? { ...failed, hint: ENCODE_HINT } : failed, { cause })
 }
 
-const WRITE_CHECK: unique symbol = Symbol('writeCheck')
+const WRITE_CHECK: unique symbol = Symbol.for('skein.writeCheck')
 type WriteCheck = (key: Uint8Array, value: Uint8Array) => void
 type CheckingCodec<T> = Codec<T> & { readonly [WRITE_CHECK]?: WriteCheck }
 

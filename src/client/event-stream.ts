@@ -13,7 +13,7 @@ export type EventStreamOptions<T> = {
 
 type StreamedValues = AsyncIterable<unknown> & { readonly close?: () => void; readonly [CLOCK]?: Clock | undefined }
 
-const CLOCK: unique symbol = Symbol('clock')
+const CLOCK: unique symbol = Symbol.for('skein.clock')
 /** Proxies close idle connections, as Bun does after ten seconds, and only a write detects a browser that has vanished. */
 const HEARTBEAT_MS = 5_000
 /** A framework may neither read nor cancel a body, as for a HEAD request. */

@@ -27,13 +27,13 @@ export type ClientInternals = {
 }
 
 /** A property of the client's `txn` function, so that shallow copies of the client keep it. */
-const INTERNALS: unique symbol = Symbol('internals')
+const INTERNALS: unique symbol = Symbol.for('skein.internals')
 
 export function attachInternals({ txn }: { readonly txn: object }, internals: ClientInternals): void {
   Object.assign(txn, { [INTERNALS]: internals })
 }
 
-/** Undefined for anything but a client of this copy of the package. */
+/** Undefined for anything but a client, of any copy of the package. */
 export function internalsOf(client: unknown): ClientInternals | undefined {
   return (client as { readonly txn?: { readonly [INTERNALS]?: ClientInternals } } | undefined)?.txn?.[INTERNALS]
 }
@@ -44,7 +44,7 @@ export type TrackWorker = (
   worker: { readonly setRetired: (isRetired: boolean) => void; readonly drain: (withinMs: number) => Promise<void> },
 ) => () => void
 
-const TRACK_WORKER: unique symbol = Symbol('track worker')
+const TRACK_WORKER: unique symbol = Symbol.for('skein.trackWorker')
 
 export function withWorkerTracking<T extends object>(client: T, track: TrackWorker): T {
   return { ...client, [TRACK_WORKER]: track }

@@ -7,9 +7,9 @@ import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Deadline } from './deadline.ts'
 
 /** Another client was faster, and the attempt has had no effect. */
-export const CONFLICT: unique symbol = Symbol('conflict')
+export const CONFLICT: unique symbol = Symbol.for('skein.conflict')
 /** The attempt has had no effect, but has not lost a race: its cache was outdated, for instance. It is not counted. */
-export const RETRY_NOW: unique symbol = Symbol('retry now')
+export const RETRY_NOW: unique symbol = Symbol.for('skein.retryNow')
 export type Attempted<T> = T | typeof CONFLICT | typeof RETRY_NOW
 
 export type ConflictPolicy = {

@@ -14,7 +14,7 @@ export type DeferredBatch = {
   flush(): Promise<unknown>
 }
 
-const IS_FLUSH: unique symbol = Symbol('isFlush')
+const IS_FLUSH: unique symbol = Symbol.for('skein.isFlush')
 type MarkedOptions = CallOptions & { readonly [IS_FLUSH]?: true }
 
 /** The options of the requests that commit deferred writes, which would otherwise wait for themselves. */

@@ -10,7 +10,7 @@ export interface SendListener<Item> {
   onSent(items: readonly Item[], response: Promise<unknown>): void
 }
 
-const NOTE: unique symbol = Symbol('sendNote')
+const NOTE: unique symbol = Symbol.for('skein.note')
 type Note = { readonly listener: SendListener<unknown>; readonly items: readonly unknown[] }
 type Message = { [NOTE]?: Note }
 

@@ -66,7 +66,7 @@ export type Records = {
 export const SECTIONS: readonly string[] = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why', 'ticks']
 
 /** Marks the options of a queue's own views, about which `view-overlap.ts` does not warn. */
-export const QUEUE_VIEW: unique symbol = Symbol('queue view')
+export const QUEUE_VIEW: unique symbol = Symbol.for('skein.queueView')
 
 export const SETTINGS = 'settings'
 export const CURSOR = 'cursor'

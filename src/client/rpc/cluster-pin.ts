@@ -13,8 +13,8 @@ const SURVEY_TIMEOUT_MS = 2_000
 const SURVEY_PAUSE_MS = 1_000
 
 /** Symbols, because the clients of spaces copy the options, and applications must not set these. */
-const PIN: unique symbol = Symbol('cluster pin')
-const OWN_SERVER: unique symbol = Symbol('own server')
+const PIN: unique symbol = Symbol.for('skein.pin')
+const OWN_SERVER: unique symbol = Symbol.for('skein.ownServer')
 type OwnServer = { readonly clusterId: bigint; readonly address: Address }
 type PinnedOptions = ClientOptions & { readonly [PIN]?: ClusterGate; readonly [OWN_SERVER]?: OwnServer }
 

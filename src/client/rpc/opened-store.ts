@@ -21,7 +21,7 @@ export const HANDOVER_ERRORS: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'outcome-unknown',
 ])
 
-const STORE: unique symbol = Symbol('opened store')
+const STORE: unique symbol = Symbol.for('skein.store')
 type BoundOptions = ClientOptions & { readonly [STORE]?: OpenedStore }
 
 export function boundToOpenedStore(options: ClientOptions, store: OpenedStore): ClientOptions {

@@ -25,7 +25,7 @@ export type QueryParts = {
 }
 
 /** Enumerable, so that shallow copies of a query keep it. */
-const QUERY_PARTS: unique symbol = Symbol('queryParts')
+const QUERY_PARTS: unique symbol = Symbol.for('skein.queryParts')
 
 export const withQueryParts = <T extends object>(query: T, parts: QueryParts): T =>
   Object.assign(query, { [QUERY_PARTS]: parts })

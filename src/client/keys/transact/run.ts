@@ -25,7 +25,7 @@ type ViewParts<T> = {
 type KeyAccess = { reads: number; puts: number }
 
 /** Enumerable, so that shallow copies of a view keep it. */
-const VIEW_PARTS: unique symbol = Symbol('viewParts')
+const VIEW_PARTS: unique symbol = Symbol.for('skein.viewParts')
 const RANGE_OPTIONS: readonly (keyof TxRange)[] = ['prefix', 'from', 'to', 'limit', 'reverse', 'after']
 
 /** Lets transaction functions read through this view. */

@@ -81,7 +81,7 @@ export type PushOutcome = {
 }
 
 /** The option with which `job.map` names a child's parent. */
-export const PARENT: unique symbol = Symbol('parent')
+export const PARENT: unique symbol = Symbol.for('skein.parent')
 
 /** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
 export type PushTimes = PushOptions & {

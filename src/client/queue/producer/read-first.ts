@@ -34,7 +34,7 @@ export type Sibling = {
   readonly isImplied: boolean
 }
 
-const CHANGE: unique symbol = Symbol('change')
+const CHANGE: unique symbol = Symbol.for('skein.change')
 type TaggedRequest = RequestOp & { readonly [CHANGE]?: JobChange }
 
 export const changeIn = (request: RequestOp): JobChange | undefined => (request as TaggedRequest)[CHANGE]

@@ -25,7 +25,7 @@ import { resultTooLarge } from './result.ts'
 import type { ChildOutcome, ChildQueue, MapOptions } from './types.ts'
 
 /** The property of a `JobQueue` that has its `Records`. */
-export const QUEUE_RECORDS: unique symbol = Symbol('queue records')
+export const QUEUE_RECORDS: unique symbol = Symbol.for('skein.queueRecords')
 
 const MAX_CHILDREN = 10_000
 const PUSHES_PER_CHECKPOINT = 50

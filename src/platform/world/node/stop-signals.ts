@@ -6,6 +6,7 @@
 import { constants } from 'node:os'
 import process from 'node:process'
 import tty from 'node:tty'
+import { VERSION } from '../../base/index.ts'
 import type { StopSignal } from '../index.ts'
 import { callContext } from './call-context.ts'
 import { deferExit, intercept, type ExitCode } from './deferred-exit.ts'
@@ -52,7 +53,7 @@ class Shutdown {
 }
 
 /** Global, because each of an application's bundles may have a copy of this file. */
-const HANDLER: unique symbol = Symbol.for('skein.stopSignals')
+const HANDLER: unique symbol = Symbol.for(`skein.stopSignals@${VERSION}`)
 const globals = globalThis as { [HANDLER]?: SignalHandler | undefined }
 
 /** Calls `stop` at a signal, until the result is called. */

@@ -1,4 +1,5 @@
 /** The `OpenHost` of `Skein.open`. */
+import { VERSION } from '../../../platform/base/index.ts'
 import { bindContext } from '../../../platform/world/index.ts'
 import {
   abandonThreads,
@@ -23,8 +24,8 @@ import type { OnEvent, OpenedDirectory, OpenedSkein, OpenHost, OpenOptions, Runt
 import { nodeRuntime } from './start.ts'
 import { startInThread } from './thread.ts'
 
-/** Global, because each of an application's bundles may have a copy of this file. */
-const DIRECTORIES: unique symbol = Symbol.for('skein.directories')
+/** Global, because each of an application's bundles may have a copy of this file. Two versions share as two processes do. */
+const DIRECTORIES: unique symbol = Symbol.for(`skein.directories@${VERSION}`)
 
 /** A sandboxed process has a disk of its own, and no signals. */
 const IN_SANDBOX = {
