@@ -286,7 +286,10 @@ function onFirstMembership(member: MemberState, home: Metadata): void {
   member.directory.changed(membership)
   forgetFormerPeers(member.identity, membership)
   pinPublishedInstances(member.identity, membership)
-  const difference = memberListMismatch(member.options.cluster ?? [], membership)
+  const { cluster = [], isEmbedded } = member.options
+  // The list of a single embedded server is a default, and its port may differ at each start.
+  const isDefaultList = isEmbedded === true && cluster.length === 1 && membership.members.length === 1
+  const difference = isDefaultList ? undefined : memberListMismatch(cluster, membership)
   if (difference !== undefined) {
     member.world.diagnostics.log('warn', 'cluster-list-differs', { message: difference })
     member.onEvent({ type: 'warning', message: difference })

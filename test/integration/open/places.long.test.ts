@@ -9,9 +9,15 @@ import { createSite } from './processes.testkit.ts'
 
 test('stores without listen share a machine, and commands reach each by its directory', async (t) => {
   const site = await createSite(t)
+  const warnings: string[] = []
   const stores: OpenedSkein[] = []
   const open = (name: string): OpenedSkein => {
-    stores.push(Skein.open({ dataDirectory: join(site.root, name), thread: false, handleSignals: false }))
+    stores.push(
+      Skein.open(
+        { dataDirectory: join(site.root, name), thread: false, handleSignals: false },
+        (event) => void (event.type === 'warning' && warnings.push(event.message)),
+      ),
+    )
     return stores.at(-1) ?? assert.fail()
   }
   const run = async (name: string, ...words: string[]) => runHere([...words, '--data', join(site.root, name)])
@@ -35,6 +41,7 @@ test('stores without listen share a machine, and commands reach each by its dire
       await Promise.all(stores.splice(0).map(async (skein) => skein.stop()))
     }
     assert.match((await run('a', 'get', 'name')).stderr, /no process serves the store/)
+    assert.deepEqual(warnings, [])
   } finally {
     await Promise.all(stores.map(async (skein) => skein.stop()))
   }
@@ -121,7 +128,7 @@ test(
     const code = `await skein.start()
     await client.buckets.create('documents')
     await client.bucket('documents').put('large', new Uint8Array(3e6))
-    await client.defragment(${JSON.stringify(site.options.listen)})
+    await client.maintenance.defragment(${JSON.stringify(site.options.listen)})
     console.log('written')`
     for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
       const app = site.run(code)

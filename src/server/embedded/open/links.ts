@@ -8,8 +8,9 @@ import {
   SkeinError,
   text,
   unsupportedLevel,
+  type Result,
 } from '../../../platform/base/index.ts'
-import type { Address, Connection, SharedDirectory } from '../../../platform/world/index.ts'
+import type { Address, Connection, Listener, SharedDirectory } from '../../../platform/world/index.ts'
 import type { SharedCondition, StatusReport } from '../../index.ts'
 import { launchServer, type Launched } from '../life-cycle.ts'
 import { startError, type OnEvent, type Runtime } from '../runtime.ts'
@@ -57,7 +58,6 @@ export type LinkRequest = {
 }
 
 const DIAL_TIMEOUT_MS = 2_000
-const ANY_PORT = '127.0.0.1:0'
 const NEWLINE = 10
 
 /** Starts the server in this process. `release` is called once it has stopped. */
@@ -74,7 +74,9 @@ export async function localLink(
   }
   const { server, clusterId, condition } = await launch().catch(async (error: unknown) => {
     if (!options.mayChoosePort || !(error instanceof SkeinError) || error.code !== 'address-in-use') throw error
-    return launch({ listen: ANY_PORT, cluster: [{ name: options.server.name, address: ANY_PORT }] })
+    // With port 0, the membership would name no address that a command can reach.
+    const listen = await freeAddress(runtime)
+    return launch({ listen, cluster: [{ name: options.server.name, address: listen }] })
   })
   const ended = new Promise<void>((resolve) => {
     if (server.signal.aborted) resolve()
@@ -96,6 +98,17 @@ export async function localLink(
     ended,
     close,
   }
+}
+
+async function freeAddress(runtime: Runtime): Promise<Address> {
+  const world = runtime.openWorld()
+  const ignore = { onData() {}, onDrain() {}, onClose() {} }
+  const listening = await new Promise<Result<Listener>>((done) =>
+    world.network.listen('127.0.0.1:0', {}, () => ignore, done),
+  )
+  world.stop()
+  if (!listening.ok) throw startError(listening.error)
+  return listening.value.address
 }
 
 async function stopServer(runtime: Runtime, server: EmbeddedServer, limits: CloseLimits | undefined): Promise<void> {
