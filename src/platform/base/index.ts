@@ -61,7 +61,6 @@ export {
   protocolOf,
   type GatedFeature,
 } from './feature-levels.ts'
-export { endOfStream, isEndOfStream } from './end-of-stream.ts'
 export { groupBy } from './group-by.ts'
 export { deleteWhere, type Keyed } from './delete-where.ts'
 export { memoize, memoizeRecent } from './memoize.ts'

@@ -141,5 +141,6 @@ export interface World {
   fail(violation: InvariantViolation): void
 }
 export { replaceWithin } from './bounded-file.ts'
+export { endOfStream, isEndOfStream } from './end-of-stream.ts'
 export { GITIGNORE, keepOutOfGit } from './gitignore.ts'
 export type { CallContext, Callee, EventLoopHold, Place, SharedDirectory, StopSignal } from './process-host.ts'

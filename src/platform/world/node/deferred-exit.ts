@@ -5,7 +5,7 @@
 import net from 'node:net'
 import { constants } from 'node:os'
 import process from 'node:process'
-import { isEndOfStream } from '../../base/index.ts'
+import { isEndOfStream } from '../index.ts'
 import { callContext } from './call-context.ts'
 
 export type ExitCode = Parameters<typeof process.exit>[0]

@@ -1,7 +1,7 @@
 /** `Skein.open`: each call gets a handle of its own, which knows what it has started, for a hot reload and for `stop`. */
 import { createSignals } from '../../../client/index.ts'
-import { endOfStream, refuse } from '../../../platform/base/index.ts'
-import type { Callee } from '../../../platform/world/index.ts'
+import { refuse } from '../../../platform/base/index.ts'
+import { endOfStream, type Callee } from '../../../platform/world/index.ts'
 import { SHUTDOWN } from '../hot-reload/activities.ts'
 import { changedSettings, refuseChanges } from '../hot-reload/shared-server.ts'
 import { trackedClient, type Tracking } from '../hot-reload/tracked-client.ts'

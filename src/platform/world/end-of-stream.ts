@@ -1,5 +1,5 @@
 /** The error of a stream that an embedded store has ended, where a quiet end could pass for the awaited condition. */
-import { failure, SkeinError } from './failure.ts'
+import { failure, SkeinError } from '../base/index.ts'
 
 export const endOfStream = (): SkeinError =>
   new SkeinError({
