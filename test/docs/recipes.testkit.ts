@@ -31,10 +31,12 @@ const HANDLER = `{
   console.log('sent to', job.value)
 }`
 
-/** An embedded recipe with another port, and a handler that `assertDrains` can keep busy. */
+/** An embedded recipe with a port of its own, on any disk, and with a handler that `assertDrains` can keep busy. */
 export function embeddedRecipeOf(heading: string, port: number): Files {
   const adapt = (code: string): string =>
-    code.replace('7711', String(port)).replace("console.log('sent to', job.value)", HANDLER)
+    code
+      .replace('strict: true', `strict: true, allowEphemeral: true, listen: '127.0.0.1:${port}'`)
+      .replace("console.log('sent to', job.value)", HANDLER)
   return Object.fromEntries(Object.entries(recipeOf(heading)).map(([name, code]) => [name, adapt(code)]))
 }
 
