@@ -22,7 +22,7 @@ async function secondCopy(t: TestContext): Promise<typeof library & typeof bullm
   return import(pathToFileURL(outfile).href)
 }
 
-test("a client's main calls take the objects of a second copy", async (t) => {
+test('the main calls of a client take the objects of a second copy', async (t) => {
   const [site, copy] = await Promise.all([createSite(t), secondCopy(t)])
   const skein = site.open()
   await skein.start()

@@ -62,8 +62,11 @@ for (const [name, begin, end] of HOLDS)
     assert.deepEqual([await script.exits(), linesOf(script)], [0, ['held', 'idle']])
   })
 
-for (const thread of [true, false])
-  test(`a connected client holds the process, with thread: ${thread}`, async (t) => {
+for (const [name, thread] of [
+  ['a connected client holds the process', true],
+  ['a connected client holds a process without a thread', false],
+] as const)
+  test(name, async (t) => {
     const site = await createSite(t)
     const script = site.run(
       `await client.put('a', 'x')

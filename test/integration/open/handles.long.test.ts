@@ -7,8 +7,11 @@ import { createSite, linesOf } from './processes.testkit.ts'
 const NEXT = { NEXT_RUNTIME: 'nodejs' }
 const HERE = { thread: false }
 
-for (const NODE_ENV of ['production', 'development'])
-  test(`without a framework, hooks and workers that read alike all run in ${NODE_ENV}`, async (t) => {
+for (const [name, NODE_ENV] of [
+  ['hooks and workers that read alike all run in production', 'production'],
+  ['without a framework they all run in development too', 'development'],
+] as const)
+  test(name, async (t) => {
     const site = await createSite(t)
     const feature = site.write(
       `const name = new URL(import.meta.url).search

@@ -199,13 +199,16 @@ test('a process whose own handler never exits ends with the grace period', async
 
 const SECOND_SIGINTS: [name: string, code: string][] = [
   [
-    'without a terminal',
+    'a later SIGINT without a terminal does not hurry',
     "import { exec } from 'node:child_process'; const raise = () => exec(`kill -INT ${process.pid}`)",
   ],
-  ['that the process sends to itself', `${IN_TERMINAL}; const raise = () => process.kill(process.pid, 'SIGINT')`],
+  [
+    'a SIGINT that the process sends to itself does not hurry',
+    `${IN_TERMINAL}; const raise = () => process.kill(process.pid, 'SIGINT')`,
+  ],
 ]
 for (const [name, code] of SECOND_SIGINTS)
-  test(`a later SIGINT ${name} does not hurry`, async (t) => {
+  test(name, async (t) => {
     const app = (await createSite(t)).run(`${code}
       client.queue('jobs').work(async (job) => {
         console.log('began')
@@ -225,36 +228,42 @@ for (const [name, code] of SECOND_SIGINTS)
 
 /** Each calls `guard` during the stop. */
 const GUARDED: [name: string, code: (port: number) => string, exit: number][] = [
-  ['a job', () => "client.queue('q').work(guard); await client.queue('q').push(1)", 0],
-  ['an onDrain hook', () => "skein.onDrain(guard); console.log('waiting')", 0],
-  ['an onStart hook', () => 'skein.onStart(guard)', 0],
-  ['a timer', () => 'setTimeout(guard)', 3],
   [
-    'a request',
+    'no statement runs after an exit in a job',
+    () => "client.queue('q').work(guard); await client.queue('q').push(1)",
+    0,
+  ],
+  ['no statement runs after an exit in an onDrain hook', () => "skein.onDrain(guard); console.log('waiting')", 0],
+  ['no statement runs after an exit in an onStart hook', () => 'skein.onStart(guard)', 0],
+  ['no statement runs after an exit in a timer', () => 'setTimeout(guard)', 3],
+  [
+    'no statement runs after an exit in a request',
     (port) => `const server = createServer((request) => request.resume().on('end', guard)).listen(${port}, '127.0.0.1')
       fetch('http://127.0.0.1:${port}', { method: 'POST', body: 'x'.repeat(1e6) }).catch(() => {})`,
     0,
   ],
 ]
 for (const [name, code, exit] of GUARDED)
-  test(`in ${name}, no statement after an exit runs`, async (t) => {
-    const site = await createSite(t)
-    const app = site.run(
-      `import { createServer } from 'node:http'
+  test(name, async (t) => {
+    for (const call of ['process.exit', 'exit']) {
+      const site = await createSite(t)
+      const app = site.run(
+        `import { createServer } from 'node:http'
       import { exit } from 'node:process'
       async function guard() {
         console.log('waiting')
         if (!skein.signal.aborted) await once(skein.signal, 'abort')
-        try { ${name.length % 2 === 0 ? '' : 'process.'}exit(${exit}) } finally { console.log('ran on') }
+        try { ${call}(${exit}) } finally { console.log('ran on') }
       }
       await skein.start()
       ${code(site.port)}`,
-      { options: { thread: false } },
-    )
-    await app.prints('waiting')
-    app.child.kill('SIGTERM')
-    assert.equal(await app.exits(), exit)
-    assert.doesNotMatch(app.output, /ran on/)
+        { options: { thread: false } },
+      )
+      await app.prints('waiting')
+      app.child.kill('SIGTERM')
+      assert.equal(await app.exits(), exit)
+      assert.doesNotMatch(app.output, /ran on/)
+    }
   })
 
 for (const closer of ["process.on('SIGTERM', close)", 'skein.onDrain(close)'])
@@ -338,13 +347,13 @@ test('with strict, any stream that the stop ends throws, unless its owner has cl
 })
 
 const HANDLER_ENDS: [name: string, code: string, exit: number | string][] = [
-  ['stops it', 'await skein.stop(); process.exit(4)', 4],
-  ['exits', 'process.exit(4)', 4],
-  ['raises the signal again', "process.kill(process.pid, 'SIGTERM')", 'SIGTERM'],
-  ['has nothing left to do', 'clearInterval(busy)', 0],
+  ['the store lives until a signal handler stops it', 'await skein.stop(); process.exit(4)', 4],
+  ['the store lives until a signal handler exits', 'process.exit(4)', 4],
+  ['the store lives until a signal handler raises the signal again', "process.kill(process.pid, 'SIGTERM')", 'SIGTERM'],
+  ['the store lives until a signal handler has nothing left to do', 'clearInterval(busy)', 0],
 ]
 for (const [name, code, exit] of HANDLER_ENDS)
-  test(`the store lives until the application's handler ${name}`, async (t) => {
+  test(name, async (t) => {
     const app = (await createSite(t)).run(
       `const busy = setInterval(() => {}, 1_000)
       skein.onStart(() => () => client.put('b', 'x').then(() => console.log('cleaned up')))

@@ -23,7 +23,7 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/embedded/open/hooks.ts',
-        text: 'predecessor?.source === hook.source',
+        text: 'predecessor.source === hook.source',
         replacement: 'predecessor === hook',
       },
     ],
@@ -97,6 +97,176 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'test/integration/open/shutdown.long.test.ts',
       name: 'a job finishes beside a signal handler that exits at once',
+    },
+  },
+  {
+    name: 'open-restarts-retired-server',
+    bug: 'a removed or stopped server starts again',
+    edits: [
+      {
+        file: 'src/server/embedded/open/state.ts',
+        text: "      return to({ ...state, link: { type: 'closed', error } })",
+        replacement: '      return to(state)',
+      },
+    ],
+    test: {
+      file: 'src/server/embedded/open/state.test.ts',
+      name: 'after any history, a stop completes and leaves nothing open',
+    },
+  },
+  {
+    name: 'open-guest-fails-start',
+    bug: "a guest's refusal fails a later start",
+    edits: [
+      {
+        file: 'src/server/embedded/open/state.ts',
+        text: 'link.isGuest && isStandby(state)',
+        replacement: 'link.isGuest && hasBegunToStop(state)',
+      },
+    ],
+    test: { file: 'src/server/embedded/open/state.test.ts', name: 'what a guest is refused does not fail a start' },
+  },
+  {
+    name: 'open-started-process-yields',
+    bug: 'a started process gives up its server',
+    edits: [
+      {
+        file: 'src/server/embedded/open/state.ts',
+        text: "phase.type !== 'guest' || link.type !== 'linked'",
+        replacement: "phase.type === 'stopped' || link.type !== 'linked'",
+      },
+    ],
+    test: { file: 'test/integration/open/guests.long.test.ts', name: 'a guest that has called start keeps its server' },
+  },
+  {
+    name: 'open-guest-drops-clients',
+    bug: 'a guest exits under a connected client',
+    edits: [
+      {
+        file: 'src/server/embedded/open/opened-directory.ts',
+        text: '> 0 || hasClients',
+        replacement: '> 0 && hasClients',
+      },
+    ],
+    test: { file: 'test/integration/open/guests.long.test.ts', name: 'a connected client holds the process' },
+  },
+  {
+    name: 'open-exit-returns-in-job',
+    bug: 'a job runs on past its exit',
+    edits: [
+      {
+        file: 'src/platform/world/node/deferred-exit.ts',
+        text: "callee.type === 'shutdown'",
+        replacement: "callee.type !== 'request'",
+      },
+    ],
+    test: { file: 'test/integration/open/shutdown.long.test.ts', name: 'no statement runs after an exit in a job' },
+  },
+  {
+    name: 'open-stream-ends-quietly',
+    bug: 'a request takes the end of its stream for its condition',
+    edits: [
+      {
+        file: 'src/server/embedded/open/open.ts',
+        text: '&& !callee.hasResponded()',
+        replacement: '&& callee.hasResponded()',
+      },
+    ],
+    test: {
+      file: 'test/integration/open/shutdown.long.test.ts',
+      name: 'a stream that the stop ends throws in a request, and ends quietly in an event stream or a loop',
+    },
+  },
+  {
+    name: 'open-stops-under-handler',
+    bug: "the store stops under the application's own signal handler",
+    edits: [
+      {
+        file: 'src/platform/world/node/stop-signals.ts',
+        text: 'hasOtherHandler: shutdown.ending === undefined',
+        replacement: 'hasOtherHandler: false',
+      },
+    ],
+    test: { file: 'test/integration/open/shutdown.long.test.ts', name: 'the store lives until a signal handler exits' },
+  },
+  {
+    name: 'open-own-signal-hurries',
+    bug: 'a framework that raises the signal again aborts the jobs',
+    edits: [
+      {
+        file: 'src/platform/world/node/stop-signals.ts',
+        text: 'shutdown.ownSignals++',
+        replacement: 'shutdown.ownSignals--',
+      },
+    ],
+    test: {
+      file: 'test/integration/open/shutdown.long.test.ts',
+      name: 'a SIGINT that the process sends to itself does not hurry',
+    },
+  },
+  {
+    name: 'open-guesses-without-framework',
+    bug: 'a second hook that reads alike is dropped',
+    edits: [
+      { file: 'src/server/embedded/open/hooks.ts', text: '!opening.host.hasFramework || place', replacement: 'place' },
+    ],
+    test: {
+      file: 'test/integration/open/handles.long.test.ts',
+      name: 'hooks and workers that read alike all run in production',
+    },
+  },
+  {
+    name: 'open-helper-stops-store',
+    bug: "a helper's stop ends the application's store",
+    edits: [
+      {
+        file: 'src/server/embedded/open/open.ts',
+        text: "role.type === 'owner' || directory",
+        replacement: "role.type === 'owner' || !directory",
+      },
+    ],
+    test: {
+      file: 'test/integration/open/handles.long.test.ts',
+      name: 'stop releases a handle that has not started, and ends only what is its own',
+    },
+  },
+  {
+    name: 'open-ignores-heartbeat',
+    bug: 'two servers run on one FUSE volume',
+    edits: [
+      {
+        file: 'src/platform/world/node/lock-heartbeat.ts',
+        text: '    if (current !== first) return true\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'test/integration/open/places.long.test.ts',
+      name: 'on a file system that is not known to be local, a server on another mount is excluded until it has died',
+    },
+  },
+  {
+    name: 'open-trusts-container-layer',
+    bug: "a store in a container's layer gets no warning",
+    edits: [
+      {
+        file: 'src/platform/world/node/file-systems.ts',
+        text: 'name === undefined || variables',
+        replacement: 'name !== undefined && variables',
+      },
+    ],
+    test: {
+      file: 'test/integration/open/places.long.test.ts',
+      name: 'a production store that a deploy would erase warns, and strict refuses it',
+    },
+  },
+  {
+    name: 'open-schema-mark-is-private',
+    bug: "a second copy's schema loses its safeguards",
+    edits: [{ file: 'src/client/codec.ts', text: "Symbol.for('skein.validate')", replacement: "Symbol('validate')" }],
+    test: {
+      file: 'test/integration/two-copies.long.test.ts',
+      name: 'the main calls of a client take the objects of a second copy',
     },
   },
 ]
