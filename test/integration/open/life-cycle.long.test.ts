@@ -128,13 +128,14 @@ test('an edit replaces hooks and workers, and a second bundle repeats none', asy
   const [module, bundle] = [site.write(code, HERE.options), site.write(code, HERE.options)]
   const run = async (NODE_ENV: string, second: string): Promise<string[]> => {
     const app = site.run(
-      `await (await import('${module}?1')).skein.start()
+      `const { skein: first } = await import('${module}?1')
+      await first.start()
       const loaded = ${NODE_ENV === 'development'} && signalled('loaded')
       await import('${second}?2')
       await loaded
       await client.queue('jobs').push(1)
       while (await client.queue('jobs').size()) await sleep(20)
-      await skein.stop()`,
+      await first.stop()`,
       { ...HERE, env: { NODE_ENV, ...NEXT } },
     )
     assert.equal(await app.exits(), 0, app.output)
