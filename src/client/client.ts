@@ -8,7 +8,6 @@ import { createExchanges } from './available/exchange.ts'
 import { createOwnWrites } from './available/read-your-writes.ts'
 import {
   createCalls,
-  openedStoreOf,
   withClusterPin,
   streamServersOf,
   checkTypes,
@@ -161,6 +160,7 @@ function environmentOf(world: World, signals: Calls['signals'], name: string | u
     ...(name !== undefined && { name }),
     ...(warn && { warn }),
     ...(zone && { zone }),
+    ...(world.network.whileStarted && { whileStarted: world.network.whileStarted }),
     ...(normalizeStack && { normalizeStack }),
     ...(asyncContext && { asyncContext }),
   }
@@ -222,7 +222,7 @@ export function createCore(world: World, given: ClientOptions): Core {
     warn: warnThrottled,
   })
   const { transactions, deferredWrites, indexes } = views
-  const environment = { ...environmentOf(world, signals, name), openedStore: openedStoreOf(options) }
+  const environment = environmentOf(world, signals, name)
   const time = createClusterTime(clock, calls, views.space)
   const client: CoreCalls = {
     ...leases.calls,

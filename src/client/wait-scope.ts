@@ -13,7 +13,7 @@ import {
 import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease-types.ts'
 import { mayRetry } from './retry.ts'
-import { checkTypes, type OpenedStore, type Signals } from './rpc/index.ts'
+import { checkTypes, type Signals } from './rpc/index.ts'
 import type { WatchCalls } from './types.ts'
 
 /** The lease behind a lock, candidacy or job claim. `ttlSeconds` is ignored if there is a `lease`. */
@@ -82,7 +82,7 @@ export type ClientEnvironment = Pick<
   readonly endOfTurn?: World['endOfTurn']
   /** This client's name in lock and job listings. */
   readonly name?: string
-  readonly openedStore?: OpenedStore | undefined
+  readonly whileStarted?: World['network']['whileStarted']
 }
 
 export function createScope(world: ClientEnvironment, what: string, options: WaitOptions): Scope {

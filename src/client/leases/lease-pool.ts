@@ -31,8 +31,8 @@ type PooledLease = {
   readonly unsubscribe: () => void
 }
 
-export function createLeasePool(world: Pick<ClientEnvironment, 'clock' | 'signals' | 'openedStore'>): LeasePool {
-  const { clock, signals, openedStore } = world
+export function createLeasePool(world: Pick<ClientEnvironment, 'clock' | 'signals' | 'whileStarted'>): LeasePool {
+  const { clock, signals, whileStarted } = world
   const pool = new Set<PooledLease>()
 
   const remove = (pooled: PooledLease): void => {
@@ -45,7 +45,7 @@ export function createLeasePool(world: Pick<ClientEnvironment, 'clock' | 'signal
     // If the revocation fails, the lease simply expires.
     void lease.revoke().catch(() => undefined)
   }
-  const mayPool = (): boolean => openedStore === undefined || openedStore.whileStarted() !== undefined
+  const mayPool = (): boolean => whileStarted === undefined || whileStarted() !== undefined
   const wants = (ttlSeconds: number): boolean => mayPool() && pool.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
 
   return {
@@ -68,10 +68,7 @@ export function createLeasePool(world: Pick<ClientEnvironment, 'clock' | 'signal
         end(lease)
       }
       // Closing the client aborts the lease's signal. Cancel its idle timer then, so that the process can exit.
-      const subscriptions = [
-        signals.on(lease.signal, () => remove(pooled)),
-        signals.on(openedStore?.whileStarted(), evict),
-      ]
+      const subscriptions = [signals.on(lease.signal, () => remove(pooled)), signals.on(whileStarted?.(), evict)]
       const pooled: PooledLease = {
         ttlSeconds,
         lease,

@@ -118,7 +118,7 @@ export async function runAttempts(
   }
   let hedgeTimer: Timer | undefined
   const unsubscribe = dependencies.signals.on(signal, () => call.events.push({ type: 'aborted' }))
-  dependencies.openedStore?.calls.onBegin()
+  dependencies.openedStore?.onCallBegin()
   try {
     if (isClosed()) return fail(call, CLOSED)
     // The caller's signal may have been aborted while the auth token was being fetched.
@@ -134,7 +134,7 @@ export async function runAttempts(
       if (response !== undefined) return response
     }
   } finally {
-    dependencies.openedStore?.calls.onEnd()
+    dependencies.openedStore?.onCallEnd()
     call.timer?.cancel()
     call.cancelBudgetWait?.()
     call.lateTimer?.cancel()

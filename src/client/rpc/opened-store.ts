@@ -5,13 +5,8 @@
 import type { Failure, FailureCode } from '../../platform/base/index.ts'
 import type { ClientOptions } from './options.ts'
 
-/** Shared by the client and those of its spaces. */
-export type OpenedStore = {
-  /** A shutdown waits for the calls. */
-  readonly calls: { onBegin(): void; onEnd(): void }
-  /** Defined from `start` until the stop, which aborts it. At other times, idle leases must not hold the process. */
-  readonly whileStarted: () => AbortSignal | undefined
-}
+/** Shared by the client and those of its spaces. A shutdown waits for their calls. */
+export type OpenedStore = { onCallBegin(): void; onCallEnd(): void }
 
 /** A handover fails all calls in flight at once, which would exhaust the retry budget. */
 export const HANDOVER_ERRORS: ReadonlySet<FailureCode> = new Set<FailureCode>([

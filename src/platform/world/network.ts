@@ -146,4 +146,9 @@ export interface Network {
   ): void
   /** Why dials are held back, if they are. */
   readonly whyHeld?: () => string | undefined
+  /**
+   * An opened store's network has it. The signal exists from `start` until the stop, which aborts it. At other times a
+   * client keeps no idle leases, whose keep-alives would hold the process.
+   */
+  readonly whileStarted?: () => AbortSignal | undefined
 }

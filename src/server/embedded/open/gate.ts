@@ -12,6 +12,7 @@ type Links = {
   /** Why no server can be reached, if that is known. */
   readonly problem: () => string | undefined
   readonly onConnection: OnConnection
+  readonly whileStarted: () => AbortSignal | undefined
 }
 
 const RESTORE_POLL_MS = 100
@@ -58,7 +59,12 @@ export class Gate {
         .then(async () => (isOwn ? dialOwn((await this.#links.link()).via) : network.dial(address, options, opened)))
         .catch((error: SkeinError) => clock.setTimer(0, () => void opened(err(refusedDial(error)))))
     }
-    return { listen: (...given) => network.listen(...given), dial, whyHeld: () => this.problem }
+    return {
+      listen: (...given) => network.listen(...given),
+      dial,
+      whyHeld: () => this.problem,
+      whileStarted: this.#links.whileStarted,
+    }
   }
 
   async #awaitRestore(): Promise<void> {

@@ -84,6 +84,7 @@ export class OpenedDirectory {
       link: async () => this.link(),
       problem: () => this.#linkProblem(),
       onConnection: this.#onConnection,
+      whileStarted: () => (isStandby(this.#state) ? this.signal : undefined),
     }
     this.#gate = new Gate(host.runtime, links, this.#address)
     this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn, options.strict)
@@ -127,10 +128,10 @@ export class OpenedDirectory {
         },
       })
       const onCall = (report: CallReport): void => this.#listeners.onCall?.(report)
-      const bound = boundToOpenedStore(typeof options.onCall === 'function' ? { ...options, onCall } : options, {
-        calls: this.#calls,
-        whileStarted: () => (isStandby(this.#state) ? this.signal : undefined),
-      })
+      const bound = boundToOpenedStore(
+        typeof options.onCall === 'function' ? { ...options, onCall } : options,
+        this.#calls,
+      )
       const onFailed = ({ message }: Error): void => this.#warn(`the client has failed, and is closed: ${message}`)
       return connectThrough((world) => this.#gate.networkOf(world), bound, onFailed)
     })

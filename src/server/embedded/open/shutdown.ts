@@ -78,11 +78,11 @@ export class CallsInFlight {
   #count = 0
   #onIdle: (() => void) | undefined
 
-  onBegin(): void {
+  onCallBegin(): void {
     this.#count++
   }
 
-  onEnd(): void {
+  onCallEnd(): void {
     if (--this.#count === 0) this.#onIdle?.()
   }
 
