@@ -17,6 +17,7 @@ import {
 
 const REFUSAL = new SkeinError(failure('data-in-use', 'a refusal'))
 const REMOVAL = new SkeinError(failure('member-removed', 'a removal'))
+const HANDOVER = new SkeinError(failure('handed-over', 'a successor'))
 const STOP: Event = { type: 'stop', hasHandler: false }
 const linkTo = (server: object | undefined): Link => ({ server, isSingleServer: server !== undefined }) as Link
 
@@ -84,6 +85,7 @@ class Model {
     if (event.type === 'retired' || event.type === 'drained') this.isRetired = true
     if (event.type === 'stop') this.hasHandler = event.hasHandler && (this.stop === 'none' || this.hasHandler)
     if (event.type === 'idle' && !holdsProcess(this.state)) this.hasHandler = false
+    if (event.type === 'retired' && event.error === HANDOVER) this.hasHandler = false
     if (event.type === 'await-handler') this.stop = 'drained'
     if (event.type === 'drained') this.stop = 'closing'
     if (event.type === 'stopped') this.stop = 'done'
@@ -142,6 +144,7 @@ const ENDINGS: readonly Event[] = [
   { type: 'stop', hasHandler: true },
   { type: 'idle' },
   { type: 'retired', error: REMOVAL },
+  { type: 'retired', error: HANDOVER },
 ]
 
 function play(draws: readonly number[]): Model {
@@ -191,6 +194,16 @@ test('after any history, a guest that nothing uses lets its process exit, and st
     assert.deepEqual([model.state.phase.type, model.state.link.type], ['stopped', 'closed'])
   })
   fc.assert(exits, RUNS)
+})
+
+test('after any history, a server that has handed its archive over is not restarted, and its store stops', () => {
+  const stops = fc.property(DRAWS, (draws) => {
+    const model = play(draws)
+    model.apply({ type: 'retired', error: HANDOVER })
+    model.settle()
+    assert.deepEqual([model.state.phase.type, model.state.link.type], ['stopped', 'closed'])
+  })
+  fc.assert(stops, RUNS)
 })
 
 test('what a guest is refused does not fail a start', () => {

@@ -148,7 +148,7 @@ function stepOf(state: State, event: Event): Step {
     case 'idle':
       return holdsProcess(state) ? to(state) : onStop(state, false)
     case 'retired':
-      return closeLink(state, event.error)
+      return onRetired(state, event.error)
     case 'stop':
       return onStop(state, event.hasHandler)
     case 'await-handler':
@@ -192,6 +192,14 @@ function onStop(state: State, hasHandler: boolean): Step {
     handler: hasHandler ? 'running' : 'none',
   }
   return to({ ...state, phase: stopping }, { type: 'run-stop' })
+}
+
+function onRetired(before: State, error: SkeinError): Step {
+  const closing = closeLink(before, error)
+  if (error.code !== 'handed-over') return closing
+  // Another machine serves the application now, so this one's workers and hooks end too.
+  const { state, effects } = onStop(closing.state, false)
+  return to(state, ...closing.effects, ...effects)
 }
 
 function findServer(state: State): Step {
