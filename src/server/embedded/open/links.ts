@@ -131,7 +131,10 @@ export async function remoteLink(
   signal.addEventListener('abort', close)
   const report = await status.request()
   signal.removeEventListener('abort', close)
-  if (report?.condition === undefined) return void close()
+  if (report?.condition === undefined) {
+    close()
+    return undefined
+  }
   const { name, dataDirectory } = options.server
   if (report.name !== name || report.level > MAX_SUPPORTED_LEVEL) {
     status.close()

@@ -296,7 +296,7 @@ export class OpenedDirectory {
       case 'cancel-search':
         return this.#search.abort()
       case 'close-link':
-        return void effect.link.close(this.#closeLimits)
+        return effect.link.close(this.#closeLimits)
       case 'request-server':
         return void this.#requestServer()
       case 'back-off':
