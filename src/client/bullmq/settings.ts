@@ -25,6 +25,8 @@ export async function readSettings(tx: Transaction, queue: QueueKeys): Promise<S
 
 export async function setPaused({ session, queue }: BoundQueue, paused: boolean): Promise<void> {
   await transact(session, async (tx) => {
+    // A paused queue could never drain a full store.
+    tx.isClaimed = true
     tx.put(queue.settings(), { ...(await readSettings(tx, queue)), paused, ...NOT_BY_RESTORE })
     tx.emit(queue, { event: paused ? 'paused' : 'resumed' })
   })
