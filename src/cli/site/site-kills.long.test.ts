@@ -91,6 +91,10 @@ async function killAtRandom(t: TestContext, root: string, bucket?: Readonly<Reco
 test('sites converge over a directory although agents and servers are killed', (t) => killAtRandom(t, scratch(t)))
 
 test('sites converge over MinIO although agents and servers are killed', { skip: lacks('minio') }, async (t) => {
-  const address = await startMinio(t, scratch(t))
-  await killAtRandom(t, scratch(t), variablesOf(address, KEY))
+  const directory = scratch(t)
+  // A subtest, so that MinIO has exited before its directory is removed.
+  await t.test('with MinIO running', async (inner) => {
+    const address = await startMinio(inner, directory)
+    await killAtRandom(inner, scratch(inner), variablesOf(address, KEY))
+  })
 })

@@ -14,7 +14,7 @@ export const RESTORED_QUEUE_MUTANTS: readonly Mutant[] = [
         replacement: 'if (puts.length >= 0) return use',
       },
     ],
-    test: { file: PAUSES, name: 'after a restore of a whole cluster, no job runs until its queue is resumed' },
+    test: { file: PAUSES, name: 'a restore that began with pauses resumes only with them' },
   },
   {
     name: 'restored-queue-loses-history',
