@@ -31,6 +31,7 @@ export {
   withoutRestorePause,
   withRestorePause,
 } from './queue/restore-pause.ts'
+export { CLAIMED } from './rpc/index.ts'
 export { NOT_BY_RESTORE } from './queue/restore-pause.ts'
 export { createGroupOrder, groupMemberOf, type GroupMember } from './undo/group-order.ts'
 export { hasOrderedGroups, queueRulesIn, type QueueRules } from './undo/queue-rules.ts'

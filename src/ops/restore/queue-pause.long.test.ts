@@ -1,6 +1,7 @@
 /** A restore counts the work that is due, and can hold it back until an operator resumes the queues. */
 import assert from 'node:assert/strict'
 import { codecs, connectClient, type Client } from '../../client/index.ts'
+import { fillStore, SMALL_QUOTA } from '../../client/full-store.testkit.ts'
 import { createSimCluster } from '../../lab/index.ts'
 import { scratchFilesOf } from '../../lab/scenarios/backup-commands.ts'
 import { countBacklog, pauseAllQueues, resumeRestoredQueues, withQueuesPaused, type Restore } from './index.ts'
@@ -207,3 +208,14 @@ operatorTest('settings that a client writes during a restore by value get the pa
   await restoreOneSpace({ ...restore, client: { ...client, writeMany } }, 'default')
   assert.deepEqual(await client.queue('q').settings(), { paused: true, keepDone: '1h' })
 })
+
+operatorTest(
+  'the queues of a full store are paused and resumed',
+  async ({ client }) => {
+    await client.queue('q').configure({ keepDone: '1h' })
+    await fillStore(client)
+    assert.equal((await pauseAllQueues(client, 0))[0]?.queues[0]?.pausedBy, 'restore')
+    assert.deepEqual(await resume(client, 'default'), ['q'])
+  },
+  { server: SMALL_QUOTA },
+)

@@ -1,5 +1,9 @@
-/** Counts, pauses and resumes the queues of a running cluster, for a restore. */
+/**
+ * Counts, pauses and resumes the queues of a running cluster, for a restore. As in `queue.pause()`, the writes are
+ * `CLAIMED`, so that a full store takes them.
+ */
 import {
+  CLAIMED,
   codecs,
   hasRestoreMark,
   keyAfter,
@@ -83,7 +87,7 @@ export async function pauseQueue(space: Client, settingsKey: Uint8Array): Promis
     const paused = (stored?.lease ?? 0n) === 0n ? withRestorePause(stored?.bytes) : undefined
     if (paused === undefined) return undefined
     const change = view.txn().if(view.when(settingsKey).unchangedSince(stored)).do(view.op.put(settingsKey, paused))
-    if ((await change.commit()).succeeded) return 'restore'
+    if ((await change.commit(CLAIMED)).succeeded) return 'restore'
   }
 }
 
@@ -101,7 +105,7 @@ async function resumeQueue(space: Client, settingsKey: Uint8Array): Promise<bool
     if (!hasRestoreMark(stored?.bytes)) return false
     const resumed = withoutRestorePause(stored?.bytes)
     const write = resumed === undefined ? view.op.delete(settingsKey) : view.op.put(settingsKey, resumed)
-    const { succeeded } = await view.txn().if(view.when(settingsKey).unchangedSince(stored)).do(write).commit()
+    const { succeeded } = await view.txn().if(view.when(settingsKey).unchangedSince(stored)).do(write).commit(CLAIMED)
     if (succeeded) return pauserIn(stored?.bytes) === 'restore'
   }
 }
