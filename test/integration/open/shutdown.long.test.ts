@@ -197,15 +197,13 @@ test('a process whose own handler never exits ends with the grace period', async
   assert.equal(await app.exits(), 'SIGTERM')
 })
 
+const RAISES_ITSELF = `${IN_TERMINAL}; const raise = () => process.kill(process.pid, 'SIGINT')`
 const SECOND_SIGINTS: [name: string, code: string][] = [
   [
     'a later SIGINT without a terminal does not hurry',
     "import { exec } from 'node:child_process'; const raise = () => exec(`kill -INT ${process.pid}`)",
   ],
-  [
-    'a SIGINT that the process sends to itself does not hurry',
-    `${IN_TERMINAL}; const raise = () => process.kill(process.pid, 'SIGINT')`,
-  ],
+  ['a SIGINT that the process sends to itself does not hurry', RAISES_ITSELF],
 ]
 for (const [name, code] of SECOND_SIGINTS)
   test(name, async (t) => {
@@ -226,13 +224,10 @@ for (const [name, code] of SECOND_SIGINTS)
     assert.deepEqual(linesOf(app), ['began', 'aborted: false 1'])
   })
 
+const AS_JOB = "client.queue('q').work(guard); await client.queue('q').push(1)"
 /** Each calls `guard` during the stop. */
 const GUARDED: [name: string, code: (port: number) => string, exit: number][] = [
-  [
-    'no statement runs after an exit in a job',
-    () => "client.queue('q').work(guard); await client.queue('q').push(1)",
-    0,
-  ],
+  ['no statement runs after an exit in a job', () => AS_JOB, 0],
   ['no statement runs after an exit in an onDrain hook', () => "skein.onDrain(guard); console.log('waiting')", 0],
   ['no statement runs after an exit in an onStart hook', () => 'skein.onStart(guard)', 0],
   ['no statement runs after an exit in a timer', () => 'setTimeout(guard)', 3],
