@@ -9,8 +9,11 @@ import { parseKeyFile } from './key-file.ts'
 import { openTarget } from './open-target.ts'
 import type { TargetSettings } from './settings.ts'
 
-/** The archive retries by itself, and its fencing cannot wait for an emulated create-if-absent. */
-export const ARCHIVE_TARGET_SETTINGS: TargetSettings = { createIfAbsent: 'native', retryForMs: 0 }
+/**
+ * Fencing cannot wait for an emulated create-if-absent. The archive retries whole calls by itself, but a call of several
+ * requests needs a brief retry too: MinIO resets the connection after each failed condition.
+ */
+export const ARCHIVE_TARGET_SETTINGS: TargetSettings = { createIfAbsent: 'native', retryForMs: 1_000 }
 
 /** Makes no request. `settings` has what only a command sets. Throws `invalid-request`. */
 export function openArchiveTarget(
