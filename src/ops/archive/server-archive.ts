@@ -8,7 +8,7 @@
  *
  * A label is the number of the next record at the time of the upload. Pruning goes by it.
  */
-import { EMPTY, memberId, toHex, type MemberId } from '../../platform/base/index.ts'
+import { EMPTY, memberId, SkeinError, toHex, type MemberId } from '../../platform/base/index.ts'
 import type { Identity } from '../../cluster/member/index.ts'
 import { ARCHIVE_INVENTORY, ARCHIVE_MANIFEST, ARCHIVE_RECORD } from '../../protocol/wire/index.ts'
 import type { ArchivedChunk, ArchiveManifest, ArchiveRecord, ArchiveState } from '../../protocol/wire/index.ts'
@@ -175,7 +175,17 @@ export class ServerArchive {
     let previous = start.checksum
     // Only its successor shows whether a record counts: it may be a filler, or have overwritten one.
     let undecided: StoredRecord | undefined
-    for await (const record of inOrder(numbers, PARALLEL_READS, async (number) => this.needRecord(number))) {
+    const read = async (number: number): Promise<StoredRecord | SkeinError> =>
+      this.needRecord(number).catch((error: unknown) => {
+        if (error instanceof SkeinError && error.code === 'backup-damaged') return error
+        throw error
+      })
+    for await (const record of inOrder(numbers, PARALLEL_READS, read)) {
+      if (record instanceof SkeinError) {
+        // A restore to an earlier time may end with it.
+        if (undecided !== undefined && undecided.type !== 'filler') yield undecided
+        throw record
+      }
       if (record.previous === undecided?.checksum) {
         yield undecided
         previous = undecided.checksum
