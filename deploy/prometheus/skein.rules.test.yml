@@ -376,9 +376,33 @@ tests:
             exp_annotations:
               summary: 'p99 latency of PutObject is 7.96s at skein.'
               action: 'See the disks, the event loops and the load of its servers. What happened: `skein status --since 15m`.'
-  # Three clusters without a backup at first: one expects none, and one makes its first after 20 hours.
+  # One archive keeps up, one has had no upload for ten minutes, and one was taken over.
   - interval: 1m
     input_series:
+      - { series: 'skein_archive_lag_seconds{job="skein", instance="a"}', values: '1x10' }
+      - { series: 'skein_archive_lag_seconds{job="skein", instance="b"}', values: '0+60x10' }
+      - { series: 'skein_archive_stopped{job="skein", instance="a"}', values: '0x10' }
+      - { series: 'skein_archive_stopped{job="skein", instance="c"}', values: '1x10' }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: SkeinArchiveBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, job: skein, instance: b }
+            exp_annotations:
+              summary: 'The archive of b lacks the last 10m 0s of writes.'
+              action: 'See `backup-behind` in the log of that server, and check the target and its credentials. What happened: `skein status --since 15m`.'
+      - eval_time: 10m
+        alertname: SkeinArchiveStopped
+        exp_alerts:
+          - exp_labels: { severity: critical, job: skein, instance: c }
+            exp_annotations:
+              summary: 'c is no longer backed up.'
+              action: 'See `backup-stopped` in the log of that server: another server may have taken its archive. What happened: `skein status --since 15m`.'
+  # Four clusters without a backup at first: one expects none, one has an archive, and one makes its first after 20 hours.
+  - interval: 1m
+    input_series:
+      - { series: 'skein_backup_expected{job="archived", instance="e"}', values: '1x1700' }
+      - { series: 'skein_archive_stopped{job="archived", instance="e"}', values: '0x1700' }
       - { series: 'skein_backup_expected{job="never-saved", instance="a"}', values: '1x1700' }
       - { series: 'skein_backup_expected{job="scratch", instance="b"}', values: '0x1700' }
       - { series: 'skein_backup_expected{job="saved", instance="c"}', values: '1x1700' }

@@ -161,16 +161,30 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} has returned corrupt object data, which is repaired from other replicas.'
           action: 'Check the disk for errors, and replace it if this recurs. What happened: `skein status --since 15m`.'
-      # A cluster may need no backups, so this fires only if a server has --expect-backups.
+      - alert: SkeinArchiveBehind
+        expr: skein_archive_lag_seconds > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The archive of {{ $labels.instance }} lacks the last {{ $value | humanizeDuration }} of writes.'
+          action: 'See `backup-behind` in the log of that server, and check the target and its credentials. What happened: `skein status --since 15m`.'
+      - alert: SkeinArchiveStopped
+        expr: skein_archive_stopped == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} is no longer backed up.'
+          action: 'See `backup-stopped` in the log of that server: another server may have taken its archive. What happened: `skein status --since 15m`.'
+      # A cluster may need no backups, so this fires only if a server has --expect-backups. An archive has its own alerts.
       - alert: SkeinBackupMissing
-        expr: max by (namespace, job) (skein_backup_expected) == 1 unless max by (namespace, job) (skein_backup_last_success_timestamp_seconds)
+        expr: max by (namespace, job) (skein_backup_expected) == 1 unless max by (namespace, job) (skein_backup_last_success_timestamp_seconds) unless max by (namespace, job) (skein_archive_stopped) == 0
         for: 26h
         labels: { severity: warning }
         annotations:
           summary: 'No backup of {{ $labels.job }} has ever succeeded.'
           action: 'See why `skein backup create TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
       - alert: SkeinBackupOld
-        expr: time() - max by (namespace, job) (skein_backup_last_success_timestamp_seconds) > 2 * 86400
+        expr: time() - max by (namespace, job) (skein_backup_last_success_timestamp_seconds) > 2 * 86400 unless max by (namespace, job) (skein_archive_stopped) == 0
         labels: { severity: warning }
         annotations:
           summary: 'The last backup of {{ $labels.job }} was made {{ $value | humanizeDuration }} ago.'

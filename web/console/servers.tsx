@@ -1,6 +1,7 @@
 /** The table of servers: state, zone, version and resource usage. */
 import type { JSX } from 'preact'
 import {
+  describeArchive,
   describeLargeCluster,
   formatDuration,
   formatSize,
@@ -38,7 +39,10 @@ export function Servers({ survey }: { readonly survey: Survey }): JSX.Element {
     <section class="card">
       <div class="head">
         <h2>Servers</h2>
-        {vitals.size > 0 && <span class="dim">Last backup: {describeBackup(survey.lastBackupMs)}</span>}
+        {survey.archive !== undefined && <span class="dim">Continuous backup: {describeArchive(survey.archive)}</span>}
+        {vitals.size > 0 && (survey.archive === undefined || survey.lastBackupMs > 0) && (
+          <span class="dim">Last backup: {describeBackup(survey.lastBackupMs)}</span>
+        )}
       </div>
       {large && <p class="dim">{describeLargeCluster(large)}</p>}
       <table class="servers">

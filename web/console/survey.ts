@@ -6,6 +6,8 @@ import {
   type Health,
   isTimeout,
   lastBackupSeconds,
+  archiveHealthIn,
+  type ArchiveHealth,
   type MemberResponse,
   type Scrape,
 } from '../../src/ops/health/index.ts'
@@ -31,6 +33,7 @@ export type Survey = {
   readonly vitals: ReadonlyMap<bigint, ServerVitals>
   /** The time of the last complete backup, or 0 if no server knows of one. */
   readonly lastBackupMs: number
+  readonly archive: ArchiveHealth | undefined
   /** False until the metrics have arrived. The findings are incomplete until then. */
   readonly isWhole: boolean
 }
@@ -72,7 +75,8 @@ export async function surveyCluster(
     const objects = objectStorageIn(servers, started, metrics)
     const vitals = new Map([...(metrics ?? [])].map(([id, scrape]) => [id, vitalsIn(scrape, last?.vitals.get(id))]))
     const lastBackupMs = lastBackupSeconds([...(metrics?.values() ?? [])]) * 1_000
-    return { up, health, servers, large: cluster.large, spaces, objects, late, vitals, lastBackupMs, isWhole }
+    const archive = archiveHealthIn([...(metrics?.values() ?? [])])
+    return { up, health, servers, large: cluster.large, spaces, objects, late, vitals, lastBackupMs, archive, isWhole }
   }
   if (last === undefined) show(diagnose(undefined, false))
   // If the set of live servers has changed, the early scrape is stale.

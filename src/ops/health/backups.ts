@@ -1,4 +1,5 @@
 /** Warns about stale or missing backups, based on the servers' metrics. */
+import { archiveHealthIn, isArchiveHealthy } from './archive.ts'
 import type { Commands } from './commands.ts'
 import { singleSample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
@@ -22,6 +23,7 @@ export function examineBackups(
   line: Commands['line'],
   nowMs: number,
 ): readonly Finding[] {
+  if (isArchiveHealthy(archiveHealthIn(scrapes))) return []
   const lastS = lastBackupSeconds(scrapes)
   const days = (nowMs / 1000 - lastS) / DAY_S
   const fix = `Check the backup job, or run it now: ${line('backup create TARGET --all-spaces --files')}`

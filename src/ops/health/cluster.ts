@@ -2,6 +2,7 @@
 import type { Commands } from './commands.ts'
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
 import { examineClusterLists } from './cluster-lists.ts'
+import { examineArchives } from './archive.ts'
 import { examineBackups } from './backups.ts'
 import { type ClockReading, examineClocks, examineClusterTime } from './clock-skew.ts'
 import {
@@ -58,6 +59,10 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...examineClusterLists(live.cluster.probes, live.scrapes),
     ...examineObjectStorage({ ...live, line: live.commands.line }),
     ...examineBackups(scrapes, live.commands.line, nowMs),
+    ...examineArchives(
+      cluster.probes.map(({ name }) => name),
+      scrapes,
+    ),
     ...examineBlockedReplicas(cluster, scrapes, live.commands.line),
     ...examineIntents(scrapes),
     ...examineRestore(cluster, scrapes, live.commands.line),

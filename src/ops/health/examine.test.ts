@@ -87,6 +87,26 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
   assert.deepEqual(codes(9, 3.5), ['backup-old: The last full backup is 3 days old.'])
 })
 
+test('names a server whose archive lags, has stopped or is missing, and takes a healthy one for a backup', () => {
+  const findings = (...texts: readonly string[]): readonly string[] => {
+    const metrics = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
+    return told(examine([1, 2, 3], { metrics }))
+  }
+  const archive = (lagS: number, stopped = 0): string =>
+    `skein_backup_expected 1\nskein_archive_lag_seconds ${lagS}\nskein_archive_stopped ${stopped}\n`
+  const missing = 'backup-missing: No server knows of a successful backup.'
+  assert.deepEqual(findings(archive(0), archive(1.2), archive(30)), [])
+  assert.deepEqual(findings(archive(0), archive(45), archive(0)), [
+    missing,
+    'archive-behind: The archive of S2 lacks the last 45\u00A0s of writes.',
+  ])
+  assert.deepEqual(findings(archive(0, 1), archive(0), archive(0)), [
+    missing,
+    'archive-stopped: S1 is no longer backed up.',
+  ])
+  assert.match(findings(archive(0), archive(0), '').join(), /^archive-partial: S3 /)
+})
+
 test('warns that no backup has succeeded only if a server expects backups', () => {
   const codes = (...texts: readonly string[]): readonly string[] => {
     const metrics = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))

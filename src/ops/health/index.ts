@@ -37,6 +37,7 @@ export {
 } from './cluster-state.ts'
 export { countServers } from './server-count.ts'
 export { type Scrape, parseMetrics, parseScrape, singleSample } from './prometheus.ts'
+export { archiveHealthIn, describeArchive, type ArchiveHealth } from './archive.ts'
 export { lastBackupSeconds } from './backups.ts'
 export { describeMigration, migrationStateIn } from './etcd-migration.ts'
 export { examineRestore, unfinishedRestoreIn } from './unfinished-restore.ts'
