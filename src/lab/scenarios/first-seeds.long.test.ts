@@ -21,6 +21,7 @@ const SCENARIOS = {
   outages: [2, 50],
   notary: [1, 50],
   ageing: [1, 300],
+  archive: [3, 50],
 } as const
 
 for (const [scenario, [count, least]] of Object.entries(SCENARIOS))

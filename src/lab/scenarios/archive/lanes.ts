@@ -66,7 +66,7 @@ export async function write(client: Client, at: Position, token: string): Promis
       await bucket.put(`small-${lane}-${round}-`, contentOf(`small-${lane}-${round}-`, SMALL_BYTES), options)
       return { hasToken: true }
     case 'crdt':
-      await available.set<string>(`lane-${lane}`).add(`${round} ${token}`)
+      await available.set(`lane-${lane}`).add(`${round} ${token}`)
       return { hasToken: true }
     case 'across':
       await sharded
@@ -151,7 +151,7 @@ export async function readPosition(client: Client, lane: number): Promise<readon
   const keys = await records.scan({ prefix: `${lane}/` }).all()
   const found = JSON.stringify({
     small: sorted(objects.small),
-    crdt: sorted((await available.set<string>(`lane-${lane}`).values()).map((element) => Number.parseInt(element, 10))),
+    crdt: sorted((await available.set(`lane-${lane}`).values()).map((element) => Number.parseInt(element, 10))),
     across: [await roundsAt(`a${lane}/n`), await roundsAt(`z${lane}/n`)],
     job: sorted(keys.map(({ key }) => Number(key.split('/')[1]))),
     indexed: await byLane.where({ lane }).count(),

@@ -24,7 +24,7 @@ export type Stage = {
   /** The spans of wall time in which the machine that served was paused, or ran without its archive. */
   readonly blindSpots: [fromMs: number, toMs: number][]
   readonly below: (limit: number) => number
-  readonly count: (what: string) => void
+  readonly count: (what: string, more?: number) => void
 }
 
 export type Step = {
