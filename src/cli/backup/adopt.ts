@@ -1,4 +1,5 @@
 /** `skein backup adopt TARGET`: lets a cluster continue the backups of the one that it replaces. */
+import { basename } from 'node:path'
 import { adoptTarget, ownerOf, type Manifest } from '../../ops/backup/index.ts'
 import { count } from '../../ops/health/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -7,6 +8,7 @@ import { EXIT } from '../exit.ts'
 import { clusterOptions } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import { SNAPSHOT_OF_ARCHIVE } from './known-target.ts'
 import { adoptCommand, adviseAdoption } from './restore-advice.ts'
 import { withObjectCalls, type RestoreSource } from './restore-source.ts'
 import { lockHolder, targetAt } from './targets.ts'
@@ -44,7 +46,7 @@ export async function resumeBackups(
   { place: location, snapshot }: RestoreSource,
   session: CommandSession,
 ): Promise<void> {
-  if (snapshot === undefined) return
+  if (snapshot === undefined || basename(location).startsWith(SNAPSHOT_OF_ARCHIVE)) return
   await noteLastBackup(session, output, snapshot.manifest)
   if (!output.json) adviseAdoption(output, adoptCommand(parsed, location) + clusterOptions(parsed))
 }

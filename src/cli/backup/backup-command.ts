@@ -6,6 +6,7 @@ import { noun } from '../noun.ts'
 import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { createBackup, verifyBackup } from './backup.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
+import { isArchive, refuseArchive } from './known-target.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
 const CREATE_OPTIONS: OptionSpecs = {
@@ -17,6 +18,10 @@ const CREATE_OPTIONS: OptionSpecs = {
   serializable: flag('back up what the given servers hold, which may lack the latest writes; works without a quorum'),
   ...DATA_OPTIONS,
 }
+const SINGLE_WRITER_OPTION: OptionSpecs = {
+  'single-writer': flag('promise that no two servers use the archive at once, so that it needs no conditional writes'),
+}
+const archiveCommands = async (): Promise<typeof import('./archive/commands.ts')> => import('./archive/commands.ts')
 const IGNORED: readonly string[] = [...Object.keys(CREATE_OPTIONS), 'at', 'keep']
 const FORMER_VERBS = { status: 'backup verify', check: 'backup verify', forget: 'backup prune' } as const
 
@@ -24,7 +29,9 @@ export const BACKUP_COMMAND: Command = noun({
   name: 'backup',
   group: 'backup',
   summary: 'back up spaces and objects, and list, verify or prune backups',
-  details: ['TARGET is a directory of incremental snapshots, or s3://BUCKET/PREFIX.'],
+  details: [
+    'TARGET is a directory or s3://BUCKET/PREFIX. It has incremental snapshots, or the archive of continuous backup.',
+  ],
   options: { ...ENCRYPTION_OPTION, ...S3_OPTIONS },
   ignores: IGNORED,
   formerVerbs: FORMER_VERBS,
@@ -57,22 +64,47 @@ export const BACKUP_COMMAND: Command = noun({
       run: async ([location = ''], parsed, output) => createBackup(location, parsed, output),
     },
     {
+      name: 'init',
+      summary: 'mark a target for continuous backup, so that a server on an empty directory may begin a store',
+      usage: 'TARGET',
+      options: {
+        force: flag('begin again in a target whose store was lost before its first image'),
+        ...SINGLE_WRITER_OPTION,
+      },
+      details: [
+        'A server whose directory has data needs no mark. A target with a restorable archive is never changed.',
+      ],
+      examples: ['init s3://backups/shop'],
+      run: async ([location = ''], parsed, output) => (await archiveCommands()).initArchive(location, parsed, output),
+    },
+    {
       name: 'list',
-      summary: 'list the snapshots in a target',
+      summary: 'list the snapshots in a target, or the restorable ranges and holes of an archive',
       usage: 'TARGET',
       run: async ([location = ''], parsed, output) =>
-        (await import('./snapshot-commands.ts')).useTarget('list', location, parsed, output),
+        (await isArchive(location, parsed, output))
+          ? (await archiveCommands()).listArchive(location, parsed, output)
+          : (await import('./snapshot-commands.ts')).useTarget('list', location, parsed, output),
     },
     {
       name: 'verify',
       summary: 'read a backup or an etcd snapshot, and verify its checksums',
-      usage: 'FILE | DIR | TARGET [--at SNAPSHOT]',
-      options: { at: option('SNAPSHOT', 'only this snapshot of a target, as named by backup list (default: all)') },
+      usage: 'FILE | DIR | TARGET [--at SNAPSHOT|TIME]',
+      options: {
+        at: option(
+          'SNAPSHOT|TIME',
+          'only this snapshot of a target, or this moment of an archive (default: all snapshots, or the newest moment)',
+        ),
+      },
       details: [
+        'An archive is restored into a temporary directory, and replayed.',
         'Exits with 1 if anything is damaged, and with 7 or 8 if the newest backup is incomplete. The next backup to a target sends damaged content again.',
       ],
       examples: ['verify monday.skein', 'verify /mnt/backup'],
-      run: async ([location = ''], parsed, output) => verifyBackup(location, parsed, output),
+      run: async ([location = ''], parsed, output) =>
+        (await isArchive(location, parsed, output))
+          ? (await archiveCommands()).verifyArchive(location, parsed, output)
+          : verifyBackup(location, parsed, output),
     },
     {
       name: 'prune',
@@ -90,16 +122,22 @@ export const BACKUP_COMMAND: Command = noun({
       },
       ignores: IGNORED.filter((name) => name !== 'space'),
       examples: ['prune /mnt/backup --keep 14d'],
-      run: async ([location = ''], parsed, output) =>
-        (await import('./snapshot-commands.ts')).useTarget('prune', location, parsed, output),
+      run: async ([location = ''], parsed, output) => {
+        await refuseArchive(location, parsed, output, 'Its server prunes it: set `backup.keepMs`, or --backup-keep.')
+        return (await import('./snapshot-commands.ts')).useTarget('prune', location, parsed, output)
+      },
     },
     {
       name: 'adopt',
       summary: 'let this cluster continue the backups of another, for example after a restore',
       usage: 'TARGET',
-      options: CLIENT_OPTIONS,
+      options: { ...CLIENT_OPTIONS, ...SINGLE_WRITER_OPTION },
+      details: ['For an archive, --data DIR names the directory of a stopped single server, which becomes its writer.'],
       ignores: IGNORED.filter((name) => !['at', 'keep', 'space'].includes(name)),
-      run: async ([location = ''], parsed, output) => (await import('./adopt.ts')).adopt(location, parsed, output),
+      run: async ([location = ''], parsed, output) =>
+        (await isArchive(location, parsed, output))
+          ? (await archiveCommands()).adoptArchive(location, parsed, output)
+          : (await import('./adopt.ts')).adopt(location, parsed, output),
     },
   ],
 })

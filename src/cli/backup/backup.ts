@@ -7,7 +7,7 @@ import { printIfNoInstant, printSummary, printEtcdSummary, WITHOUT_OBJECTS } fro
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FileKey } from '../../ops/node/backup/index.ts'
 import { cipherOf } from './encryption-key.ts'
-import { isTarget } from './known-target.ts'
+import { isTarget, refuseArchive } from './known-target.ts'
 import { isBucket } from './s3-settings.ts'
 import { isForEtcd } from './sources.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -24,6 +24,8 @@ export async function createBackup(location: string, parsed: Parsed, output: Out
   if (isForEtcd(parsed) && parsed.text('encryption-key-file') !== undefined)
     usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
   if (!isBucket(location)) warnInsideDataDirectory(location, output)
+  if (isAllSpaces && (!isBucket(location) || isEverything || parsed.flag('files')))
+    await refuseArchive(location, parsed, output, 'Give snapshots a directory or prefix of their own.')
   if (isEverything || parsed.flag('files')) {
     if (!isAllSpaces) usage('--files requires --all-spaces, because objects and their metadata belong together')
     const { saveWithObjects } = await import('./backup-objects.ts')

@@ -1,8 +1,10 @@
 /** Recognises a backup target (a directory or S3 bucket of incremental backups) without loading the backup code. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { withDisk } from '../../ops/node/backup-files/index.ts'
 import { refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
 import { isBucket } from './s3-settings.ts'
 
 /** Whether `place` is a target of `skein backup create --files`, rather than a backup file or a directory of them. */
@@ -11,17 +13,34 @@ export function isTarget(location: string): boolean {
   return isBucket(location) || (has('moments') && (has('cluster') || has('pieces')))
 }
 
+/** Starts the name of the temporary target through which an archive is restored into a running cluster. */
+export const SNAPSHOT_OF_ARCHIVE = 'skein-archive-'
+
+/** Whether continuous backup uses the directory or prefix, or `skein backup init` has marked it. */
+export async function isArchive(location: string, parsed: Parsed, output: Output): Promise<boolean> {
+  const marks = ['archive.json', 'archive-store.json']
+  if (!isBucket(location)) return marks.some((name) => existsSync(join(location, name)))
+  const open = (await import('./targets.ts')).storageAt(location, parsed, output)
+  const found = await withDisk(async (world) => open(world).list('archive', { limit: 10 }))
+  return found.some(({ name }) => marks.includes(name))
+}
+
+export async function refuseArchive(location: string, parsed: Parsed, output: Output, hint: string): Promise<void> {
+  if (await isArchive(location, parsed, output))
+    refuse('invalid-request', `${location} is the target of continuous backup`, hint)
+}
+
 /**
  * Rejects options such as `--at` and `--bucket` if they do not apply to the backup: ignoring them restores the wrong
  * data.
  */
-export function checkSelection(parsed: Parsed, location: string): void {
+export function checkSelection(parsed: Parsed, location: string, hasArchive: boolean): void {
   const firstGivenOption = (names: readonly string[]): string | undefined =>
     names.find((name) => parsed.text(name) !== undefined)
   const bucketOption = firstGivenOption(['prefix', 'file', 'to'])
   if (bucketOption !== undefined && parsed.text('bucket') === undefined) usage(`--${bucketOption} requires --bucket`)
   const targetOption = firstGivenOption(['at', 'bucket'])
-  if (targetOption !== undefined && !isTarget(location))
+  if (targetOption !== undefined && !hasArchive && !isTarget(location))
     refuse(
       'not-found',
       `${location} has no backups with objects, so --${targetOption} selects nothing`,

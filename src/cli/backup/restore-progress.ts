@@ -1,6 +1,5 @@
 /** Shows the progress of a restore: one updating line on a terminal, and otherwise a line every few seconds. */
 import { formatDuration } from '../../ops/health/index.ts'
-import type { OnProgress } from '../../ops/restore/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import type { Output } from '../output.ts'
 
@@ -12,7 +11,7 @@ export type ProgressDisplay = {
   /** Use it for all other output, which would otherwise be mixed into the updating line. */
   readonly output: Output
   readonly onStep: (step: number, steps: number, what: string) => void
-  readonly onProgress: OnProgress
+  readonly onProgress: (action: string, done: number, total: number) => void
   readonly close: () => void
 }
 

@@ -5,7 +5,7 @@ import { usage } from '../exit.ts'
 import { flag, formerly, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
-import { checkSelection } from './known-target.ts'
+import { checkSelection, isArchive } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 import { DEFAULT_PORT, DEFAULT_SERVERS } from '../../ops/node/supervisor/index.ts'
 
@@ -14,6 +14,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   'whole-cluster': flag('restore everything into a running, empty cluster; repeat it to resume'),
   'dry-run': flag('print the plan, change nothing, and exit as the restore would'),
   'pause-queues': flag('bring queues back paused, until skein queue resume --restored'),
+  'no-pause-queues': flag('with an archive and --at: do not pause the queues'),
   abandon: flag('with --whole-cluster and no backup: give up an unfinished restore, and keep what it has restored'),
   space: option('NAME', 'restore into this space of a running cluster, created if missing (default: none)'),
   'all-spaces': flag('restore every space except default from a directory written by skein backup create --all-spaces'),
@@ -40,8 +41,8 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   ...ENCRYPTION_OPTION,
   ...S3_OPTIONS,
   at: option(
-    'SNAPSHOT',
-    'snapshot of a --files backup to restore, as named by skein backup list (default: the newest)',
+    'SNAPSHOT|TIME',
+    'snapshot to restore, as named by skein backup list; of an archive, a moment such as 30m or 2026-03-01T14:30 (default: the newest)',
   ),
   bucket: option('NAME', 'restore this bucket of a --files backup into a running cluster (default: none)'),
   prefix: option('TEXT', 'with --bucket: only objects with this key prefix (default: all)'),
@@ -101,8 +102,11 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   }
   if (file === undefined || extra.length > 0)
     usage(`skein restore takes one backup file, but got ${parsed.positionals.length} arguments`)
-  checkSelection(parsed, file)
+  const hasArchive = await isArchive(file, parsed, output)
+  checkSelection(parsed, file, hasArchive)
   if (!isBucket(file)) warnIfGiven(parsed, Object.keys(S3_OPTIONS), 'without an s3:// backup')
+  if (hasArchive) return (await import('./archive/restore.ts')).restoreArchive(parsed, output, restore)
+  warnIfGiven(parsed, ['no-pause-queues'], 'without an archive')
   if (parsed.flag('whole-cluster')) return restoreCluster()
   warnOfOtherModes(parsed)
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined

@@ -109,6 +109,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'Keys, revisions, history and leases are restored. If clients still watch or cache data of the old cluster, add --bump-revision N to make them read again.',
       '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the revisions, history, leases, users and roles of the backup, and rejects clients until it has them all. A sharded space is restored by value, and an available one is merged with its backup.',
       'From a --files backup, --bucket restores objects, and --all-spaces everything except the default space.',
+      'The archive of continuous backup restores any moment of its retention, with --at TIME: into --data DIR for a single server, or with --whole-cluster, --space, --all-spaces or --bucket. With --at, queues come back paused.',
       'FILE may also be an etcd snapshot, or the data directory of a stopped etcd.',
     ],
     modes: [
@@ -116,6 +117,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
         'everything, into servers that were started empty',
         'restore /mnt/backup --whole-cluster --endpoints 10.0.0.1:7701',
       ],
+      ['a single server’s archive, as it was 30 minutes ago', 'restore s3://backups/shop --at 30m --data ./again'],
       ['one space, into a running cluster', 'restore monday.skein --space orders'],
       ['every space except default, into a running cluster', 'restore /mnt/backup --all-spaces'],
       ['one bucket, into a running cluster', 'restore /mnt/backup --bucket photos'],

@@ -63,7 +63,7 @@ export async function requireFencing(files: TargetFiles): Promise<void> {
   refuse(
     'invalid-request',
     `${files.of.location} has no conditional writes (If-None-Match), without which two servers could corrupt the archive`,
-    'Use a provider that has them. If no two servers ever use this target at once, set `backup.singleWriter`, or --backup-single-writer.',
+    'Use a provider that has them. If no two servers ever use this target at once, set `backup.singleWriter`: --backup-single-writer for skein server, --single-writer for skein backup.',
   )
 }
 

@@ -1,6 +1,7 @@
 /** Restores a data directory from one member's archive: as a copy, or as the archive's next writer. */
 import { reserveIdentity, type Identity } from '../../cluster/member/index.ts'
 import { refuse, SkeinError, toHex } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import { isoDate } from '../../protocol/http/index.ts'
 import type { EngineKind } from '../../storage/engine/index.ts'
 import { contentOf, removeRestored, removeStores, withLock } from './data-directory.ts'
@@ -116,6 +117,19 @@ export function refuseCluster(location: string): never {
   )
 }
 
+export async function requireNoData(world: World, dataDirectory: string): Promise<void> {
+  if ((await contentOf(world, dataDirectory)) === 'data')
+    refuse('already-exists', `cannot restore: ${dataDirectory} has data`, 'Name an empty directory.')
+}
+
+/** Empties the directory that `restoreCopy` has just filled. */
+export async function discardCopy(world: World, dataDirectory: string): Promise<void> {
+  await withLock(world, dataDirectory, async () => {
+    await resultOf<void>((done) => reserveIdentity(world, dataDirectory, done))
+    await removeRestored(world, dataDirectory)
+  })
+}
+
 class Superseded extends Error {}
 
 async function restore(
@@ -127,8 +141,7 @@ async function restore(
   const { archive, dataDirectory } = request
   const { world, of } = archive.files
   return withLock(world, dataDirectory, async () => {
-    if ((await contentOf(world, dataDirectory)) === 'data')
-      refuse('already-exists', `cannot restore: ${dataDirectory} has data`, 'Name an empty directory.')
+    await requireNoData(world, dataDirectory)
     for (let attempts = 1; ; attempts++) {
       const images = await archive.images()
       const image = chooseImage(images, untilMs, of.location)
