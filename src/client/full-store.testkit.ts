@@ -6,7 +6,7 @@ import { CLAIMED, type CallOptions } from './rpc/index.ts'
 export const SMALL_QUOTA = { quotaBytes: 1_000_000 } as const
 
 async function writeUntilFull(client: Client, sizeBytes: number, atOnce: number, options?: CallOptions): Promise<void> {
-  const prefix = `ballast/${(await client.historyBounds()).newestRevision}/`
+  const prefix = `ballast/${(await client.range({ key: 'ballast' })).header?.revision}/`
   for (let round = 0; ; round++) {
     const put = async (_: unknown, i: number): Promise<unknown> =>
       client.put(`${prefix}${round}/${i}`, new Uint8Array(sizeBytes), options)

@@ -35,7 +35,7 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
     if (mutant.test === undefined) assert.ok(scenarioOf(mutant.scenario) !== undefined && mutant.seeds > 0, name)
     else {
       // The formatter moves a long title to its own line.
-      const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/\(\s+/g, '(')
+      const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/([([])\s+/g, '$1')
       const title = mutant.test.name
       assert.ok(
         source.includes(`('${title}'`) ||

@@ -2,36 +2,46 @@
 import assert from 'node:assert/strict'
 import { backendTest, flowOf, named, start } from '../../../client/bullmq/backend.testkit.ts'
 import { exhaustStore, fillStore, SMALL_QUOTA } from '../../../client/full-store.testkit.ts'
-import type { Client } from '../../../client/index.ts'
+import { connectClient, type Client, type Lease } from '../../../client/index.ts'
 import { clusterTest, type Scene } from '../../../client/simulated.testkit.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
-import { isStoreFull } from '../../../platform/base/index.ts'
+import { isStoreFull, SkeinError } from '../../../platform/base/index.ts'
 
 const MIB = 2 ** 20
 
 /** Leaves so many MiB of a disk of 256, whose reserve is 8. Ordinary writes need 12, and an eighth of the database. */
 async function leaveOnDisk({ cluster, simulation }: Scene, freeMib: number): Promise<void> {
-  for (const { process } of cluster.servers) {
-    const { disk } = process
-    disk.capacityBytes = 256 * MIB
-    disk.countStoreAs(() => 0)
-    const reserveBytes = disk.files().find(({ path }) => path.endsWith('/reserve'))?.size ?? 0
-    const otherBytes = (256 - freeMib) * MIB - disk.usedBytes + reserveBytes
-    disk.countStoreAs(() => otherBytes)
+  // The first round frees the WAL.
+  for (let round = 0; round < 2; round++) {
+    for (const { process } of cluster.servers) {
+      const { disk } = process
+      disk.capacityBytes = 256 * MIB
+      disk.countStoreAs(() => 0)
+      const reserveBytes = disk.files().find(({ path }) => path.endsWith('/reserve'))?.size ?? 0
+      const otherBytes = (256 - freeMib) * MIB - disk.usedBytes + reserveBytes
+      disk.countStoreAs(() => otherBytes)
+    }
+    await simulation.sleep(20_000)
   }
-  await simulation.sleep(20_000)
 }
 
-type Fullness = { readonly name: string; readonly servers: object; readonly fill: (scene: Scene) => Promise<void> }
+type Fullness = {
+  readonly servers: object
+  readonly fill: (scene: Scene) => Promise<void>
+  /** Also takes the room for claimed jobs and shrinking writes. */
+  readonly exhaust: (scene: Scene) => Promise<void>
+}
 
-const FULL: readonly Fullness[] = [
-  { name: 'quota', servers: SMALL_QUOTA, fill: async ({ clients }) => fillStore(clients[0]) },
-  { name: 'disk', servers: {}, fill: async (scene) => leaveOnDisk(scene, 11.5) },
-]
-const EXHAUSTED: readonly Fullness[] = [
-  { name: 'quota', servers: SMALL_QUOTA, fill: async ({ clients }) => exhaustStore(clients[0]) },
-  { name: 'disk', servers: {}, fill: async (scene) => leaveOnDisk(scene, 7) },
-]
+const QUOTA: Fullness = {
+  servers: SMALL_QUOTA,
+  fill: async ({ clients }) => fillStore(clients[0]),
+  exhaust: async ({ clients }) => fillObjectQuota(clients[0]).then(async () => exhaustStore(clients[0])),
+}
+const DISK: Fullness = {
+  servers: {},
+  fill: async (scene) => leaveOnDisk(scene, 11.5),
+  exhaust: async (scene) => leaveOnDisk(scene, 7),
+}
 
 async function fillObjectQuota(client: Client): Promise<void> {
   for (let i = 0; (await codeOf(client.bucket('documents').put(`${i}`, new Uint8Array(1_000)))) === 'ok'; i++);
@@ -66,29 +76,32 @@ const START_UP: Readonly<Record<string, (client: Client) => Promise<unknown>>> =
     client.with({ prefix: 'settings/' }).update('theme', (theme) => (theme ? undefined : 'dark')),
 }
 
-for (const { name, servers, fill } of EXHAUSTED)
+for (const [title, { servers, exhaust }] of [
+  ['calls that change nothing succeed at a full quota', QUOTA],
+  ['calls that change nothing succeed at a full disk', DISK],
+] as const)
   clusterTest(
-    `calls that change nothing succeed at a full ${name}`,
+    title,
     async (scene) => {
       const [first, restarted] = scene.clients
       for (const call of Object.values(START_UP)) await call(first)
-      if (name === 'quota') await fillObjectQuota(first)
-      await fill(scene)
+      await exhaust(scene)
       await assert.rejects(restarted.put('new', ''), isStoreFull)
       const failed: string[] = []
       for (const [what, call] of Object.entries(START_UP))
         await call(restarted).catch((error: Error) => failed.push(`${what}: ${error.message}`))
       assert.deepEqual(failed, [])
-      await assert.rejects(restarted.buckets.create('new'.padEnd(63, 'w')), {
-        code: name === 'disk' ? 'disk-full' : 'quota-exceeded',
-      })
+      await assert.rejects(restarted.buckets.create('new'.padEnd(63, 'w')), { code: /^(disk-full|quota-exceeded)$/ })
     },
     servers,
   )
 
-for (const { name, servers, fill } of FULL) {
+for (const [title, { servers, fill }] of [
+  ['at a full quota, a write is admitted by its net effect', QUOTA],
+  ['at a full disk, a write is admitted by its net effect', DISK],
+] as const)
   clusterTest(
-    `at a full ${name}, a write is admitted by its net effect`,
+    title,
     async (scene) => {
       const [client] = scene.clients
       const rows = client.with<string>({ prefix: 'rows/' })
@@ -106,8 +119,12 @@ for (const { name, servers, fill } of FULL) {
     servers,
   )
 
+for (const [title, { servers, fill }] of [
+  ['at a full quota, claimed jobs finish with steps, children, results, follow-ups and failures', QUOTA],
+  ['at a full disk, claimed jobs finish with steps, children, results, follow-ups and failures', DISK],
+] as const)
   clusterTest(
-    `at a full ${name}, claimed jobs finish with steps, children, results, follow-ups and failures`,
+    title,
     async (scene) => {
       const [producer, client] = scene.clients
       const [orders, pages] = [client.queue<string>('orders'), client.queue<number>('pages')]
@@ -149,8 +166,12 @@ for (const { name, servers, fill } of FULL) {
     servers,
   )
 
+for (const [title, { servers, fill }] of [
+  ['at a full quota, BullMQ starts, retries and fails jobs, and completes a flow', QUOTA],
+  ['at a full disk, BullMQ starts, retries and fails jobs, and completes a flow', DISK],
+] as const)
   backendTest(
-    `at a full ${name}, BullMQ starts, retries and fails jobs, and completes a flow`,
+    title,
     async (scene) => {
       const on = scene.machine()
       const producer = on.open()
@@ -161,8 +182,10 @@ for (const { name, servers, fill } of FULL) {
       await upsert()
       await producer.addFlow(flowOf(on, 'parent', ['child']))
       await producer.addJob(on.job({ attempts: 2 }), 'doomed')
+      await producer.pause(true)
       await fill(scene)
       await upsert()
+      await producer.pause(false)
       const worker = scene.machine().open({ limiter: { max: 10, duration: 60_000 } })
       assert.equal(await start(worker), 'child')
       await worker.updateData(named('child'), { step: 2 })
@@ -177,4 +200,106 @@ for (const { name, servers, fill } of FULL) {
     },
     servers,
   )
+
+const ROW = 'x'.repeat(1_000)
+const ROW_COUNT = 6_000
+
+async function writeRows(client: Client, options: { readonly lease?: Lease } = {}): Promise<void> {
+  const rows = client.with({ prefix: 'rows/' })
+  await client.writeMany(
+    Array.from({ length: ROW_COUNT }, (_, i) => rows.op.put(String(i).padStart(4, '0'), ROW, options)),
+  )
 }
+
+const countRows = async (client: Client): Promise<number> =>
+  (await client.range({ prefix: 'rows/', countOnly: true })).count
+
+/** Resolves with the number of keys that the refusal advises. */
+async function refusalOf(deletion: Promise<unknown>): Promise<number> {
+  const error: unknown = await deletion.then(
+    () => assert.fail('the delete was admitted'),
+    (thrown: unknown) => thrown,
+  )
+  assert.ok(error instanceof SkeinError && error.code === 'disk-full', String(error))
+  return Number(error.details['maxKeys'])
+}
+
+clusterTest('a delete that cannot fit is refused in every form, with a batch that fits', async (scene) => {
+  const [client] = scene.clients
+  const lease = await client.grantLease(600)
+  await writeRows(client, { lease })
+  await leaveOnDisk(scene, 10)
+  const rows = client.with({ prefix: 'rows/' })
+  await refusalOf(lease.revoke())
+  await refusalOf(
+    client
+      .txn()
+      .do(client.txn().do(rows.op.deleteRange({})).nested())
+      .commit(),
+  )
+  const maxKeys = await refusalOf(client.deleteRange({ prefix: 'rows/' }))
+  assert.equal(await countRows(client), ROW_COUNT)
+  assert.ok(maxKeys > 1_000, `${maxKeys} keys`)
+  assert.equal(await rows.deleteRange({ to: String(maxKeys).padStart(4, '0') }), maxKeys)
+})
+
+clusterTest('a refusal tells a user without permission nothing of the keys', async (scene) => {
+  const [client] = scene.clients
+  await writeRows(client)
+  for (const name of ['root', 'eve']) await client.users.add(name, 'secret')
+  await client.users.roles.add('root')
+  await client.users.grant('root', 'root')
+  await client.users.enable()
+  await leaveOnDisk(scene, 10)
+  const { world } = scene.simulation.process('eve')
+  const eve = connectClient(world, {
+    endpoints: scene.cluster.endpoints,
+    auth: { username: 'eve', password: 'secret' },
+  })
+  await assert.rejects(eve.deleteRange({ prefix: 'rows/' }), { code: 'permission-denied' })
+  assert.equal(await codeOf(eve.put('rows/0001', '')), await codeOf(eve.put('rows/missing', '')))
+  eve.close()
+})
+
+clusterTest(
+  'deletes stop before a retention lets them fill the disk, and continue after a compaction',
+  async (scene) => {
+    const [client] = scene.clients
+    await writeRows(client)
+    await client.deleteRange({ key: 'rows/0000', rangeEnd: 'rows/2000' })
+    await leaveOnDisk(scene, 3)
+    assert.equal(await refusalOf(client.delete('rows/2000')), 0)
+    await client.compact((await client.historyBounds()).newestRevision, { physical: true })
+    assert.equal(await client.delete('rows/2000'), true)
+  },
+  { autoCompaction: { mode: 'periodic', retentionMs: 86_400_000 } },
+)
+
+clusterTest(
+  'a lease whose keys do not fit into one delete expires in steps, on every replica',
+  async (scene) => {
+    const [client] = scene.clients
+    const lease = await client.grantLease(5)
+    await writeRows(client, { lease })
+    await leaveOnDisk(scene, 10)
+    const { newestRevision } = await client.historyBounds()
+    lease.stopKeepAlive()
+    await scene.simulation.sleep(30_000)
+    assert.deepEqual([await countRows(client), await client.leases()], [0, []])
+    assert.ok((await client.historyBounds()).newestRevision > newestRevision + 1)
+    assert.equal(new Set(scene.cluster.servers.map(({ running }) => running?.status().revision)).size, 1)
+  },
+  {},
+  {},
+  3,
+)
+
+clusterTest(
+  'at an older feature level, the alarm spares no write',
+  async ({ clients: [client] }) => {
+    await client.put('row', ROW)
+    await fillStore(client)
+    await assert.rejects(client.put('row', ''), { code: 'quota-exceeded' })
+  },
+  { ...SMALL_QUOTA, beginsAsOlder: true },
+)

@@ -181,35 +181,35 @@ clusterTest(
   },
 )
 
-for (const [limitedBy, server] of [
-  ['quota', { quotaBytes: QUOTA_BYTES }],
-  ['retention', { autoCompaction: { mode: 'periodic', retentionMs: 10_000 } }],
+for (const [title, limitedBy, server] of [
+  ['every server knows that the quota limits the history, also after a restart', 'quota', { quotaBytes: QUOTA_BYTES }],
+  [
+    'every server knows that the retention limits the history, also after a restart',
+    'retention',
+    { autoCompaction: { mode: 'periodic', retentionMs: 10_000 } },
+  ],
 ] as const)
-  clusterTest(
-    `every server knows that the ${limitedBy} limits the history, also after a restart`,
-    { server },
-    async (it) => {
-      await it.leader()
-      await it.simulation.sleep(3_000)
-      const client = clientOf(it)
-      assert.equal((await client.historyBounds()).limitedBy, undefined)
-      assert.equal(await overwrite(client, 300), 'ok')
-      await it.simulation.sleep(MINUTE_MS)
-      for (const each of it.cluster.servers) {
-        each.crash()
-        each.start()
-      }
-      await it.leader()
-      for (const { address } of it.cluster.servers) {
-        const pinned = connectClient(it.simulation.process('operator').world, { endpoints: [address] })
-        assert.equal((await pinned.historyBounds()).limitedBy, limitedBy)
-        pinned.close()
-      }
-      await client.compact((await client.put('last', '')).revision)
-      assert.equal((await client.historyBounds()).limitedBy, undefined)
-      client.close()
-    },
-  )
+  clusterTest(title, { server }, async (it) => {
+    await it.leader()
+    await it.simulation.sleep(3_000)
+    const client = clientOf(it)
+    assert.equal((await client.historyBounds()).limitedBy, undefined)
+    assert.equal(await overwrite(client, 300), 'ok')
+    await it.simulation.sleep(MINUTE_MS)
+    for (const each of it.cluster.servers) {
+      each.crash()
+      each.start()
+    }
+    await it.leader()
+    for (const { address } of it.cluster.servers) {
+      const pinned = connectClient(it.simulation.process('operator').world, { endpoints: [address] })
+      assert.equal((await pinned.historyBounds()).limitedBy, limitedBy)
+      pinned.close()
+    }
+    await client.compact((await client.put('last', '')).revision)
+    assert.equal((await client.historyBounds()).limitedBy, undefined)
+    client.close()
+  })
 
 clusterTest(
   'the pages of an empty store cause neither a compaction nor a refusal',
