@@ -167,7 +167,10 @@ export class Uploader {
 
   /** Ends a record at the cut of a new snapshot, and starts the upload of that. */
   async #beginImage(): Promise<void> {
-    const { archive, source, cutter, sender, needs, nextCount, inBackground } = this.#host
+    const { archive, source, local, cutter, sender, needs, nextCount, inBackground } = this.#host
+    // An image keeps its own record, which must not have the entries of erased values.
+    if (local.current.needsImage === true && !needs.isBroken && cutter.take())
+      await this.#send(cutter.pending.cuts.length, false)
     // Objects may take hours, during which no snapshot should be open.
     if (needs.isBroken) cutter.pending.collapse()
     const backlog = cutter.pending.cuts.slice()
