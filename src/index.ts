@@ -321,10 +321,11 @@ export {
   StepError,
   SkeinError,
 } from './client.ts'
-export type { Brand, InvariantViolation, MemberId } from './platform/base/index.ts'
+export type { BackupCredentials, Brand, InvariantViolation, MemberId } from './platform/base/index.ts'
 export type {
   AccessRules,
   AutoCompaction,
+  BackupOptions,
   BootstrapMember,
   JwtOptions,
   KeyHandover,
