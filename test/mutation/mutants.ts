@@ -2,6 +2,7 @@
 import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { ADVICE_MUTANTS } from './mutants/advice.ts'
 import { AGEING_MUTANTS } from './mutants/ageing.ts'
+import { FULL_STORE_MUTANTS } from './mutants/full-stores.ts'
 import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
@@ -129,6 +130,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PACK_MUTANTS,
   ...MAINTENANCE_MUTANTS,
   ...AGEING_MUTANTS,
+  ...FULL_STORE_MUTANTS,
   ...OVERSIZED_SNAPSHOT_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
