@@ -31,7 +31,7 @@ export async function surveyRetention(
   const results = await Promise.allSettled(
     ['default', ...strong.map(({ name }) => name)].slice(0, MAX_SPACES).map(async (space) => {
       const spaceClient = space === 'default' ? client : client.space(space)
-      return { space, ...(await spaceClient.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS })) }
+      return Object.assign({ space }, await spaceClient.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS }))
     }),
   )
   return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))

@@ -467,7 +467,10 @@ export async function transactInChunks<Item, Result>(
       results.push(...(await transact(session, async (tx) => body(tx, chunk), { maySplit: chunk.length > 1 })))
       from += chunk.length
     } catch (error) {
-      if (!hasCode(error, 'request-too-large') || chunk.length === 1) throw error
+      // A nearly full disk refuses a large delete, and says how many keys would fit.
+      const isTooLarge =
+        hasCode(error, 'request-too-large') || (error instanceof SkeinError && Number(error.details['maxKeys']) > 0)
+      if (!isTooLarge || chunk.length === 1) throw error
       size = chunk.length >> 1
     }
   }

@@ -1,6 +1,7 @@
 /** A session store for `express-session`. The caller passes the base class, so the client needs no dependency on it. */
 import { callback, type OptionNames } from '../../platform/base/index.ts'
 import { merged } from '../keys/coalescing.ts'
+import { advisedKeysOf } from '../keys/refused-deletes.ts'
 import { createSessionRecords, dataOf, type SessionEntry } from './session-records.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -115,7 +116,17 @@ export function sessionStore<Store extends object>(
     return data
   }
   const count = async (): Promise<number> => (await client.range({ prefix, countOnly: true })).count
-  const clear = async (): Promise<void> => void (await sessions.deleteRange({}))
+  const clear = async (range: { readonly to?: string } = {}): Promise<void> => {
+    try {
+      await sessions.deleteRange(range)
+    } catch (error) {
+      const limit = advisedKeysOf(error)
+      if (limit === undefined) throw error
+      const last = (await sessions.scan({ ...range, limit, keysOnly: true }).all()).at(-1)
+      if (last !== undefined) await clear({ to: `${last.key}\0` })
+      await clear(range)
+    }
+  }
   const store: SessionStore = {
     get: (id, done) => toCallback(find(id), done),
     set: (id, data, done) => toCallback(save(id, data), done),

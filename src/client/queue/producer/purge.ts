@@ -2,6 +2,7 @@
 import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
 import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline } from '../../keys/deadline.ts'
+import { advisedKeysOf } from '../../keys/refused-deletes.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
@@ -60,6 +61,16 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
 }
 
 async function remove(host: PurgedQueue, removals: readonly Removal[], options: CallOptions): Promise<number> {
+  try {
+    return await removeAtOnce(host, removals, options)
+  } catch (error) {
+    if (advisedKeysOf(error) === undefined || removals.length === 1) throw error
+    const half = removals.length >> 1
+    return (await remove(host, removals.slice(0, half), options)) + (await remove(host, removals.slice(half), options))
+  }
+}
+
+async function removeAtOnce(host: PurgedQueue, removals: readonly Removal[], options: CallOptions): Promise<number> {
   if (removals.length === 0) return 0
   const operations = removals.map(({ transition: { guards, writes } }) => branch(host.records, guards, writes))
   const { results, revision } = await commitUnconditionally(host.client, operations, options)

@@ -1,8 +1,10 @@
 /** What a full store still accepts, through the calls of an application. */
 import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
 import { backendTest, flowOf, named, start } from '../../../client/bullmq/backend.testkit.ts'
 import { exhaustStore, fillStore, SMALL_QUOTA } from '../../../client/full-store.testkit.ts'
 import { connectClient, type Client, type Lease } from '../../../client/index.ts'
+import { sessionStore } from '../../../client/primitives/session-store.ts'
 import { clusterTest, type Scene } from '../../../client/simulated.testkit.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { isStoreFull, SkeinError } from '../../../platform/base/index.ts'
@@ -241,6 +243,19 @@ clusterTest('a delete that cannot fit is refused in every form, with a batch tha
   assert.equal(await countRows(client), ROW_COUNT)
   assert.ok(maxKeys > 1_000, `${maxKeys} keys`)
   assert.equal(await rows.deleteRange({ to: String(maxKeys).padStart(4, '0') }), maxKeys)
+})
+
+clusterTest('a purge and the clearing of sessions continue in batches', async (scene) => {
+  const [client] = scene.clients
+  const queue = client.queue('mails')
+  for (let i = 0; i < 100; i++) await queue.push('x'.repeat(1_800), { id: `${i}` })
+  await writeRows(client)
+  await leaveOnDisk(scene, 3)
+  assert.equal(await queue.purge(), 100)
+  await leaveOnDisk(scene, 10)
+  const store = sessionStore(EventEmitter, client, { prefix: 'rows/' })
+  assert.ifError(await new Promise((resolve) => store.clear(resolve)))
+  assert.equal(await countRows(client), 0)
 })
 
 clusterTest('a refusal tells a user without permission nothing of the keys', async (scene) => {
