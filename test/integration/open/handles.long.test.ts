@@ -16,14 +16,16 @@ for (const [name, NODE_ENV] of [
     const feature = site.write(
       `const name = new URL(import.meta.url).search
       const meet = async () => (console.log('ran'), ++globalThis.running === 4 ? process.emit('met') : signalled('met'))
-      skein.onStart(() => client.queue(name).work(meet))
+      skein.onStart(() => (globalThis.hooks++, client.queue(name).work(meet)))
       await skein.start()
       client.queue('common').work(meet)`,
       HERE,
     )
     const app = site.run(
-      `globalThis.running = 0
+      `globalThis.running = globalThis.hooks = 0
       for (const name of ['?a', '?b']) await import('${feature}' + name)
+      await new Promise((ran) => skein.onStart('after the others', ran))
+      if (globalThis.hooks !== 2) throw new Error('a hook was dropped')
       await Promise.all([signalled('met'), ...['?a', '?b', 'common', 'common'].map((name) => client.queue(name).push(1))])
       process.exit()`,
       { options: HERE, env: { NODE_ENV } },

@@ -119,7 +119,9 @@ test('a process that has started takes over before a busy script', async (t) => 
   const site = await createSite(t)
   let server = site.run(REPORTS_ROLE)
   await server.prints('serves')
-  const script = site.open(PATIENT)
+  // Only a process that runs the server gets its events.
+  const events: string[] = []
+  const script = site.open(PATIENT, ({ type }) => void events.push(type))
   for (let round = 0; round < 2; round++) {
     const standby = site.run(REPORTS_ROLE)
     await standby.prints('started')
@@ -128,7 +130,7 @@ test('a process that has started takes over before a busy script', async (t) => 
     await assert.rejects(script.client.get('key', { timeoutMs: 300 }))
     standby.child.kill('SIGCONT')
     await script.client.put('key', 'x')
-    assert.equal((await script.server()).isLocal, false)
+    assert.deepEqual([(await script.server()).isLocal, events], [false, []])
     server = standby
   }
 })

@@ -136,7 +136,10 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
         replacement: "phase.type === 'stopped' || link.type !== 'linked'",
       },
     ],
-    test: { file: 'test/integration/open/guests.long.test.ts', name: 'a guest that has called start keeps its server' },
+    test: {
+      file: 'src/server/embedded/open/state.test.ts',
+      name: 'after any history, a stop completes and leaves nothing open',
+    },
   },
   {
     name: 'open-guest-drops-clients',
