@@ -94,7 +94,7 @@ test('on a file system that is not known to be local, a server on another mount 
   const first = site.run(`${onMount(1)}; ${serves}`, { options })
   await first.prints('count 1')
   const refused = site.run(`${onMount(2)}; ${serves}`, { options })
-  assert.equal(await refused.exits(), 1)
+  await refused.until('its start ends', () => /^count|SkeinError:/m.test(refused.output))
   assert.match(refused.output, /mounted it separately/)
 
   const neighbour = site.run(
