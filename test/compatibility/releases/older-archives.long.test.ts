@@ -48,7 +48,7 @@ async function check(client, rounds) {
   }
 }
 
-test(`writes the archive of ${VERSION}`, { skip: process.env['SKEIN_MAKE_ARCHIVE'] !== '1' }, async (t) => {
+async function writeFixture(t) {
   const lab = labOf(t)
   const before = await lab.serve('data')
   await before.client.spaces.create('jobs')
@@ -74,7 +74,9 @@ test(`writes the archive of ${VERSION}`, { skip: process.env['SKEIN_MAKE_ARCHIVE
     .filter((name) => statSync(lab.path(`targets/${name}`)).isFile())
     .map((name) => [name, readFileSync(lab.path(`targets/${name}`), 'base64')])
   writeFileSync(fileOf(VERSION), brotliCompressSync(JSON.stringify({ moment, files })))
-})
+}
+
+if (process.env['SKEIN_MAKE_ARCHIVE'] === '1') test(`writes the archive of ${VERSION}`, writeFixture)
 
 for (const version of new Set([...RELEASED.map((release) => release.version), VERSION]))
   if (compareVersions(version, FIRST) >= 0)
