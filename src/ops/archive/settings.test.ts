@@ -23,6 +23,6 @@ test('the option backup has defaults, and refuses what it would have to guess', 
     [{ to, intervalMs: Number.NaN }, /from 100/],
     [{ to, keepMs: '7d' }, /at least 1000/],
     [{ to, credentials: { accessKeyId: 'id' } }, /must be a function/],
-  ])
-    assert.throws(() => settingsOf(backup), { code: 'invalid-request', message })
+  ] as const)
+    assert.throws(() => settingsOf(backup as never), { code: 'invalid-request', message })
 })

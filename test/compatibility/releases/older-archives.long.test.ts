@@ -5,19 +5,21 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
-import { labOf, markMoment, valueOf } from '../../../src/cli/backup/archive/archive.testkit.ts'
+import { labOf, markMoment, valueOf, type Lab } from '../../../src/cli/backup/archive/archive.testkit.ts'
+import type { Client } from '../../../src/index.ts'
 import { compareVersions, RELEASED, VERSION } from '../../../src/platform/base/index.ts'
 
 const FIRST = '0.11.0'
 const LARGE = Buffer.alloc(3_000_000, 'a large object, ')
 const KEY = '55'.repeat(32)
 
-const fileOf = (version) => fileURLToPath(new URL(`../../../../test/data/archive-${version}.json.br`, import.meta.url))
+const fileOf = (version: string) =>
+  fileURLToPath(new URL(`../../../../test/data/archive-${version}.json.br`, import.meta.url))
 
-function flagsOf({ path }, target) {
+function flagsOf({ path }: Lab, target: string) {
   writeFileSync(path('key'), KEY)
   return [
     '--backup-to',
@@ -26,7 +28,7 @@ function flagsOf({ path }, target) {
   ]
 }
 
-async function write(client, round) {
+async function write(client: Client, round: string) {
   await client.put(round, 'key', { lease: (await client.grantLease(1_000_000)).id })
   await client.put('round', round)
   await client.users.add(round, 'a password')
@@ -36,19 +38,19 @@ async function write(client, round) {
   await client.bucket('photos').put(round, LARGE)
 }
 
-async function check(client, rounds) {
+async function check(client: Client, rounds: string[]) {
   assert.equal(await valueOf(client, 'round'), rounds.at(-1))
   assert.equal(await client.space('carts', { kind: 'available' }).counter('visits').get(), 3 * rounds.length)
   assert.equal(await client.space('jobs').queue('mails').size(), rounds.length)
   assert.equal((await client.users.list()).length, rounds.length)
   for (const round of rounds) {
-    assert.notEqual((await client.get(round)).lease, 0n)
+    assert.notEqual((await client.get(round))?.lease ?? 0n, 0n)
     assert.equal(await valueOf(client.space('visitors', { kind: 'sharded' }), `z/${round}`), 'shard')
-    assert.ok(LARGE.equals(await (await client.bucket('photos').get(round)).bytes()))
+    assert.ok(LARGE.equals((await (await client.bucket('photos').get(round))?.bytes()) ?? Buffer.of()))
   }
 }
 
-async function writeFixture(t) {
+async function writeFixture(t: TestContext) {
   const lab = labOf(t)
   const before = await lab.serve('data')
   await before.client.spaces.create('jobs')

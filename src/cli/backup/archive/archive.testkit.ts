@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { codecs, Skein, type Client } from '../../../index.ts'
+import { codecs, Skein, type Client, type ShardedSpace } from '../../../index.ts'
 import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../../cli.testkit.ts'
 
 type Ran = Awaited<ReturnType<typeof skein>>
@@ -68,5 +68,5 @@ export async function markMoment(client: Client): Promise<string> {
   return moment.toISOString()
 }
 
-export const valueOf = async (keys: Pick<Client, 'with'>, key: string): Promise<unknown> =>
-  (await keys.with({ codec: codecs.text }).get(key))?.value
+export const valueOf = async (keys: Client | ShardedSpace, key: string): Promise<unknown> =>
+  (await (keys as Client).with({ codec: codecs.text }).get(key))?.value

@@ -18,7 +18,7 @@ test('one command restores a lost cluster, even with the archive of a removed me
       serve(`S${at + 1}`, ['--name', `S${at + 1}`, '--cluster', cluster, ...key, '--backup-to', target], address),
     ),
   )
-  const [{ client, address }] = servers
+  const { client, address } = servers[0] ?? assert.fail()
   await untilTrue('all members archive', async () =>
     client.maintenance.archived().then(
       () => true,

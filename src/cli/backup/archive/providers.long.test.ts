@@ -1,20 +1,20 @@
 /** Continuous backup to other S3 servers: MinIO has conditional writes, and Garage ignores their header. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { temporaryDirectory } from '../../cli.testkit.ts'
 import { KEY, lacks, startGarage, startMinio, variablesOf } from '../targets.testkit.ts'
-import { labOf, valueOf } from './archive.testkit.ts'
+import { labOf, valueOf, type Lab } from './archive.testkit.ts'
 
 const TARGET = 's3://backups/the shop+größe'
 
-async function labWith(t, startProvider) {
+async function labWith(t: TestContext, startProvider: typeof startMinio) {
   const directory = temporaryDirectory()
   const lab = labOf(t, variablesOf(await startProvider(t, directory.path), KEY))
   t.after(() => directory.remove())
   return lab
 }
 
-async function loseDisk({ run, serve }, flags) {
+async function loseDisk({ run, serve }: Lab, flags: string[]) {
   const lost = await serve('lost', flags)
   await lost.client.put('order', 'paid')
   await lost.client.maintenance.archived()

@@ -7,7 +7,7 @@ import { Skein } from '../../../index.ts'
 import { fill, ROOT, s3Client, seen } from '../backup-files.testkit.ts'
 import { labOf, markMoment, valueOf } from './archive.testkit.ts'
 
-const filesIn = (directory) =>
+const filesIn = (directory: string) =>
   readdirSync(directory, { recursive: true })
     .map((name) => join(directory, String(name)))
     .filter((path) => statSync(path).isFile())
@@ -45,7 +45,7 @@ test('an empty directory needs a marked target, which no other command then uses
     [[...restore, '--bump-revision', '5'], /cannot be used/],
     [['restore', target, '--up-data', path('copy')], /--whole-cluster/],
     [['backup', 'adopt', target], /needs --data DIR/],
-  ])
+  ] as const)
     assert.match((await run(words, 3)).stderr, message)
   assert.match((await run([...restore, '--at', '1d'], 1)).stderr, /starts at 2.*after the requested time/)
   await run(['restore', target, '--data', path('data'), '--dry-run'], 1)
@@ -142,7 +142,7 @@ test('one space or bucket of an earlier moment returns into the running store, a
   const staging = await serve('staging')
   const { stdout, stderr } = await run([...restore, '--whole-cluster', '--endpoints', staging.address])
   assert.doesNotMatch(stdout + stderr, /rescue|backup adopt/)
-  assert.ok(!existsSync(/resume with: .* restore (\S+)/.exec(stderr)[1]))
+  assert.ok(!existsSync(/resume with: .* restore (\S+)/.exec(stderr)?.[1] ?? assert.fail(stderr)))
   assert.equal(await valueOf(staging.client, 'order'), 'first')
   assert.equal(await staging.client.space('tags', { kind: 'available' }).counter('seen').get(), 3)
   assert.equal(await staging.client.queue('mails').tryTake(), undefined)
@@ -161,7 +161,7 @@ test('verify and restore name a damaged record, and an earlier moment still rest
     await server.client.maintenance.archived()
   }
   await server.stop()
-  const file = filesIn(target).find((name) => name.includes('/log/') && readFileSync(name).includes('damaged'))
+  const file = filesIn(target).find((name) => name.includes('/log/') && readFileSync(name).includes('damaged')) ?? ''
   writeFileSync(file, readFileSync(file, 'latin1').replace('damaged', 'changed'), 'latin1')
   for (const words of [
     ['backup', 'verify', target],

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { beginStore, metricsOf, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
+import type { Site } from './site.ts'
 
-const hasText = (site, text) => [...site.bucket.files.values()].some((bytes) => Buffer.from(bytes).includes(text))
+const hasText = (site: Site, text: string) =>
+  [...site.bucket.files.values()].some((bytes) => Buffer.from(bytes).includes(text))
 
 test('an idle writer writes and lists nothing, and its polls cost under half a dollar a month', async () =>
   onSite({}, async (site) => {
@@ -39,7 +41,7 @@ test('an outage stops no write, warns, bounds the WAL, and ends with an image', 
       await client.put('order', `${round} `.padEnd(20_000, 'x'))
       await site.simulation.sleep(100)
       const metrics = await metricsOf(site, machine)
-      mostBytes = Math.max(mostBytes, Number(/^skein_log_size_bytes (\d+)/m.exec(metrics)[1]))
+      mostBytes = Math.max(mostBytes, Number(/^skein_log_size_bytes (\d+)/m.exec(metrics)?.[1]))
     }
     assert.ok(mostBytes > 500_000 && mostBytes < 3_000_000, `the WAL had ${mostBytes} bytes`)
     assert.deepEqual(warningsOf(machine), ['backup-behind'])
@@ -47,7 +49,7 @@ test('an outage stops no write, warns, bounds the WAL, and ends with an image', 
     site.bucket.isDown = false
     await client.maintenance.archived()
     assert.match(await metricsOf(site, machine), /^skein_archive_lag_seconds 0$/m)
-    assert.match(await textOf(await replaceMachine(site, machine), 'order'), /^399 /)
+    assert.match((await textOf(await replaceMachine(site, machine), 'order')) ?? '', /^399 /)
   })
 })
 

@@ -39,5 +39,10 @@ export const warningsOf = ({ events }: Machine): readonly string[] =>
     event.type === 'warning' && event.code?.startsWith('backup-') === true ? [event.code] : [],
   )
 
-export const metricsOf = async ({ simulation }: Site, { address }: Machine): Promise<string | undefined> =>
-  httpGetText(simulation.process('application').world, { address, path: '/metrics', timeoutMs: 5_000, maxBytes: 1e7 })
+export const metricsOf = async ({ simulation }: Site, { address }: Machine): Promise<string> =>
+  (await httpGetText(simulation.process('application').world, {
+    address,
+    path: '/metrics',
+    timeoutMs: 5_000,
+    maxBytes: 1e7,
+  })) ?? ''

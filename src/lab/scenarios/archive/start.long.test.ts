@@ -3,15 +3,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { initTarget } from '../../../ops/archive/index.ts'
 import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
+import type { Site } from './site.ts'
 
-async function refusalOf(site, machine = site.addMachine(), changes = {}) {
+async function refusalOf(site: Site, machine = site.addMachine(), changes = {}) {
   const started = await site.launch(machine, changes)
   site.kill(machine)
   assert.ok(!started.ok, 'the server has started')
   return `${started.error.code}: ${started.error.message} ${started.error.hint}`
 }
 
-const namesIn = (site, folder) => [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`))
+const namesIn = (site: Site, folder: string) =>
+  [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`))
 
 test('an empty directory refuses an unmarked target, and one that is down', async () =>
   onSite({}, async (site) => {
@@ -59,7 +61,7 @@ test('a missing record or another name stops a restore before it takes the archi
     const before = namesIn(site, 'log')
     assert.match(await refusalOf(site, undefined, { name: 'S2' }), /^data-mismatch: .*the server S1/)
     assert.deepEqual(namesIn(site, 'log'), before)
-    site.bucket.files.delete(before.at(-2))
+    site.bucket.files.delete(before.at(-2) ?? '')
     assert.match(await refusalOf(site), /^backup-damaged: .* is missing/)
   }))
 
