@@ -4,7 +4,7 @@ import { endpoints } from './endpoints.ts'
 
 const fired: string[] = []
 const machines = ['ann', 'bob', 'eve'].map((name) => {
-  const client = Skein.connect({ endpoints })
+  const client = Skein.connect({ endpoints, strict: true })
   const reports = client.queue('example-reports', codecs.text)
   // The schedule can be a cron expression or, as here, a function. This one fires five times a second.
   const repetition = reports.repeat('report', (afterMs) => (Math.floor(afterMs / 200) + 1) * 200, 'the report')

@@ -69,7 +69,7 @@ const TABLE: readonly Command[] = [
   {
     name: 'explain',
     group: 'diagnosis',
-    summary: 'explain an error code and how to fix it',
+    summary: 'explain the code of an error or a warning, and how to fix it',
     usage: '[CODE]',
     options: {},
     examples: ['explain no-leader', 'explain'],

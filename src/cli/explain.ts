@@ -1,23 +1,29 @@
-/** `skein explain CODE` says what an error means, and what to do about it. */
-import { FAILURES, nearest, type FailureCode } from '../platform/base/index.ts'
+/** `skein explain CODE` says what an error or a warning means, and what to do about it. */
+import { FAILURES, nearest, WARNINGS, type FailureCode, type WarningCode } from '../platform/base/index.ts'
 import { exitCodeFor, EXIT, usage } from './exit.ts'
 import { withFlags } from './flag-wording.ts'
 import type { Parsed } from './options.ts'
 import { paint, type Output } from './output.ts'
 
 const CODES = Object.keys(FAILURES) as FailureCode[]
+const WARNING_CODES = Object.keys(WARNINGS) as WarningCode[]
 
 export function explain(parsed: Parsed, output: Output): number {
   const [requested, ...rest] = parsed.positionals
   if (rest.length > 0) usage('skein explain takes one code')
   if (requested === undefined) {
     if (output.json) output.object(CODES.map(codeJson))
-    else for (const code of CODES) output.print(`${code.padEnd(22)}  ${FAILURES[code].meaning}`)
+    else {
+      for (const code of CODES) output.print(`${code.padEnd(22)}  ${FAILURES[code].meaning}`)
+      output.progress(`The warnings of the library: ${WARNING_CODES.join(', ')}`)
+    }
     return EXIT.ok
   }
   const code = CODES.find((candidate) => candidate === requested.toLowerCase())
+  const warning = WARNING_CODES.find((candidate) => candidate.toLowerCase() === requested.toLowerCase())
+  if (warning !== undefined) return explainWarning(warning, output)
   if (code === undefined) {
-    const suggestion = nearest(requested, CODES) ?? beginningWith(requested)
+    const suggestion = nearest(requested, CODES) ?? beginningWith(requested) ?? nearest(requested, WARNING_CODES)
     usage(
       `there is no error ${JSON.stringify(requested)}${suggestion === undefined ? '; skein explain lists all' : `; did you mean ${suggestion}?`}`,
     )
@@ -29,6 +35,17 @@ export function explain(parsed: Parsed, output: Output): number {
     output.print(`  What to do: ${withFlags(hint)}`)
     output.print(`  ${retryable ? 'The same request may succeed later.' : 'Do not just repeat the request.'}`)
     output.print(`  Exit code of skein: ${exitCodeFor(code)}`)
+  }
+  return EXIT.ok
+}
+
+function explainWarning(code: WarningCode, output: Output): number {
+  const { meaning, hint, strict } = WARNINGS[code]
+  if (output.json) output.object({ code, meaning, hint, isWarning: true, strict })
+  else {
+    output.print(`${paint(output, 'bold', code)}: ${meaning}`)
+    output.print(`  What to do: ${hint}`)
+    output.print(`  This is a warning.${strict === undefined ? '' : ` The option strict refuses ${strict}.`}`)
   }
   return EXIT.ok
 }

@@ -9,6 +9,7 @@ export function checkOptions(options: ClientOptions): void {
   checkTypes(options)
   const { endpoints, auth, timeoutMs, metadata = {} } = options
   checkName(options.name)
+  if (typeof (options.strict ?? false) !== 'boolean') reject('the option strict must be true or false')
   if (!Array.isArray(endpoints) || endpoints.length === 0)
     reject("a client needs a list of endpoints, for instance endpoints: ['127.0.0.1:7701']")
   if (auth !== undefined && (typeof auth.username !== 'string' || typeof auth.password !== 'string'))

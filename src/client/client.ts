@@ -1,5 +1,5 @@
 /** Assembles a `Client` from the RPC layer and the feature modules. */
-import { throttleWarnings, type Warn } from '../platform/base/index.ts'
+import { withStrictness, throttleWarnings, type Warn } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { createAvailableSpace, type AvailableSpace } from './available/available.ts'
 import { createAvailableWatches } from './available/available-watch.ts'
@@ -65,7 +65,8 @@ import { openWatch, type WatchHost } from './watches/watch.ts'
  * await client.put('greeting', 'hello')
  * ```
  */
-export function connectClient(world: World, given: ClientOptions): Client {
+export function connectClient(host: World, given: ClientOptions): Client {
+  const world = given?.strict === true ? { ...host, warn: withStrictness(true, host.warn) } : host
   const core = createCore(world, given)
   const { options, calls, closed, warnThrottled } = core
 
@@ -73,7 +74,7 @@ export function connectClient(world: World, given: ClientOptions): Client {
   const opened = new Map<string, Client>()
   const openSpace = (name: string): Client => {
     const { space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = publicClient
-    const own = connectClient(world, { ...options, metadata: inSpace(options.metadata, name) })
+    const own = connectClient(host, { ...options, metadata: inSpace(options.metadata, name) })
     // Member, space and object calls are cluster-wide, and must use the home group's sessions.
     const { bucket } = publicClient
     return { ...own, bucket, space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
@@ -118,7 +119,7 @@ export function connectClient(world: World, given: ClientOptions): Client {
     awaitJob,
     shared: new Map(),
   })
-  const publicClient = withNameChecks(client, warnThrottled, core.transactions.awaited)
+  const publicClient = withNameChecks(client, warnThrottled, core.transactions)
   return publicClient
 }
 

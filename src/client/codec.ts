@@ -16,6 +16,7 @@ import {
   strictText,
   text,
   utf8,
+  reportMistake,
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 import type { WarnOnce } from './pitfalls.ts'
@@ -135,7 +136,7 @@ function encodeJson(value: unknown, warn?: Warn): Uint8Array {
   const loss = jsonLossIn(value)
   if (loss !== undefined) {
     assertNotPromise(loss.field === undefined ? 'it' : `its field ${loss.field}`, loss.found)
-    warn?.('value-incomplete', describeLoss(loss))
+    reportMistake(warn, 'value-incomplete', describeLoss(loss))
   }
   return utf8(encoded)
 }
@@ -179,7 +180,7 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
       const encoded = codec.encode(value)
       // A custom codec may serialize a Map correctly, so warn of lost data only if its output is `{}`.
       const loss = isEmptyObject(encoded) ? jsonLossIn(value) : undefined
-      if (loss !== undefined) warn?.('value-incomplete', describeLoss(loss))
+      if (loss !== undefined) reportMistake(warn, 'value-incomplete', describeLoss(loss))
       return encoded
     },
     decode: (raw) => codec.decode(raw),
@@ -227,6 +228,7 @@ function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Ar
     handleRejection(encoded)
     throw new TypeError(`it returned ${encoded === null ? 'null' : typeof encoded}, not a Uint8Array`)
   } catch (cause) {
+    if (cause instanceof SkeinError && 'warning' in cause.details) throw cause
     throw codecFailed('encode', codec as Codec<never>, key, 0, cause)
   }
 }

@@ -1,6 +1,6 @@
 /** The client's coordination API. It is built on leases and transactions, so it also works with etcd. */
 import { createBarrier, createDoubleBarrier, type Barrier, type DoubleBarrier } from './locks/barrier.ts'
-import { text, type Warn } from '../platform/base/index.ts'
+import { reportMistake, text, type Warn } from '../platform/base/index.ts'
 import { toBytes, type Bytes } from './bytes.ts'
 import type { Codec } from './codec.ts'
 import type { ClusterTime } from './primitives/cluster-time.ts'
@@ -193,6 +193,7 @@ export function createCoordination(
 /** Both forms only warn, because existing programs may pass a `window` that had no effect. */
 function withWindowMs(given: { readonly windowMs?: number; readonly window?: Duration }, warn: Warn): RateLimit {
   const hasBoth = typeof given?.windowMs === 'number' && typeof given.window === 'string'
-  if (hasBoth) warn('option-ignored', 'rateLimiter ignores window when it has windowMs: pass only one of them')
+  if (hasBoth)
+    reportMistake(warn, 'option-ignored', 'rateLimiter ignores window when it has windowMs: pass only one of them')
   return (hasBoth ? given : inMilliseconds(given, ['window'])) as RateLimit
 }

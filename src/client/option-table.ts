@@ -1,5 +1,5 @@
 /** The valid option names of every client method. `unknown-options.ts` says which methods refuse others. */
-import { isAwaitable, type OptionNames, type Warn } from '../platform/base/index.ts'
+import { reportMistake, withStrictness, isAwaitable, type OptionNames, type Warn } from '../platform/base/index.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import type {
   AvailableCounter,
@@ -19,6 +19,7 @@ import type { Client } from './interface.ts'
 import type { DeleteOptions, Operations, PutOptions, ViewRange } from './keys/operations.ts'
 import type { ScanOptions } from './keys/scan.ts'
 import type { AwaitedOperations } from './keys/transact/awaited-operations.ts'
+import type { TransactHost } from './keys/transact/transact.ts'
 import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import type { Election } from './locks/election.ts'
 import type { PushOptions } from './queue/producer/push-options.ts'
@@ -398,10 +399,11 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
   onCall: true,
   name: true,
   metadata: true,
+  strict: true,
 }
 
 /** Wraps a client to warn about unknown options. Internal calls use the unwrapped client. */
-export function withNameChecks(client: Client, warn: Warn, awaited: AwaitedOperations): Client {
+export function withNameChecks(client: Client, warn: Warn, { awaited, directWrites }: TransactHost): Client {
   const check = createNameCheck(warn)
   const overlaps = createOverlapCheck(warn)
   const view = <T>(target: View<T>, prefix: string | undefined): View<T> => {
@@ -410,7 +412,11 @@ export function withNameChecks(client: Client, warn: Warn, awaited: AwaitedOpera
     return { ...checked, op, with: (options) => view(checked.with(options), overlaps.useView(options, prefix)) }
   }
   const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
-    ...check('queue', withCheckedEach(target, warn), QUEUE as Table<JobQueue<T, R>>),
+    ...check(
+      'queue',
+      withCheckedEach(directWrites.guarding('a queue', target, ['push', 'pushMany']), warn),
+      QUEUE as Table<JobQueue<T, R>>,
+    ),
     dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
     done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
     schedules: check('queue.schedules', target.schedules, SCHEDULES as Table<JobQueue<T>['schedules']>),
@@ -433,7 +439,7 @@ export function withNameChecks(client: Client, warn: Warn, awaited: AwaitedOpera
     election: (name) => check('election', client.election(name), ELECTION),
     barrier: (name) => check('barrier', client.barrier(name), BARRIER),
     doubleBarrier: (name, parties) => check('doubleBarrier', client.doubleBarrier(name, parties), DOUBLE_BARRIER),
-    counter: (name) => check('counter', client.counter(name), COUNTER),
+    counter: (name) => check('counter', directWrites.guarding('a counter', client.counter(name), ['add']), COUNTER),
     rateLimiter(name, limit) {
       warnUnknownOptions(warn, 'client.rateLimiter', limit, RATE)
       return check('rateLimiter', client.rateLimiter(name, limit), LIMITER)
@@ -462,15 +468,19 @@ function withCheckedEach<T, R>(queue: JobQueue<T, R>, warn: Warn): JobQueue<T, R
     const given = options?.each
     if (typeof given !== 'function') return queue.pushMany(values, options)
     let hasWarned = false
-    const warnOnce: Warn = (code, message) => {
+    const warnOnce = withStrictness(warn.isStrict, (code, message) => {
       if (!hasWarned) warn(code, message)
       hasWarned = true
-    }
+    })
     const each: typeof given = (value, index) => {
       const own = given(value, index)
       if (!own) return own
       if (typeof own !== 'object' || isAwaitable(own))
-        warnOnce('option-ignored', 'the function each must return options, such as { id }, and must not be async')
+        reportMistake(
+          warnOnce,
+          'option-ignored',
+          'the function each must return options, such as { id }, and must not be async',
+        )
       else warnUnknownOptions(warnOnce, 'queue.pushMany’s each', own, PUSH)
       return own
     }
@@ -531,7 +541,8 @@ export function shardedWithNameChecks(space: ShardedSpace, warn: Warn, awaited: 
 }
 
 /** Warns about unknown options of `Skein.connect`. */
-export function checkClientOptions(options: ClientOptions, warn: Warn | undefined): void {
+export function checkClientOptions(options: ClientOptions, given: Warn | undefined): void {
+  const warn = withStrictness(options?.strict === true, given)
   warnUnknownOptions(warn, 'Skein.connect', options, CLIENT_OPTIONS)
   checkTlsOptions(options.tls, warn)
   const { auth, hedgeReads } = options

@@ -1,13 +1,13 @@
 /**
- * Warnings about calls that succeed but drop something that the caller gave or had. They are not errors, because
- * existing programs may rely on the result.
+ * Warnings about calls that succeed but drop something that the caller gave or had. They are errors only under
+ * `strict`, because existing programs may rely on the result.
  */
-import type { Warn } from '../platform/base/index.ts'
+import { mistake, type MistakeCode, type Warn } from '../platform/base/index.ts'
 
 const PITFALLS = {
   updateRemovesTtl: [
     'ttl-removed',
-    'update removed the TTL or lease of a key, which now never expires: pass keepTtl: true to keep it, ttlSeconds to renew it, or keepTtl: false to remove it',
+    'update removes the TTL or lease of a key, which then never expires: pass keepTtl: true to keep it, ttlSeconds to renew it, or keepTtl: false to remove it',
   ],
   updateStripsFields: [
     'value-incomplete',
@@ -33,10 +33,10 @@ const PITFALLS = {
     'transform-repeats',
     'update stores its result as the schema’s input, so the next read transforms it again: return the field in its input form',
   ],
-  secondDo: ['operation-dropped', 'a second do() dropped the operations of the first: pass them all to one do(a, b)'],
+  secondDo: ['operation-dropped', 'a second do() drops the operations of the first: pass them all to one do(a, b)'],
   secondElse: [
     'operation-dropped',
-    'a second else() dropped the operations of the first: pass them all to one else(a, b)',
+    'a second else() drops the operations of the first: pass them all to one else(a, b)',
   ],
   discardedStep: [
     'operation-dropped',
@@ -65,15 +65,28 @@ const PITFALLS = {
   ],
 } as const
 
-export type WarnOnce = (pitfall: keyof typeof PITFALLS) => void
+type Pitfall = keyof typeof PITFALLS
+
+/** These may be intended, or show only after their effect. */
+const ONLY_WARNED = ['awaitedOperation', 'updateTransformsField', 'onePartition'] as const
+const isRefused = (pitfall: Pitfall): pitfall is Exclude<Pitfall, (typeof ONLY_WARNED)[number]> =>
+  !(ONLY_WARNED as readonly string[]).includes(pitfall)
+
+/** Throws `invalid-request` under `strict`. */
+export type WarnOnce = ((pitfall: Pitfall) => void) & { readonly isStrict?: boolean | undefined }
 
 /** Warns about each pitfall once, since the code that causes it may run for every request. */
 export function createWarnOnce(warn: Warn | undefined): WarnOnce {
   const reported = new Set<string>()
-  return (pitfall) => {
+  const warnOnce = (pitfall: Pitfall): void => {
+    if (warn?.isStrict === true && isRefused(pitfall)) {
+      const [code, message]: readonly [MistakeCode, string] = PITFALLS[pitfall]
+      throw mistake(code, message)
+    }
     if (reported.has(pitfall)) return
     reported.add(pitfall)
     const [code, message] = PITFALLS[pitfall]
     warn?.(code, message)
   }
+  return Object.assign(warnOnce, { isStrict: warn?.isStrict })
 }

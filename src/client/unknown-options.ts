@@ -1,8 +1,16 @@
 /**
  * Reports unknown options: with `put('a', 'b', { ttl: 5 })`, the key would silently never expire. The calls of 0.6.0 only
- * warn, because existing programs may pass them. Newer calls refuse them. `option-table.ts` lists the valid options.
+ * warn, because existing programs may pass them. `strict` and newer calls refuse them. `option-table.ts` lists the valid options.
  */
-import { failure, SkeinError, unknownOption, type OptionNames, type Warn } from '../platform/base/index.ts'
+import {
+  failure,
+  mistake,
+  reportMistake,
+  SkeinError,
+  unknownOption,
+  type OptionNames,
+  type Warn,
+} from '../platform/base/index.ts'
 import { knownNames, takesTime } from './durations.ts'
 
 type Function = (...args: never[]) => unknown
@@ -52,7 +60,9 @@ export function createNameCheck(warn: Warn): CheckNames {
           if (refusal === 'rejects') return Promise.reject(error)
           throw error
         }
-        if (problem !== undefined) warn('unknown-option', problem)
+        if (problem !== undefined && warn.isStrict === true && method.constructor.name === 'AsyncFunction')
+          return Promise.reject(mistake('unknown-option', problem))
+        if (problem !== undefined) reportMistake(warn, 'unknown-option', problem)
         return Reflect.apply(method, target, given)
       }
       // Keep properties attached to the method, such as the coalescing state on `txn`.
@@ -78,7 +88,7 @@ export function warnUnknownOptions<Options extends object>(
   // This may run for every job of a bulk push.
   if (Object.keys(given ?? {}).every((name) => Object.hasOwn(names, name) && !takesTime(name))) return
   const problem = unknownOption(owner, given, knownNames(given, Object.keys(names)))
-  if (problem !== undefined) warn?.('unknown-option', problem)
+  if (problem !== undefined) reportMistake(warn, 'unknown-option', problem)
 }
 
 type MethodOptions<Names> = readonly [at: number, names: Names, refusal?: 'rejects' | 'throws' | undefined]

@@ -20,6 +20,8 @@ type MarkedOptions = CallOptions & { readonly [IS_FLUSH]?: true }
 /** The options of the requests that commit deferred writes, which would otherwise wait for themselves. */
 export const FLUSHING: MarkedOptions = { [IS_FLUSH]: true }
 
+export const isFlush = (options: MarkedOptions | undefined): boolean => options?.[IS_FLUSH] === true
+
 /** A read of a queue's index names no keys, but depends on all under `NAME/`. */
 function queuesReadBy(request: RequestOp): Footprint['reads'] {
   if (request.type === 'txn') return request.txn.success.flatMap(queuesReadBy)
@@ -38,7 +40,7 @@ export class DeferredWrites {
 
   /** If the request must wait, resolves with its options for the time that is left. */
   before(request: RequestOp, options: MarkedOptions | undefined): Promise<CallOptions> | undefined {
-    if (this.batches.size === 0 || options?.[IS_FLUSH] === true) return undefined
+    if (this.batches.size === 0 || isFlush(options)) return undefined
     const footprint = footprintOf([request])
     footprint.reads.push(...queuesReadBy(request))
     const earlier = [...this.batches].filter(({ written }) => written.conflictsWith(footprint))

@@ -21,7 +21,7 @@ import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import type { Call, CallOptions, ReadOptions, Rpc } from '../rpc/index.ts'
 import { leaseId } from '../lease-types.ts'
-import type { DeferredWrites } from './deferred-writes.ts'
+import { isFlush, type DeferredWrites } from './deferred-writes.ts'
 import { checkDeletedRange } from './deleted-range.ts'
 import { writeMany } from './bulk.ts'
 import { commitWithLeases, keepingTtl, putResponseIn } from './expiring-puts.ts'
@@ -46,6 +46,8 @@ type KeyCall = <T>(keys: RequestOp, rpc: Rpc<T>, options: ReadOptions | undefine
 
 function afterDeferredWrites(call: Call, { deferredWrites, directWrites }: KeyContext): KeyCall {
   return (keys, rpc, options) => {
+    // A function's read may flush the writes of earlier jobs.
+    if (directWrites?.areRefused === true && rpc.writes && !isFlush(options)) directWrites.check(keys)
     const response = deferredWrites?.before(keys, options)?.then((left) => call(rpc, left)) ?? call(rpc, options)
     return rpc.writes && directWrites !== undefined ? directWrites.observe(keys, response) : response
   }

@@ -2,7 +2,16 @@
  * Job results. If a job was pushed with `keepResult`, its completing transaction also writes `results/ID` with a TTL:
  * JSON that has the handler's result, or why it could not be kept.
  */
-import { concatBytes, failure, messageOf, SkeinError, text, utf8, type Warn } from '../../platform/base/index.ts'
+import {
+  withStrictness,
+  concatBytes,
+  failure,
+  messageOf,
+  SkeinError,
+  text,
+  utf8,
+  type Warn,
+} from '../../platform/base/index.ts'
 import { checkedCodec, codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -22,7 +31,7 @@ export function resultRecordOf(warnSparingly: Warn, result: unknown): Uint8Array
   const record = (stored: StoredResult): Uint8Array => utf8(JSON.stringify(stored))
   if (result === undefined) return record({})
   try {
-    const json = checkedCodec('a result', codecs.json(), warnSparingly).encode(result)
+    const json = checkedCodec('a result', codecs.json(), withStrictness(false, warnSparingly)).encode(result)
     if (json.length > MAX_RESULT_BYTES)
       return record({ problem: `it has ${json.length} bytes, above ${MAX_RESULT_BYTES}` })
     return concatBytes([utf8('{"result":'), json, utf8('}')])

@@ -1,5 +1,5 @@
 /** Warns if an application's view lies in a queue's prefix, where workers would run its records and delete them. */
-import { text, type Warn } from '../../platform/base/index.ts'
+import { reportMistake, text, type Warn } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { QUEUE_VIEW } from './key-layout.ts'
 
@@ -14,16 +14,17 @@ const MAX_TRACKED = 1_000
 
 const textOf = (name: Bytes): string => (typeof name === 'string' ? name : text(toBytes('the name', name)))
 
-/** Either may be created first. It warns once for each queue. */
+/** Either may be created first. It warns once for each queue, and under `strict` refuses the second each time. */
 export function createOverlapCheck(warn: Warn): OverlapCheck {
   const names = new Map<string, 'view' | 'queue' | 'both'>()
   const use = (name: string, user: 'view' | 'queue'): void => {
     const before = names.get(name)
     if (before === undefined && names.size < MAX_TRACKED) names.set(name, user)
     if (before === undefined || before === user || before === 'both') return
-    names.set(name, 'both')
     const danger = `workers run and delete every key under ${name}/jobs/, and other keys there are the queue's too`
-    warn('prefix-overlap', `a view lies in the prefix of the queue ${name}: ${danger}; rename one of them`)
+    const message = `a view lies in the prefix of the queue ${name}: ${danger}; rename one of them`
+    reportMistake(warn, 'prefix-overlap', message)
+    names.set(name, 'both')
   }
   return {
     useView(options, outer) {

@@ -141,11 +141,11 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     transactions: transactHostOf(calls, closing.signal, inSpace, storeOfPartition(context, name)),
   }
   const txnAcross = (): Transaction =>
-    createTransaction(
-      async (request, given) =>
-        inSpace.directWrites.observe({ type: 'txn', txn: request }, commitAcrossPartitions(context, request, given)),
-      dependencies,
-    )
+    createTransaction(async (request, given) => {
+      const operation = { type: 'txn', txn: request } as const
+      inSpace.directWrites.check(operation)
+      return inSpace.directWrites.observe(operation, commitAcrossPartitions(context, request, given))
+    }, dependencies)
   const across = { ...dependencies.transactions, store: storeAcrossPartitions(context, txnAcross) }
 
   const root: ViewScope<unknown> = scopeOf({ codec: codecs.text })

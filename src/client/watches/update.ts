@@ -83,6 +83,7 @@ async function compareAndSwap<T>(
     return next.modRevision !== assumed.modRevision
   }
   const action = (): string => `update ${quoted(key)}`
+  const removesTtl = ({ hasLease }: KeyState): boolean => hasLease && !decidesTtl(options)
   return retryConflicts<Updated<T>>({ deadline, action, maxAttempts }, async () => {
     const current = next ?? (await read())
     next = undefined
@@ -90,6 +91,8 @@ async function compareAndSwap<T>(
     let decision: Decision<T>
     try {
       decision = decide(call, current)
+      if (call.warnOnce.isStrict === true && decision.put !== undefined && removesTtl(current))
+        call.warnOnce('updateRemovesTtl')
     } catch (error) {
       if (await wasStale(current)) return RETRY_NOW
       throw error
@@ -103,7 +106,7 @@ async function compareAndSwap<T>(
     const outcome = await view.txn().if(unchanged).do(put).commit(deadline.limit(options))
     if (outcome.succeeded) {
       const { revision } = outcome
-      if (current.hasLease && !decidesTtl(options)) call.warnOnce('updateRemovesTtl')
+      if (removesTtl(current)) call.warnOnce('updateRemovesTtl')
       locks.learn(name, { ...written, modRevision: revision, revision })
       locks.onCommitted(name, clock.monotonicMs() - startMs, COMMITS_PER_REST)
       return { value, revision }

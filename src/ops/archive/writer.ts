@@ -117,7 +117,7 @@ export class ArchiveWriter {
     const hasLease = (): boolean => this.#records?.hasLease ?? true
     this.#gate = settings.handOver ? new AckGate(world, hasLease, () => this.#records?.wake()) : undefined
     const throttled = throttleWarnings((_code, message) => warn('backup-incomplete', message))
-    this.#warnOfRequest = (message) => throttled('', message)
+    this.#warnOfRequest = (message) => throttled('backup-incomplete', message)
   }
 
   get isConnected(): boolean {

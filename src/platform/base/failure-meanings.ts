@@ -68,7 +68,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'backup-damaged': 'The backup is truncated or corrupt.',
   'object-damaged': 'Some of an object’s content is corrupt or missing on every replica.',
   'not-found': 'The file, object, bucket or job does not exist.',
-  'already-exists': 'The file or directory already exists.',
+  'already-exists': 'The file, directory or job already exists. A job that is active cannot be replaced.',
   'index-unavailable': 'An index was dropped, or has failed: a record does not fit it, or its build had no room.',
   'precondition-failed': 'An object does not meet `ifMatch` or `ifNoneMatch`, or was replaced during its download.',
   'permission-denied': 'The operating system denied access to a file, or the cluster denied access to keys.',

@@ -218,7 +218,10 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     'Upload the object again, or delete it and restore it from a backup. `skein bucket verify` lists the damaged objects.',
   ),
   'not-found': kind(false, 'Check the name or path.'),
-  'already-exists': kind(false, 'Choose another path.'),
+  'already-exists': kind(
+    false,
+    'Choose another path or id. For an active job, push with `afterActive`, or wait until it ends.',
+  ),
   'index-unavailable': kind(false, 'Correct what the message names, then call `index.build()` or `skein index build`.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
   'permission-denied': kind(

@@ -9,7 +9,7 @@
  * Source: FoundationDB's deterministic simulation (Zhou et al., SIGMOD 2021, section 4).
  */
 import type { AsyncContext } from './async-context.ts'
-import type { Done, InvariantViolation } from '../base/index.ts'
+import type { Done, InvariantViolation, Warn } from '../base/index.ts'
 import type { Clock } from './clock.ts'
 import type { Cpu } from './cpu.ts'
 import type { Diagnostics } from './diagnostics.ts'
@@ -128,7 +128,7 @@ export interface World {
    */
   readonly diskSpace?: (directory: string) => DiskSpace | undefined
   /** Reports a problem that no call can return, as a process warning on Node.js. Undefined in the simulator. */
-  readonly warn?: (code: string, message: string) => void
+  readonly warn?: Warn
   /**
    * Looks up the UTC offsets of a time zone such as `Europe/Berlin`; returns undefined for an unknown zone. Undefined
    * in the simulator, which has no time zone database.

@@ -35,7 +35,7 @@ export function withLogWarnings(world: World, onEvent: (event: ServerEvent) => v
       enabled: (level) => level === 'error' || world.diagnostics.enabled(level),
       log(level, event, fields) {
         world.diagnostics.log(level, event, fields)
-        if (isReported(level, event)) warn(event, describe(event, fields))
+        if (isReported(level, event)) warn('server-log', describe(event, fields))
       },
     },
   }

@@ -6,6 +6,8 @@ import {
   unknownOption,
   utf8,
   type OptionNames,
+  reportMistake,
+  withStrictness,
   type Warn,
 } from '../../platform/base/index.ts'
 import { boundToServer, checkTlsOptions, type ClientOptions } from '../../client/index.ts'
@@ -63,6 +65,7 @@ export const START_OPTION_NAMES: OptionNames<StartOptions> = {
   replaceLostDisk: true,
   awaitRestore: true,
   hotReload: true,
+  strict: true,
 }
 
 type NamesIn<Option extends keyof StartOptions> = OptionNames<NonNullable<StartOptions[Option]>>
@@ -102,23 +105,30 @@ export type ResolvedOptions = {
 }
 
 export function resolveStartOptions(given: StartOptions | SingleServerOptions, warn: Warn): ResolvedOptions {
-  checkStartOptions(given, warn)
+  checkStartOptions(given, withStrictness(given?.strict === true, warn))
   const {
     thread,
     client = {},
     replaceLostDisk = false,
     awaitRestore = false,
     hotReload = false,
+    strict = false,
     ...server
   } = withDefaults(given)
   // The string 'false' of an environment variable must not pass for either value.
-  for (const [name, value] of Object.entries<unknown>({ replaceLostDisk, awaitRestore, hotReload }))
+  for (const [name, value] of Object.entries<unknown>({ replaceLostDisk, awaitRestore, hotReload, strict }))
     if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
   if (typeof client !== 'object' || client === null)
     refuse('invalid-request', 'the option client must be an object, such as { auth }')
   if (server.clusterKey !== undefined) server.clusterKey = keyOf(server.clusterKey)
   if (server.acceptClusterKey !== undefined) server.acceptClusterKey = keyOf(server.acceptClusterKey)
-  return { server: { ...server, isEmbedded: true }, client, thread, replaceLostDisk, awaitRestore }
+  return {
+    server: { ...server, isEmbedded: true },
+    client: strict ? { strict, ...client } : client,
+    thread,
+    replaceLostDisk,
+    awaitRestore,
+  }
 }
 
 const STANDALONE_ADDRESS = '127.0.0.1:7701'
@@ -163,15 +173,15 @@ export function clientOptionsOf(
   })
 }
 
-/** Warns about unknown options, such as a misspelt `quotaBytes`. Existing programs may pass them, so it is no error. */
+/** Warns about unknown options, such as a misspelt `quotaBytes`. Existing programs may pass them, so only `strict` refuses them. */
 function checkStartOptions(options: Partial<StartOptions>, warn: Warn): void {
   const why = unknownOption('Skein.start', options, Object.keys(START_OPTION_NAMES))
-  if (why !== undefined) warn('unknown-option', why)
+  if (why !== undefined) reportMistake(warn, 'unknown-option', why)
   for (const tls of [options.tls, options.peerTls]) checkTlsOptions(tls, warn)
   for (const [option, names] of Object.entries(NESTED_NAMES)) {
     const given: readonly unknown[] = [options[option as keyof typeof NESTED_NAMES]].flat()
     const [problem] = given.flatMap((nested) => unknownOption(option, nested, Object.keys(names)) ?? [])
-    if (problem !== undefined) warn('unknown-option', problem)
+    if (problem !== undefined) reportMistake(warn, 'unknown-option', problem)
   }
 }
 

@@ -34,6 +34,8 @@ export type StartOptions = Omit<
    * Experimental.
    */
   readonly hotReload?: boolean
+  /** Refuses likely mistakes instead of warning: in these options, and in the calls of `client`. Default: false. */
+  readonly strict?: boolean
 }
 
 /**

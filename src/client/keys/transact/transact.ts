@@ -104,7 +104,7 @@ class TransactCall<R> {
     this.#checkTime()
     const run = new Run(space, new ReadSet(store, this.#deadline, this.#hint), this.#locks)
     // A function may write directly once, as to create a missing key, and succeed in its second run.
-    const direct = this.#obstacle === 'contention' ? new WriteSet() : undefined
+    const direct = this.#obstacle === 'contention' || this.#host.directWrites.areRefused ? new WriteSet() : undefined
     const verdict = await this.#attempt(run, direct)
     if (verdict.type === 'returned') return verdict.result
     if (verdict.type === 'threw') throw verdict.error
@@ -144,7 +144,7 @@ class TransactCall<R> {
     } finally {
       awaited.end(run, outcome?.type === 'returned')
     }
-    if (run.hasLostUpdate) warnOnce('lostUpdate')
+    if (run.hasLostUpdate && (outcome.type === 'returned' || warnOnce.isStrict !== true)) warnOnce('lostUpdate')
     return this.#conclude(run, outcome)
   }
 

@@ -1,5 +1,5 @@
 /** Cancels a waiting or delayed job, or the follow-up of an active one. */
-import { equalBytes, refuse } from '../../../platform/base/index.ts'
+import { reportMistake, equalBytes, refuse } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -101,5 +101,9 @@ function checkPushes({ warnSparingly }: CancelHost, change: Cancellation, siblin
   if (siblings.slice(place).some(({ request }) => isPushOf(change, request)))
     refuse('invalid-request', `a transaction cannot cancel the job ${change.id} and push it again`, USE_REPLACE)
   if (siblings.some(({ request, isInSameBranch }) => isInSameBranch && isPushOf(change, request)))
-    warnSparingly('operation-dropped', `a transaction pushes a job and cancels it, which leaves none. ${USE_REPLACE}`)
+    reportMistake(
+      warnSparingly,
+      'operation-dropped',
+      `a transaction pushes a job and cancels it, which leaves none. ${USE_REPLACE}`,
+    )
 }

@@ -1,4 +1,5 @@
 /** Checks a handler's calls: it refuses mistakes, and warns of code that will not do what it seems to say. */
+import type { WarningCode } from '../../../platform/base/index.ts'
 import { footprintOf, spanOf, WriteSet } from '../../keys/footprint.ts'
 import { isPushOf } from '../producer/read-first.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
@@ -168,7 +169,7 @@ export class CallChecks {
     this.#warn('step-delayed', 'a replay in', `${problem}: a step’s name must be the same in every replay`)
   }
 
-  #warn(code: string, subject: string, problem: string): void {
+  #warn(code: WarningCode, subject: string, problem: string): void {
     const { warnSparingly, records } = this.#attempt.session
     warnSparingly(code, `${subject} the queue ${records.name} ${problem}`)
   }

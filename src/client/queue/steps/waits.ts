@@ -1,5 +1,5 @@
 /** `job.sleep`, `job.sleepUntil` and `job.waitFor`. Each stores its deadline when it first waits, so a replay does not extend it. */
-import { durationMs, refuse } from '../../../platform/base/index.ts'
+import { reportMistake, durationMs, refuse } from '../../../platform/base/index.ts'
 import { parseIsoDate } from '../../../protocol/http/index.ts'
 import type { Proposal } from '../../keys/transact/store.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
@@ -47,7 +47,7 @@ export function planSleep(time: Parameters<JobSteps['sleep']>[1]): StepPlan {
   if (isDate) return planSleepUntil(time)
   return sleeping((execution) => {
     if (typeof time === 'number' && time >= TIMESTAMP_MS)
-      warn(execution, 'job.sleep', 'has a timestamp for its duration, and lasts decades: use job.sleepUntil')
+      reportTime(execution, 'job.sleep', 'has a timestamp for its duration, and lasts decades: use job.sleepUntil')
     return execution.record.startedMs + ms
   })
 }
@@ -61,7 +61,7 @@ export function planSleepUntil(time: Parameters<JobSteps['sleepUntil']>[1]): Ste
     )
   return sleeping((execution) => {
     if (typeof time === 'number' && time > 0 && time < TIMESTAMP_MS)
-      warn(
+      reportTime(
         execution,
         'job.sleepUntil',
         'has a time that is decades past: pass Unix milliseconds, not seconds or a duration',
@@ -79,6 +79,10 @@ function sleeping(deadlineOf: (execution: Execution) => number): StepPlan {
       return conclude(execution, completedRecord(execution, undefined), { atMs: deadlineMs, revision: 0 })
     },
   }
+}
+
+function reportTime({ attempt: { session } }: Execution, method: string, problem: string): void {
+  reportMistake(session.warnSparingly, 'step-delayed', `${method} in the queue ${session.records.name} ${problem}`)
 }
 
 function warn({ attempt: { session } }: Execution, method: string, problem: string): void {

@@ -1,4 +1,5 @@
 /** The `Runtime` of `Skein.start`. */
+import { reportMistake, withStrictness } from '../../../platform/base/index.ts'
 import { bindContext } from '../../../platform/world/index.ts'
 import {
   absolutePath,
@@ -48,7 +49,12 @@ export async function startOnNode(
   const options = currentSandbox()?.adapt(given) ?? given
   const isOnDisk = currentSandbox() === undefined && typeof options?.dataDirectory === 'string'
   const output = isOnDisk ? buildOutputOf(options.dataDirectory) : undefined
-  if (output !== undefined) warn('data-in-build-output', `${output.message}. ${output.hint}`)
+  if (output !== undefined)
+    reportMistake(
+      withStrictness(options.strict === true, warn),
+      'data-in-build-output',
+      `${output.message}. ${output.hint}`,
+    )
   // Without a directory, the ordinary start reports that.
   if (options?.hotReload !== true || typeof options.dataDirectory !== 'string')
     return startEmbedded(runtime, options, onEvent)

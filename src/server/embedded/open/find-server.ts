@@ -1,5 +1,12 @@
 /** Links a process to its directory's server, and starts that server if no other process does. */
-import { failure, refuse, SkeinError, type Result } from '../../../platform/base/index.ts'
+import {
+  reportMistake,
+  withStrictness,
+  failure,
+  refuse,
+  SkeinError,
+  type Result,
+} from '../../../platform/base/index.ts'
 import { parseAddress, type Address, type Place, type SharedDirectory } from '../../../platform/world/index.ts'
 import { startError, type Runtime } from '../runtime.ts'
 import { waitFor, type Obstacle } from '../waiting.ts'
@@ -38,7 +45,11 @@ export async function prepareDirectory(
     if (output !== undefined) {
       const names = await new Promise<Result<readonly string[]>>((done) => disk.list(dataDirectory, done))
       if (!names.ok || !names.value.includes('identity.json')) throw new SkeinError(output)
-      host.runtime.warn('data-in-build-output', `${output.message}. ${output.hint}`)
+      reportMistake(
+        withStrictness(options.strict, host.runtime.warn),
+        'data-in-build-output',
+        `${output.message}. ${output.hint}`,
+      )
     }
     const place = await host.placeOf(dataDirectory)
     checkPersistence(host, options, place)

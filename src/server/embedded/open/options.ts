@@ -40,7 +40,7 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
     refuse('invalid-request', `the option gracePeriodMs must be a number from 1 to ${MAX_GRACE_PERIOD_MS}`)
   // The working directory may change before a takeover.
   const dataDirectory = host.absolutePath(given.dataDirectory)
-  const resolved = resolveStartOptions({ ...rest, dataDirectory }, host.runtime.warn)
+  const resolved = resolveStartOptions({ ...rest, dataDirectory, strict }, host.runtime.warn)
   // Otherwise a new version would fail only at its takeover, when the old one is gone.
   const checked = resolveOptions(resolved.server)
   if (!checked.ok) throw startError(checked.error)

@@ -18,7 +18,7 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
      */
     readonly singleProcess?: boolean
     /**
-     * Turns likely mistakes into errors. A stream that the stop ends throws, hooks need names under Next.js, Nuxt and
+     * Turns likely mistakes into errors: those of `Skein.connect`, and more. A stream that the stop ends throws, hooks need names under Next.js, Nuxt and
      * Vite, and a production store needs a volume or `backup`. Recommended. Default: false.
      */
     readonly strict?: boolean
