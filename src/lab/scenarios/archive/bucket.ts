@@ -81,13 +81,14 @@ export class SimBucket {
       this.isDown || intercepted === 'refuse' ? 'refused' : fails ? FATES[this.#below(FATES.length)] : 'answered'
     const thereMs = this.#between(ONE_WAY_MS) + (typeof intercepted === 'number' ? intercepted : 0)
     return new Promise((resolve, reject) => {
-      let result: T
+      let effect: { readonly result: T } | undefined
+      const takeEffect = (): T => (effect ??= { result: act() }).result
       const effectMs = fate === 'late' ? thereMs + this.#between(LATE_MS) : thereMs
-      if (fate !== 'refused') simulation.at(simulation.nowMs + effectMs, () => void (result = act()))
-      // The caller's own timer, which a crash cancels and a pause delays.
+      if (fate !== 'refused') simulation.at(simulation.nowMs + effectMs, () => void takeEffect())
+      // The caller's own timer, which a crash cancels, a pause delays, and a leap of its clock fires early.
       clock.setTimer(thereMs + this.#between(ONE_WAY_MS), () =>
         fate === 'answered'
-          ? resolve(result)
+          ? resolve(takeEffect())
           : reject(new SkeinError(failure('unreachable', `the request was ${fate}`))),
       )
     })
