@@ -59,9 +59,12 @@ export class LogTap {
     }
   }
 
-  /** A replica that has applied fewer entries is left out of a cut, and is founded again after a restore. */
+  /**
+   * A replica that has applied fewer entries is left out of a cut, and is founded again after a restore. That of an
+   * available space has no founding entries, and a full sync gives it data at index 0.
+   */
   firstCompleteIndex(group: GroupId): number {
-    return Math.max(1, this.#founded.get(group) ?? 0)
+    return this.#founded.get(group) ?? 1
   }
 
   isRemoved(group: GroupId): boolean {
