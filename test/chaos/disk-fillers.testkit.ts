@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { SkeinError, type Client, type Lease } from '../../src/index.ts'
-import type { Dice, Reach } from '../../src/platform/base/cases.testkit.ts'
+import type { Dice } from '../../src/platform/base/cases.testkit.ts'
 import { until } from './tmpfs.testkit.ts'
 
 export type Filler = {
@@ -28,7 +28,7 @@ function keysOf(batch: number, valueBytes: number, isScattered: boolean): readon
 }
 
 /** Tries one delete, and follows the advice of each refusal. */
-async function deletePrefix(client: Client, prefix: string, reach: Reach): Promise<void> {
+async function deletePrefix(client: Client, prefix: string): Promise<void> {
   for (let limit: number | undefined; (await client.range({ prefix, limit: 1, keysOnly: true })).kvs.length > 0;) {
     const page = limit === undefined ? undefined : await client.range({ prefix, limit: limit + 1, keysOnly: true })
     const rangeEnd = limit === undefined ? undefined : page?.kvs[limit]?.key
@@ -39,12 +39,11 @@ async function deletePrefix(client: Client, prefix: string, reach: Reach): Promi
       if (!(error instanceof SkeinError) || error.details['maxKeys'] === undefined) throw error
       limit = Number(error.details['maxKeys'])
       assert.ok(limit > 0, error.message)
-      reach('a refused delete')
     }
   }
 }
 
-function records(dice: Dice, reach: Reach): Filler {
+function records(dice: Dice): Filler {
   const [valueBytes, isScattered, isIndexed] = [valueBytesOf(dice), dice.chance(0.5), dice.chance(0.3)]
   const space = dice.pick('default', 'orders')
   const spaceOf = (client: Client): Client => (space === 'default' ? client : client.space(space))
@@ -61,7 +60,7 @@ function records(dice: Dice, reach: Reach): Filler {
         .do(...keysOf(batch, valueBytes, isScattered).map(put))
         .commit()
     },
-    free: async (client) => deletePrefix(spaceOf(client), 'records/', reach),
+    free: async (client) => deletePrefix(spaceOf(client), 'records/'),
   }
 }
 
@@ -152,9 +151,9 @@ const overwrites = (): Filler => ({
 })
 
 /** One feature that certainly fills the disk, and perhaps others beside it. */
-export function chooseFillers(dice: Dice, reach: Reach): readonly Filler[] {
+export function chooseFillers(dice: Dice): readonly Filler[] {
   const growing = [records, backlog, cache] as const
   const first = growing[dice.seed % growing.length] ?? records
   const others = dice.subset([...growing, registers, overwrites], 0.3).filter((make) => make !== first)
-  return [first, ...others].map((make) => make(dice, reach))
+  return [first, ...others].map((make) => make(dice))
 }

@@ -51,7 +51,7 @@ async function freeWhileReading(client: Client, fillers: readonly Filler[], sign
 }
 
 async function fillAndRecover(directory: string, sizeMib: number, dice: Dice, reach: Reach): Promise<void> {
-  const fillers = chooseFillers(dice, reach)
+  const fillers = chooseFillers(dice)
   const listen = `127.0.0.1:${(await freePorts(1))[0]}`
   const warnings: unknown[] = []
   let server: EmbeddedServer | undefined
@@ -111,7 +111,7 @@ test(
   'a disk that random features have filled recovers once they delete their data',
   { skip: unmountable() },
   async () => {
-    const reaches = ['a refused delete', 'a start on a full disk', 'a restart while data is deleted']
+    const reaches = ['a start on a full disk', 'a restart while data is deleted']
     await checkCases({ word: 'disk-recovery', count: 3, reaches }, async (dice, reach) => {
       const directory = mkdtempSync(join(tmpdir(), 'skein-recovery-'))
       const sizeMib = dice.pick(64, 64, 96)
