@@ -245,6 +245,21 @@ clusterTest('a delete that cannot fit is refused in every form, with a batch tha
   assert.equal(await rows.deleteRange({ to: String(maxKeys).padStart(4, '0') }), maxKeys)
 })
 
+clusterTest('the single keys of one transaction count with their whole values', async (scene) => {
+  const [client] = scene.clients
+  const rows = client.with({ prefix: 'rows/' })
+  const keys = Array.from({ length: 16 }, (_, i) => `${i}`)
+  for (const key of keys) await rows.put(key, 'x'.repeat(500_000))
+  await leaveOnDisk(scene, 10)
+  await refusalOf(
+    client
+      .txn()
+      .do(...keys.map((key) => rows.op.delete(key)))
+      .commit(),
+  )
+  assert.equal(await rows.deleteRange({}), keys.length)
+})
+
 clusterTest('a purge and the clearing of sessions continue in batches', async (scene) => {
   const [client] = scene.clients
   const queue = client.queue('mails')

@@ -15,6 +15,7 @@ import type { StorageGuard } from './storage-guard.ts'
 
 /** A request that adds nothing still passes through the WAL. A larger one needs room there. */
 const MAX_FREE_REQUEST_BYTES = 65_536
+const FEW_KEYS = 8
 const FULL_CODES: ReadonlySet<FailureCode> = new Set(['quota-exceeded', 'disk-full', 'part-full', 'folder-full'])
 const FREES: Readonly<Record<WriteClass, WriteTraits['frees']>> = {
   ordinary: undefined,
@@ -92,7 +93,8 @@ function admitDeletes(host: AdmissionHost, write: Write, isExempt: boolean, done
   const { guard, users } = host
   const targets = deletionTargetsOf(write)
   // Each completion of a job deletes a few keys, which the room that ordinary writes leave covers.
-  const areFewKeys = targets.every((target) => 'key' in target && target.rangeEnd.length === 0)
+  const areFewKeys =
+    targets.length <= FEW_KEYS && targets.every((target) => 'key' in target && target.rangeEnd.length === 0)
   if (targets.length === 0 || (areFewKeys && !guard.isTight())) return host.propose(write, isExempt, done)
   if (isForbidden(users, write) || host.isMisplaced(write)) return host.propose(write, isExempt, done)
   return guard.deletions.admit(host, targets, (verdict) => {

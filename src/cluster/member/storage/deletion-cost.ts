@@ -48,12 +48,16 @@ export function measureDeletion(
   const store = host.store()
   const notes: { readonly keyCount: number; readonly costBytes: number }[] = []
   let [keyCount, lastingBytes, largestBytes] = [0, 0, 0]
-  const costSoFar = (): number => lastingBytes + deleteWorkingBytes(keyCount, largestBytes)
+  // Ranges and leases are deleted in time slices, but all single keys of a transaction are copied in one commit.
+  const hasSingleKeys = targets.some((target) => 'key' in target && target.rangeEnd.length === 0)
+  let copiedBytes = 0
+  const costSoFar = (): number => lastingBytes + Math.max(copiedBytes, deleteWorkingBytes(keyCount, largestBytes))
   const visit = (key: Uint8Array, value: Uint8Array, storedBytes: number): boolean => {
     const entryBytes = store?.sizeOfEntries(key, value) ?? 0
     keyCount++
     lastingBytes += deleteCostBytes({ keyBytes: key.length, storedBytes, entryBytes }, arePagesPinned)
     largestBytes = Math.max(largestBytes, storedBytes)
+    if (hasSingleKeys) copiedBytes += storedBytes
     if (keyCount >= (notes.at(-1)?.keyCount ?? 0) * NOTE_FACTOR) notes.push({ keyCount, costBytes: costSoFar() })
     return true
   }
