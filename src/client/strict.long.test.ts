@@ -123,7 +123,7 @@ clusterTest('strict refuses the direct writes of a transaction function, and no 
   const { client } = strictClientOf(scene)
   await client.spaces.create('other')
   const [view, queue] = [numbers(client), client.queue<number>('jobs')]
-  const writes = [
+  const writes: (() => Promise<unknown>)[] = [
     async () => view.put('direct', 1),
     async () => view.delete('kept'),
     async () => client.put('n/direct', '1'),

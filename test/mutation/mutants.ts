@@ -3,6 +3,7 @@ import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { ADVICE_MUTANTS } from './mutants/advice.ts'
 import { AGEING_MUTANTS } from './mutants/ageing.ts'
 import { FULL_STORE_MUTANTS } from './mutants/full-stores.ts'
+import { ARCHIVE_MUTANTS } from './mutants/archive.ts'
 import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
@@ -60,6 +61,7 @@ import { ZONE_PLACEMENT_MUTANTS } from './mutants/zone-placement.ts'
 import { BULLMQ_MUTANTS } from './mutants/bullmq.ts'
 import { SCHEDULE_MUTANTS } from './mutants/schedules.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
+import { STRICT_MUTANTS } from './mutants/strict.ts'
 import { BUCKET_CLIENT_MUTANTS } from './mutants/bucket-client.ts'
 import { CHURN_MUTANTS } from './mutants/churn.ts'
 import { SCALING_MUTANTS } from './mutants/scaling.ts'
@@ -131,6 +133,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MAINTENANCE_MUTANTS,
   ...AGEING_MUTANTS,
   ...FULL_STORE_MUTANTS,
+  ...ARCHIVE_MUTANTS,
   ...OVERSIZED_SNAPSHOT_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
@@ -142,4 +145,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RESTORE_MUTANTS,
   ...SAME_DATA_MUTANTS,
   ...SITE_MUTANTS,
+  ...STRICT_MUTANTS,
 ]

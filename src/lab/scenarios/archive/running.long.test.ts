@@ -101,3 +101,42 @@ test('a writer that was displaced during an outage warns, and fails archived()',
     assert.ok(warningsOf(machine).includes('backup-stopped'))
     assert.equal(await textOf(await replaceMachine(site, next), 'order'), 'paid')
   }))
+
+const SMALL_CHUNKS = { files: { inlineBytes: 1_024, chunkBytes: 4_096, blockBytes: 1_024 } }
+const CONTENT = 'a cat, '.repeat(6_000)
+
+test('the moments of an object that was deleted during an outage are a hole', async () =>
+  onSite({ tuning: SMALL_CHUNKS }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.buckets.create('photos')
+    await client.maintenance.archived()
+    site.bucket.isDown = true
+    await client.bucket('photos').put('cat', CONTENT)
+    await site.simulation.sleep(1_000)
+    const atMs = Math.floor(machine.process.world.clock.wallMs())
+    await site.simulation.sleep(1_000)
+    await client.bucket('photos').delete('cat')
+    await site.simulation.sleep(840_000)
+    site.bucket.isDown = false
+    await client.maintenance.archived()
+    const earlier = await site.restore(atMs)
+    await site.start(earlier.machine, { backup: undefined })
+    assert.deepEqual(
+      [earlier.isInHole, await site.connect(earlier.machine).bucket('photos').get('cat')],
+      [true, undefined],
+    )
+  }))
+
+test('pruning keeps the chunks of an object that is older than the retention', async () =>
+  onSite({ tuning: SMALL_CHUNKS, backup: { keepMs: 10_000 } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.buckets.create('photos')
+    await client.bucket('photos').put('cat', CONTENT)
+    for (const value of ['packed', 'sent', 'delivered', 'returned']) {
+      await client.put('order', value)
+      await site.simulation.sleep(15_000)
+    }
+    assert.ok(site.bucket.uploads.size > site.bucket.files.size)
+    const restored = await replaceMachine(site, machine)
+    assert.equal(await (await restored.bucket('photos').get('cat'))?.text(), CONTENT)
+  }))
