@@ -1,13 +1,59 @@
 /** The registry of warnings, from which the reference and `skein explain` are generated. Browser bundles leave it out. */
 
-export type WarningKind = {
+type WarningKind = {
   readonly meaning: string
   readonly hint: string
   /** What `strict` refuses instead, before it has any effect. That set is frozen with 0.11.0 (STRICT-1). */
   readonly strict?: string
 }
 
-const REGISTRY = {
+/** The warnings that report a mistake in the program. */
+export type MistakeCode =
+  | 'byte-order'
+  | 'data-in-build-output'
+  | 'data-not-on-volume'
+  | 'lost-update'
+  | 'operation-dropped'
+  | 'option-ignored'
+  | 'prefix-overlap'
+  | 'step-delayed'
+  | 'ttl-removed'
+  | 'unknown-option'
+  | 'value-incomplete'
+  | 'wrong-space'
+
+export type WarningCode =
+  | MistakeCode
+  | 'backup-behind'
+  | 'backup-incomplete'
+  | 'backup-missing'
+  | 'backup-stopped'
+  | 'callback-failed'
+  | 'disk-filling'
+  | 'error'
+  | 'history-not-pinned'
+  | 'history-shortened'
+  | 'limit-near'
+  | 'live-query-failed'
+  | 'no-thread'
+  | 'not-reloaded'
+  | 'one-partition'
+  | 'quorum-lost'
+  | 'quota-filling'
+  | 'replay-diverged'
+  | 'run-dropped'
+  | 'server-failed'
+  | 'server-hung'
+  | 'server-log'
+  | 'server-warning'
+  | 'SKEIN_DEVICES'
+  | 'snapshot-too-large'
+  | 'step-abandoned'
+  | 'transform-repeats'
+
+type Registry = { readonly [Code in WarningCode]: Code extends MistakeCode ? Required<WarningKind> : WarningKind }
+
+export const WARNINGS: Registry = {
   'backup-behind': {
     meaning:
       'The archive of continuous backup lacks writes that are over 30 seconds old, or the server stops without them.',
@@ -177,13 +223,4 @@ const REGISTRY = {
     hint: 'Build the step with a view of the transaction’s space.',
     strict: 'the transaction',
   },
-} as const satisfies Readonly<Record<string, WarningKind>>
-
-export type WarningCode = keyof typeof REGISTRY
-
-/** The warnings that report a mistake in the program. */
-export type MistakeCode = {
-  [Code in WarningCode]: (typeof REGISTRY)[Code] extends { readonly strict: string } ? Code : never
-}[WarningCode]
-
-export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = REGISTRY
+}
