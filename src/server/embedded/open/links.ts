@@ -38,8 +38,6 @@ export type Link = {
 export type CloseLimits = {
   /** How long the server may wait until every quorum can spare it. */
   readonly keepQuorumMs: number
-  /** The time that its stop may take after that. */
-  readonly stopMs: number
   readonly hurry: AbortSignal | undefined
 }
 

@@ -68,9 +68,16 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
     steps.warn(`the stop waits no longer for ${late.join(' and ')}: gracePeriodMs is ${gracePeriodMs}`)
   await within(runtime, Math.min(shareMs, leftMs(0)), steps.calls.quiet(runtime))
 
-  const closed = steps.close({ keepQuorumMs: leftMs(0), stopMs: serverMs, hurry: signal?.hurry })
+  const closed = steps.close({ keepQuorumMs: leftMs(0), hurry: signal?.hurry })
   // The caller of `stop` may delete the directory next. After a signal, the WAL has all that was acknowledged.
-  await (signal === undefined ? closed : within(runtime, leftMs(0) + serverMs, closed))
+  if (signal === undefined) return closed
+  const hasClosed = closed.then(() => true)
+  if ((await within(runtime, leftMs(0) + serverMs, hasClosed)) === true || !steps.hasBackup) return undefined
+  steps.warn(
+    `the stop waits no longer for the last upload, so the archive may lack the latest writes, which the data directory has: gracePeriodMs is ${gracePeriodMs}`,
+  )
+  // Node.js prints a warning in a later tick, and the process exits next.
+  return sleep(runtime, 0)
 }
 
 /** Counts the RPCs of a directory's clients. */
