@@ -6,10 +6,16 @@ import { childPids } from './cleanup.ts'
 const TICK_MS = 10
 
 /** The CPU time of a process and its reaped children so far. */
-export function spentMs(pid: number): number {
-  // The second field is the program's name in brackets. The times are fields 14 to 17.
+export const spentMs = (pid: number): number => sumOfTimes(pid, 14)
+
+/** The CPU time of this process's reaped children so far. */
+export const reapedMs = (): number => sumOfTimes(process.pid, 16)
+
+/** Fields 14 and 15 are the process's own times, and 16 and 17 its children's. */
+function sumOfTimes(pid: number, firstField: number): number {
+  // The second field is the program's name in brackets.
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
-  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS
+  return fields.slice(firstField - 3, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS
 }
 
 /** The voluntary context switches of a process's threads so far. */

@@ -1,5 +1,6 @@
 /** `npm run bench`: runs the benchmark that the arguments select. `HELP` lists them. */
 import { benchApplications } from './applications/index.ts'
+import { benchArchive } from './archive/index.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchCapacity } from './capacity/index.ts'
 import { benchCost } from './cost/index.ts'
@@ -54,6 +55,8 @@ steps
     Durable steps against DBOS on PostgreSQL. It installs DBOS from npm into a temporary directory.
 sleepers [RUNS]
     Worker memory, and the speed of other jobs, with 100,000 sleeping runs.
+archive [loss | throughput | replay | image]
+    Continuous backup against Litestream with SQLite: the window of loss, requests, bytes, CPU time and restores.
 backlog [JOBS]
     Job throughput and server memory with a million waiting jobs.
 capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas] [--older=DIRECTORY]
@@ -101,6 +104,7 @@ else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
+else if (what === 'archive') await benchArchive(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))
 else if (what === 'capacity') await benchCapacity(count === undefined ? [] : [count, ...more], options)
 else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
