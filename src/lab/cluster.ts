@@ -2,7 +2,7 @@
  * A cluster of real servers, started with the production `startServer` on a simulated World. A server that fails to
  * start or exits unexpectedly is reported as a problem.
  */
-import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
+import { HOME_GROUP, type ServerEvent, type ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import { LEVELS, type Failure, type GroupId, type MemberId } from '../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE, type SpaceRecord } from '../protocol/wire/index.ts'
@@ -11,8 +11,9 @@ import type { EngineKind } from '../storage/engine/index.ts'
 import { checkElections } from './checkers/index.ts'
 import { withAlarms } from './invariants/false-corruption-alarms.ts'
 import { createRaftInvariants, type RaftInvariants } from './invariants/raft-safety.ts'
+import { createAppliedStates, type AppliedStates } from './invariants/applied-states.ts'
 import { createServingReplicas } from './invariants/serving-replicas.ts'
-import { createSpaceInvariants } from './invariants/space-groups.ts'
+import { createSpaceInvariants, type SpaceInvariants } from './invariants/space-groups.ts'
 import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
 import { createMarginInvariant } from './invariants/failure-margin.ts'
 import { trackBlobReferences, type BlobReferences } from './invariants/blob-references.ts'
@@ -30,6 +31,7 @@ import {
   type SimServer,
 } from './sim-server.ts'
 import { createFaultTriggers, type FaultTriggers } from './fault-triggers.ts'
+import { SimBucket } from './scenarios/archive/bucket.ts'
 import type { Simulation } from './sim/simulation.ts'
 
 /** Name of the simulated process, not a cluster member, that sends random bytes to servers in the `nonsense` fault. */
@@ -97,6 +99,10 @@ export interface SimCluster {
   copyAt(name: string, space: string): MemberId | undefined
   /** Version vector of the server's replica of an available space, as of its latest incarnation. */
   readonly writesAt: (name: string, space: string) => ReadonlyMap<bigint, number> | undefined
+  /** @internal The target of the option `backup`. */
+  readonly bucket: SimBucket
+  /** @internal Ground truth about the state of each Raft group at an index. */
+  readonly states: AppliedStates
   /** Fault trigger points in any Raft group. */
   readonly moments: Pick<FaultTriggers, 'await'>
   /**
@@ -132,7 +138,7 @@ export function createSimCluster(
   const objects = observeObjects(report, (space) => isObjectMetadata(home.current().spaces, space))
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
-  const holders = createServingReplicas()
+  const [holders, states, bucket] = [createServingReplicas(), createAppliedStates(), new SimBucket(simulation)]
   const memory = createIdentityDurability(report, (name) => simulation.process(name))
   const feed = founders.length < count ? createMetadataFeedInvariants(report, simulation) : undefined
   /** Servers that lost their disks. Peers reject them, and for a while mistake a replacement for the old member. */
@@ -164,6 +170,7 @@ export function createSimCluster(
     options: { ...options, engine },
     servers,
     endpoints,
+    bucket,
     listNow: () =>
       founders.map(({ name }) => ({ name, address: servers.find((one) => one.name === name)?.address ?? '' })),
     report,
@@ -185,6 +192,7 @@ export function createSimCluster(
           homeMoments.observer(name),
           home.observer(),
           holder,
+          states.observer(HOME_GROUP),
           feed?.observer,
           simulation.onlooker?.observer(name),
         ]),
@@ -192,6 +200,7 @@ export function createSimCluster(
           allObservers([
             spaceInvariants.observer(name, space, self),
             margins.observer(space),
+            states.observer(space),
             ...objects.observers(space),
             moments.observer(name),
           ]),
@@ -227,12 +236,8 @@ export function createSimCluster(
     get elections() {
       return leaders.size
     },
-    configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
-    persistedRaftState: (id) => fingerprintOf([raftInvariants.persistedBy(id), ...spaceInvariants.persistedBy(id)]),
-    facts: raftInvariants,
+    ...raftFacts(raftInvariants, spaceInvariants),
     feed,
-    misplacedCopies: () => spaceInvariants.differences(),
-    isFoundingShard: () => spaceInvariants.isFoundingShard(),
     strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
     catalogue: () => home.current().spaces,
     ...homeFacts,
@@ -240,8 +245,23 @@ export function createSimCluster(
     ableServers: () => countTargets(home.current()),
     copyAt: (name, space) => holders.replicaAt(name, space),
     writesAt: (name, space) => holders.versionVectorAt(name, space),
+    bucket,
+    states,
     moments,
     homeMoments,
+  }
+}
+
+function raftFacts(
+  home: RaftInvariants,
+  spaces: SpaceInvariants,
+): Pick<SimCluster, 'configs' | 'persistedRaftState' | 'facts' | 'misplacedCopies' | 'isFoundingShard'> {
+  return {
+    configs: () => [...home.configs(), ...spaces.configs()],
+    persistedRaftState: (id) => fingerprintOf([home.persistedBy(id), ...spaces.persistedBy(id)]),
+    facts: home,
+    misplacedCopies: () => spaces.differences(),
+    isFoundingShard: () => spaces.isFoundingShard(),
   }
 }
 

@@ -5,6 +5,7 @@ import type { RunningServer, ServerEvent, ServerOptions } from '../cluster/membe
 import type { World } from '../platform/world/index.ts'
 import { createSimMessages, type SimMessages } from './message-faults.ts'
 import { isOwed } from './problems.ts'
+import type { SimBucket } from './scenarios/archive/bucket.ts'
 import type { CrashOptions, SimProcess, Simulation } from './sim/simulation.ts'
 
 export const PORT = 2379
@@ -120,6 +121,7 @@ export type SharedCluster = {
   readonly options: SimClusterOptions
   readonly servers: readonly SimServer[]
   readonly endpoints: readonly string[]
+  readonly bucket: SimBucket
   /** The founding servers with their current addresses. */
   readonly listNow: () => NonNullable<ServerOptions['cluster']>
   /** Reports an invariant violation, which fails the run. */
@@ -162,7 +164,8 @@ type ServerState = {
 export function createSimServer(shared: SharedCluster, name: string, beginning: Partial<ServerOptions>): SimServer {
   const { simulation } = shared
   const process = simulation.process(name, {
-    callbacksOnly: true,
+    // Continuous backup awaits its target.
+    callbacksOnly: shared.options.backup === undefined,
     onFail: (finding) => {
       if (isOwed(finding)) startLater(server, server.life)
     },
@@ -214,7 +217,7 @@ function begin(server: ServerState): void {
   const world = costFactor === undefined ? process.world : { ...process.world, cpu: process.cpu.model(costFactor) }
   startServer(
     shared.listen(name, world),
-    settings,
+    { ...settings, openArchiveTarget: async () => shared.bucket.open(world, name, false) },
     (event) => {
       if (event.type === 'removed') {
         // A server that has lost its disk can find that out from the log, if a peer has accepted it at first contact.

@@ -52,9 +52,9 @@ export function createStateEquality(report: ReportViolation, space: SpaceId): St
   }
 }
 
-type StateDigests = { readonly keys: string; readonly leases: number; readonly records: number }
+export type StateDigests = { readonly keys: string; readonly leases: number; readonly records: number }
 
-function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId): StateDigests {
+export function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId): StateDigests {
   // After a split, each replica deletes the handed-over keys at its own pace, so hash only the shard's own range.
   const end = loadBounds(engine, space)?.end ?? EMPTY
   const cursor = store.hash(0, crc32, () => ({ after: -1, end }))

@@ -9,6 +9,7 @@
  */
 export { adopt } from './adopt.ts'
 export { describeProgress } from './empty-directory.ts'
+export { listChunks } from './local-chunks.ts'
 export { initTarget, readMark, requireFencing, withoutImage } from './mark.ts'
 export type { RestoreProgress } from './replay.ts'
 export { revisionAfter } from './skip.ts'
@@ -18,4 +19,5 @@ export { noteMissingBackup, openServerBackup, type ServerBackup } from './server
 export { ARCHIVE_DEFAULTS, settingsOf, type ArchiveSettings } from './settings.ts'
 export { rangesOf, soleMember, survey, type MemberSurvey, type Ranges, type Survey } from './survey.ts'
 export { TargetFiles, type ArchiveTarget } from './target-files.ts'
+export { resultOf } from './waits.ts'
 export { CLOSE_LIMITS, WARN_AFTER_MS, type WriterStatus } from './writer.ts'

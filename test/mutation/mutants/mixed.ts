@@ -235,4 +235,19 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     check: 'unfinished',
     seeds,
   },
+  {
+    name: 'mixed-archive-omits-synced-replica',
+    bug: 'the archive leaves out an available space whose replica got all its data by a full sync',
+    edits: [
+      {
+        file: 'src/ops/archive/log-tap.ts',
+        text: 'this.#founded.get(group) ?? 1',
+        replacement: 'Math.max(1, this.#founded.get(group) ?? 1)',
+      },
+    ],
+    scenario,
+    mix: { workloads: ['election', 'notary', 'archive'], operators: ['undo', 'auth', 'restore'] },
+    check: 'archived-is-kept',
+    seeds,
+  },
 ]

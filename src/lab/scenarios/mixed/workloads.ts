@@ -22,6 +22,7 @@ import { SET } from '../set.ts'
 import { SHARDED_KEYS, SHARDED_SPACE } from '../sharding.ts'
 import { startWatches } from '../watch.ts'
 import { levelOfMix } from './shape.ts'
+import { ARCHIVE } from './workload-archive.ts'
 import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
 import { ERRANDS, IMPERFECT_CLIENTS } from './workload-imperfect.ts'
@@ -125,4 +126,5 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   AUDIT_LOG,
   RUNS,
   INDEXES,
+  ARCHIVE,
 ]
