@@ -8,17 +8,22 @@ import { basename, join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { test, type TestContext } from 'node:test'
 import type { Page } from 'playwright-core'
+import { variablesOf, startSource } from '../../src/cli/backup/targets.testkit.ts'
 import { freePortRange } from '../../src/cli/cli.testkit.ts'
+import { Skein } from '../../src/index.ts'
 import { repository } from '../architecture/sources.ts'
 import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
 import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
+import { assertPrefix, Customers } from './helpdesk-customers.testkit.ts'
 import { isListening, writeFiles, type Application, type Files } from './recipes.testkit.ts'
 
 const SOURCE = join(repository(), 'examples/helpdesk')
 const INSTALLED = new Set(['node_modules', 'package.json', 'package-lock.json'])
 const NEXT = 'node_modules/next/dist/bin/next'
+const STANDALONE = '.next/standalone'
 const ATTACHMENT = { name: 'screen shot.bin', mimeType: 'text/html', buffer: randomBytes(2_000_000) }
 let installed: string | undefined
+let lastImage: string | undefined
 
 async function setUp(t: TestContext) {
   const project = (installed ??= install(
@@ -35,15 +40,23 @@ async function setUp(t: TestContext) {
   t.after(async () => browser.close())
   const run = (args: string[], variables: Files = {}, cwd = project) =>
     runNode(t, cwd, args, { ...store, ...variables })
+  const complete = async (...args: string[]): Promise<void> => {
+    const command = run(args)
+    assert.equal(await command.exited, 0, command.output)
+    assert.doesNotMatch(command.output, /warning/i)
+  }
   return {
     project,
     port,
     storePort,
     run,
-    complete: async (...args: string[]) => {
-      const command = run(args)
-      assert.equal(await command.exited, 0, command.output)
-      assert.doesNotMatch(command.output, /warning/i)
+    complete,
+    build: async (): Promise<string> => {
+      const standalone = join(project, STANDALONE)
+      await complete(NEXT, 'build')
+      cpSync(join(project, '.next/static'), join(standalone, '.next/static'), { recursive: true })
+      assert.ok(!existsSync(join(standalone, 'data')), 'the build contains the store')
+      return (lastImage = copyAway(standalone))
     },
     visit: async (path = '/') => {
       const { page } = await openTab(browser, { baseURL: `http://127.0.0.1:${port}` })
@@ -113,14 +126,8 @@ test('the help desk in development: a dynamic route, a seed script and an edit',
 })
 
 test('the help desk in production: copied builds, an overlapping deploy, a backup and a restore', async (t) => {
-  const { project, port, storePort, run, complete, visit, edit } = await setUp(t)
-  const standalone = join(project, '.next/standalone')
-  const build = async (): Promise<string> => {
-    await complete(NEXT, 'build')
-    cpSync(join(project, '.next/static'), join(standalone, '.next/static'), { recursive: true })
-    assert.ok(!existsSync(join(standalone, 'data')), 'the build contains the store')
-    return copyAway(standalone)
-  }
+  const { project, port, storePort, run, complete, build, visit, edit } = await setUp(t)
+  const standalone = join(project, STANDALONE)
   let target = 0
   const balancer = createServer((socket) => pipeline(socket, connect(target, '127.0.0.1'), socket, () => undefined))
   await once(balancer.listen(port, '127.0.0.1'), 'listening')
@@ -164,7 +171,8 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
     REVIEW_SECONDS: '2',
   })
   await restored.until('its store listens', async () => isListening(storePort))
-  await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster')
+  await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster', '--pause-queues')
+  await complete('node_modules/.bin/skein', 'queue', 'resume', '--restored')
   await untilReady(restored, target)
   const again = await visit('/tickets/1')
   await assertTicket(again, 'Thank you for reporting “Printer jams on page two”')
@@ -179,4 +187,56 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   const pictures = process.env['SKEIN_PICTURES']
   await list.setViewportSize({ width: 1_080, height: 510 })
   if (pictures) await list.screenshot({ path: join(pictures, 'helpdesk.png') })
+})
+
+/** Requests fail after a handover, and a slow restore warns that `start` still waits. */
+async function assertEnds(app: Application): Promise<void> {
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 143)
+  assert.doesNotMatch(app.output, /unhandled|waits no longer|\[backup-/i)
+}
+
+test('the help desk without a volume: overlapping deploys lose nothing, and a kill leaves a prefix', async (t) => {
+  const { project, run, build } = await setUp(t)
+  const image = lastImage ?? (await build())
+  const provider = await startSource(t)
+  const backup = { BACKUP_TO: 's3://photos/helpdesk', BACKUP_KEY: randomBytes(32).toString('hex') }
+  const variables = { ...variablesOf(provider.address, provider.key), ...backup, DRAFT_SECONDS: '0' }
+  const init = run(['node_modules/.bin/skein', 'backup', 'init', backup.BACKUP_TO], variables, project)
+  assert.equal(await init.exited, 0, init.output)
+  const deploy = async () => {
+    const [port, directory] = [await freePortRange(2), emptyDirectory()]
+    const address = `127.0.0.1:${port + 1}`
+    const own = { PORT: String(port), STORE_ADDRESS: address, DATA_DIRECTORY: directory }
+    const app = run(['server.js'], { ...variables, ...own }, image)
+    const client = Skein.connect({ endpoints: [address], timeoutMs: 60_000 })
+    t.after(() => client.close())
+    await untilReady(app, port)
+    return { app, port, directory, client }
+  }
+
+  let live = await deploy()
+  const customers = await Customers.start(t, live.client, live.port)
+  for (let deploys = 0; deploys < 2; deploys++) {
+    await customers.submitMore(live.app)
+    const old = live
+    live = await deploy()
+    customers.port = live.port
+    assert.equal((await fetch(`http://127.0.0.1:${old.port}/ready`)).status, 503)
+    await assertEnds(old.app)
+    assert.match(old.app.output, /\[handed-over\] SkeinWarning/)
+    remove(old.directory)
+  }
+  await customers.submitMore(live.app)
+  const archived = [...customers.acknowledged]
+  await live.client.maintenance.archived()
+  await customers.submitMore(live.app)
+  await live.app.kill()
+  remove(live.directory)
+  await customers.stop()
+
+  live = await deploy()
+  const lost = await assertPrefix(live, customers.acknowledged, archived)
+  t.diagnostic(`the kill lost ${lost} of ${customers.acknowledged.length} tickets`)
+  await assertEnds(live.app)
 })

@@ -20,11 +20,14 @@ export type Verdict = 'approved' | 'rejected'
 /** Each draft costs one. */
 export const FREE_CREDITS = 100
 
+const { BACKUP_TO, BACKUP_KEY } = process.env
+
 export const skein = Skein.open({
   dataDirectory: process.env.DATA_DIRECTORY ?? 'data',
   listen: process.env.STORE_ADDRESS ?? '127.0.0.1:7711',
   clusterToken: process.env.CLUSTER_TOKEN,
   awaitRestore: process.env.AWAIT_RESTORE === 'true',
+  backup: BACKUP_TO ? { to: BACKUP_TO, key: BACKUP_KEY, handOver: true } : undefined,
 })
 export const tickets = skein.client.with<Ticket>({ prefix: 'tickets/' })
 export const verdicts = skein.client.with<Verdict>({ prefix: 'verdicts/' })

@@ -1,0 +1,100 @@
+/** Customers who submit tickets to the help desk through its form, and the check of what a restore has kept. */
+import assert from 'node:assert/strict'
+import type { TestContext } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../src/index.ts'
+import type { Application } from './recipes.testkit.ts'
+
+const CREDITS = 1_000_000
+const CUSTOMERS = 3
+const PAUSE_MS = 100
+const BATCH = 12
+
+/** `began` and `acknowledged` are positions in the order of all submissions' starts and ends. */
+type Submitted = { readonly subject: string; readonly began: number; readonly acknowledged: number }
+type Ticket = { readonly subject: string; readonly status: string }
+
+const accountOf = (client: Client) => client.with<number>({ prefix: 'account/' })
+
+export class Customers {
+  /** Where the load balancer sends them. */
+  port: number
+  readonly acknowledged: Submitted[] = []
+  readonly #action: string
+  readonly #running: Promise<unknown>
+  #events = 0
+  #isStopped = false
+
+  private constructor(port: number, action: string) {
+    this.port = port
+    this.#action = action
+    this.#running = Promise.all(Array.from({ length: CUSTOMERS }, async () => this.#run()))
+  }
+
+  static async start(t: TestContext, client: Client, port: number): Promise<Customers> {
+    await accountOf(client).put('credits', CREDITS)
+    // Without JavaScript, a form names its server action in a hidden field.
+    const page = await (await fetch(`http://127.0.0.1:${port}/`)).text()
+    const customers = new Customers(port, /\$ACTION_ID_\w+/.exec(page)?.[0] ?? assert.fail(page))
+    t.after(async () => customers.stop())
+    return customers
+  }
+
+  async submitMore(app: Application): Promise<void> {
+    const count = this.acknowledged.length + BATCH
+    await app.until('it accepts more tickets', () => this.acknowledged.length >= count)
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#running
+  }
+
+  async #run(): Promise<void> {
+    for (; !this.#isStopped; await sleep(PAUSE_MS)) {
+      const began = this.#events++
+      const subject = `Ticket ${began}`
+      const body = new FormData()
+      for (const [name, value] of Object.entries({ [this.#action]: '', subject, message: '' })) body.set(name, value)
+      body.set('attachment', new File([attachmentOf(subject)], 'log.txt'))
+      const origin = `http://127.0.0.1:${this.port}`
+      const request = { method: 'POST', body, headers: { origin }, redirect: 'manual' } as const
+      // Requests fail between a handover and the switch of the load balancer.
+      const response = await fetch(origin, request).catch(() => undefined)
+      await response?.body?.cancel().catch(() => undefined)
+      if (response?.status === 303) this.acknowledged.push({ subject, began, acknowledged: this.#events++ })
+    }
+  }
+}
+
+/** Too large to be stored inline. */
+const attachmentOf = (subject: string): string => `${subject}\n`.repeat(10_000)
+
+/** Checks that the store has a prefix of the tickets that includes `safe`. Returns how many it lacks. */
+export async function assertPrefix(
+  { app, port, client }: { readonly app: Application; readonly port: number; readonly client: Client },
+  acknowledged: readonly Submitted[],
+  safe: readonly Submitted[],
+): Promise<number> {
+  const tickets = new Map<string, Ticket>()
+  await app.until('every ticket has a draft', async () => {
+    for await (const { key, value } of client.with<Ticket>({ prefix: 'tickets/' }).scan()) tickets.set(key, value)
+    return [...tickets.values()].every(({ status }) => status === 'review')
+  })
+  assert.equal((await accountOf(client).get('credits'))?.value, CREDITS - tickets.size, 'each job debits once')
+  for (const [id, { subject }] of tickets) {
+    const attachment = await fetch(`http://127.0.0.1:${port}/tickets/${id}/attachment`)
+    assert.ok((await attachment.text()) === attachmentOf(subject), `ticket ${id} lacks its attachment`)
+  }
+  const subjects = new Set([...tickets.values()].map(({ subject }) => subject))
+  assert.equal(subjects.size, tickets.size, 'a ticket is stored twice')
+  const lost = acknowledged.filter(({ subject }) => !subjects.has(subject))
+  assert.deepEqual(
+    lost.filter((ticket) => safe.includes(ticket)),
+    [],
+  )
+  const firstLoss = Math.min(...lost.map((ticket) => ticket.acknowledged))
+  const afterLoss = acknowledged.filter(({ subject, began }) => subjects.has(subject) && began > firstLoss)
+  assert.deepEqual(afterLoss, [], 'the restored tickets are no prefix')
+  return lost.length
+}
