@@ -5,6 +5,7 @@ import {
   fitOnDisk,
   hasRoomToStage,
   historyBudgetBytes,
+  historyBudgetWhileRejecting,
   wantsDefragmentation,
   type DiskUsage,
 } from './disk-budget.ts'
@@ -34,6 +35,15 @@ test('a database is defragmented only if its free pages crowd out the WAL, and i
   assert.equal(wants(20, 70, 1), false, 'the WAL has room')
   assert.equal(wants(2, 8, 1), false, 'little would be freed')
   assert.equal(wants(2, 50, 40), false, 'the copy does not fit')
+})
+
+test('history in half-empty pages does not keep a database from being defragmented', () => {
+  const budget = (free: number, reusable: number, inUse: number): number =>
+    historyBudgetWhileRejecting(disk({ free, reusable, inUse })) / MIB
+  assert.equal(budget(2.5, 73, 20), 5, '9 MiB of tombstones may be all that these pages hold')
+  assert.equal(budget(2.5, 90, 3), 0.75)
+  assert.equal(budget(2.5, 90, 1), 2, 'the copy fits')
+  assert.equal(budget(2.5, 8, 20), 10, 'a defragmentation would free little')
 })
 
 test('a write must fit beside the writes in flight, and leave room for deletes', () => {

@@ -55,6 +55,8 @@ const MAX_WARNING_BYTES = 1_024 * MIB
 const PRESSURE_FACTOR = 5 / 3
 /** The room for the copy that a defragmentation or a snapshot writes, as a multiple of its data. */
 const COPY_FACTOR = 5 / 4
+/** LMDB merges a page with its neighbour only once it is emptier than this. */
+const MIN_PAGE_FILL = 1 / 4
 
 export type DiskUsage = Pick<DiskSpace, 'freeBytes' | 'sizeBytes'> & {
   /** The database's pages in use. Like the next, 0 on a disk with ample room. */
@@ -186,15 +188,27 @@ export function hasRoomToStage(usage: DiskUsage | undefined, pendingBytes: numbe
   return leftBytes + reservedBytes >= keptBytes + WAL_ROOM_BYTES
 }
 
-/**
- * Whether the database's free pages leave the WAL too little room, and a compact copy fits beside the old file. A large
- * delete on a full disk grows the file, and only a defragmentation shrinks it.
- */
-export function wantsDefragmentation(usage: DiskUsage): boolean {
+/** Whether the database's free pages leave the WAL too little room. A large delete on a full disk grows the file. */
+function isBloated(usage: DiskUsage): boolean {
   const keptBytes = reserveBytes(usage)
   const isWalShort = freeAfterCheckpoint(usage) + usage.reservedBytes < 4 * keptBytes
   const isWorthwhile = usage.reusableBytes >= 4 * keptBytes
-  return isWalShort && isWorthwhile && (usage.inUseBytes + usage.dirtyBytes) * COPY_FACTOR <= usage.freeBytes
+  return isWalShort && isWorthwhile
+}
+
+const hasRoomToDefragment = ({ inUseBytes, dirtyBytes, freeBytes }: DiskUsage): boolean =>
+  (inUseBytes + dirtyBytes) * COPY_FACTOR <= freeBytes
+
+/** Only a defragmentation shrinks the file, and its compact copy must fit beside the old one. */
+export const wantsDefragmentation = (usage: DiskUsage): boolean => isBloated(usage) && hasRoomToDefragment(usage)
+
+/**
+ * The budget of history while writes are rejected. Even beside many free pages, history may be all that keeps a
+ * defragmentation's copy from fitting. It is measured in records, which may fill only a fraction of their pages.
+ */
+export function historyBudgetWhileRejecting(usage: DiskUsage): number {
+  if (isBloated(usage) && !hasRoomToDefragment(usage)) return usage.inUseBytes * MIN_PAGE_FILL
+  return Math.max(reserveBytes(usage), usage.inUseBytes) / 2
 }
 
 /**

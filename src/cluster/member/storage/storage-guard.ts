@@ -13,6 +13,7 @@ import {
   availableBytes,
   fitOnDisk,
   historyBudgetBytes,
+  historyBudgetWhileRejecting,
   reserveBytes,
   wantsReserveFile,
   warningBytes,
@@ -223,7 +224,6 @@ export class StorageGuard {
     return this.#storage.engine.stats().hasTransientData === true ? Number.POSITIVE_INFINITY : budgetBytes
   }
 
-  /** Even beside many free pages, history may be all that keeps a defragmentation's copy from fitting. */
   #budgetWhileRejecting(usage: DiskUsage): number {
     const rejected = this.#rejected
     // Under a snapshot, a compaction frees nothing.
@@ -231,7 +231,7 @@ export class StorageGuard {
     if (this.#world.clock.monotonicMs() >= rejected.atMs + REJECTING_MS) return Number.POSITIVE_INFINITY
     // The history of a later mistake has rejected no write, and an undo needs it.
     if (this.#supersededBytes() > rejected.supersededBytes + reserveBytes(usage) / 2) return Number.POSITIVE_INFINITY
-    return Math.max(reserveBytes(usage), usage.inUseBytes) / 2
+    return historyBudgetWhileRejecting(usage)
   }
 
   #poll(ended: StepDone): void {
