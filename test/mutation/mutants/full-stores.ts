@@ -37,6 +37,18 @@ export const FULL_STORE_MUTANTS: readonly Mutant[] = [
     test: { file: ADMISSION, name: 'a delete that cannot fit is refused in every form, with a batch that fits' },
   },
   {
+    name: 'transaction-grows-the-file-freely',
+    bug: 'the large values that a transaction deletes may grow the database into the room of the WAL',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/deletion-cost.ts',
+        text: 'growthBytes += storedBytes',
+        replacement: 'growthBytes += 0',
+      },
+    ],
+    test: { file: ADMISSION, name: 'the values that one transaction copies leave the reserve and the room of the WAL' },
+  },
+  {
     name: 'refusal-reveals-keys',
     bug: 'a user without permission learns the number and sizes of keys from a refusal',
     edits: [

@@ -245,6 +245,23 @@ clusterTest('a delete that cannot fit is refused in every form, with a batch tha
   assert.equal(await rows.deleteRange({ to: String(maxKeys).padStart(4, '0') }), maxKeys)
 })
 
+clusterTest('the values that one transaction copies leave the reserve and the room of the WAL', async (scene) => {
+  const [client] = scene.clients
+  const rows = client.with({ prefix: 'rows/' })
+  const keys = Array.from({ length: 64 }, (_, i) => String(i).padStart(2, '0'))
+  const deleteFirst = async (count: number): Promise<unknown> =>
+    client
+      .txn()
+      .do(...keys.slice(0, count).map((key) => rows.op.delete(key)))
+      .commit()
+  for (const key of keys) await rows.put(key, 'x'.repeat(100_000))
+  await leaveOnDisk(scene, 15)
+  const maxKeys = await refusalOf(deleteFirst(keys.length))
+  assert.ok(maxKeys > 16 && maxKeys < 32, `${maxKeys} keys in 3 MiB`)
+  await deleteFirst(maxKeys)
+  assert.equal(await countRows(client), keys.length - maxKeys)
+})
+
 clusterTest('the single keys of one transaction count with their whole values', async (scene) => {
   const [client] = scene.clients
   const rows = client.with({ prefix: 'rows/' })

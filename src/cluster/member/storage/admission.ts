@@ -97,13 +97,18 @@ function admitDeletes(host: AdmissionHost, write: Write, isExempt: boolean, done
     targets.length <= FEW_KEYS && targets.every((target) => 'key' in target && target.rangeEnd.length === 0)
   if (targets.length === 0 || (areFewKeys && !guard.isTight())) return host.propose(write, isExempt, done)
   if (isForbidden(users, write) || host.isMisplaced(write)) return host.propose(write, isExempt, done)
-  return guard.deletions.admit(host, targets, (verdict) => {
-    if ('refusal' in verdict) return done(err(verdict.refusal))
-    return host.propose(write, isExempt, (result) => {
-      verdict.release()
-      done(result)
-    })
-  })
+  return guard.deletions.admit(
+    host,
+    targets,
+    (verdict) => {
+      if ('refusal' in verdict) return done(err(verdict.refusal))
+      return host.propose(write, isExempt, (result) => {
+        verdict.release()
+        done(result)
+      })
+    },
+    write.caller.metadata.has(CLAIMED_METADATA),
+  )
 }
 
 /** An expiry cannot be refused, so one that does not fit deletes its keys in steps. An older cluster can only try. */

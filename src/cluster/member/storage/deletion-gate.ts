@@ -6,7 +6,7 @@ import { failure, fullFailure, PHRASE, type Failure } from '../../../platform/ba
 import type { World } from '../../../platform/world/index.ts'
 import { oldestPin, type Replica } from '../../../replication/replica/index.ts'
 import { measureDeletion, type DeletionCost, type DeletionTarget, type ScanHost } from './deletion-cost.ts'
-import { deleteRoomBytes } from './disk-budget.ts'
+import { deleteRoomBytes, growthRoomBytes } from './disk-budget.ts'
 import { createWaitingWrites, type WaitingHost, type WaitingWrites } from './quota-wait-queue.ts'
 import type { Storage } from './storage.ts'
 import { mebibytes } from './warnings.ts'
@@ -71,21 +71,36 @@ export class DeletionGate {
     return this.#roomBytes() >= MAX_COST_FACTOR * this.#host.storage.engine.sizeBytes() + MAX_WORKING_BYTES
   }
 
-  /** May wait for a compaction or a checkpoint. */
-  admit(space: DeletingSpace, targets: readonly DeletionTarget[], done: (verdict: DeletionVerdict) => void): void {
+  /** May wait for a compaction or a checkpoint. `isClaimed`: the delete finishes jobs, and a worker cannot split it. */
+  admit(
+    space: DeletingSpace,
+    targets: readonly DeletionTarget[],
+    done: (verdict: DeletionVerdict) => void,
+    isClaimed: boolean = false,
+  ): void {
     const arePagesPinned = this.#host.storage.diskUsage()?.arePagesPinned === true
     measureDeletion(space, targets, arePagesPinned, (cost) => {
       if (cost === undefined) return done({ refusal: INTERRUPTED })
-      if (cost.keyCount === 0 || cost.costBytes <= this.#roomBytes()) return done(this.#admitted(cost))
+      const decide = (): DeletionVerdict =>
+        isClaimed || cost.growthBytes <= this.#growthRoomBytes(cost)
+          ? this.#admitted(cost)
+          : {
+              refusal: tooLarge(
+                { ...cost, costBytes: cost.growthBytes },
+                this.#growthRoomBytes(cost),
+                this.#keysThatMayGrow(cost),
+              ),
+            }
+      if (cost.keyCount === 0 || cost.costBytes <= this.#roomBytes()) return done(decide())
       const isSmall = cost.keyCount === 1 || cost.costBytes <= SMALL_BYTES
       return this.#waiting[isSmall ? 'small' : 'large'].add(cost.costBytes, (problem) => {
         if (problem?.code === 'stopping') return done({ refusal: problem })
         const roomBytes = this.#roomBytes()
         const mayOverdraw = space.keptHistoryBytes() < MAX_KEPT_BYTES
-        if (cost.costBytes <= roomBytes || (isSmall && mayOverdraw)) return done(this.#admitted(cost))
+        if (cost.costBytes <= roomBytes || (isSmall && mayOverdraw)) return done(decide())
         const advisedKeys = cost.keysWithin(roomBytes * ADVISED_FRACTION)
         const maxKeys = mayOverdraw ? Math.max(advisedKeys, cost.keysWithin(SMALL_BYTES), 1) : advisedKeys
-        return done({ refusal: tooLarge(cost, roomBytes, maxKeys) })
+        return done({ refusal: tooLarge(cost, roomBytes, Math.min(maxKeys, this.#keysThatMayGrow(cost))) })
       })
     })
   }
@@ -97,6 +112,18 @@ export class DeletionGate {
 
   #roomBytes(): number {
     return deleteRoomBytes(this.#host.storage.diskUsage()) - 2 * this.#host.inFlightBytes() - this.#inFlightBytes
+  }
+
+  /** The file never gives back what it takes of the WAL's room, and a commit that meets a full disk stops all reads. */
+  #growthRoomBytes({ largestBytes }: DeletionCost): number {
+    const usage = this.#host.storage.diskUsage()
+    const leftBytes = growthRoomBytes(usage) - (usage?.dirtyBytes ?? 0) - this.#inFlightBytes
+    // No batch is smaller than one value.
+    return Math.max(leftBytes, largestBytes + SMALL_BYTES)
+  }
+
+  #keysThatMayGrow(cost: DeletionCost): number {
+    return Math.max(1, cost.keysGrowingWithin(this.#growthRoomBytes(cost) * ADVISED_FRACTION))
   }
 
   #admitted({ costBytes }: DeletionCost): DeletionVerdict {

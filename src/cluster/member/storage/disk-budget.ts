@@ -171,6 +171,15 @@ export function deleteRoomBytes(usage: DiskUsage | undefined): number {
   return freeBytes + reservedBytes + (arePagesPinned ? 0 : reusableBytes) - dirtyBytes - WAL_ROOM_BYTES
 }
 
+/** Whether a copy of this value needs adjacent free pages. */
+export const needsAdjacentPages = (storedBytes: number): boolean => storedBytes > PAGE_BYTES
+
+/** How far commits may grow the database file. Free pages do not count: they may be scattered, or too recently freed. */
+export function growthRoomBytes(usage: DiskUsage | undefined): number {
+  if (usage === undefined || reserveBytes(usage) === 0) return Number.POSITIVE_INFINITY
+  return usage.freeBytes + usage.reservedBytes - reserveBytes(usage) - WAL_ROOM_BYTES
+}
+
 /**
  * Whether a snapshot may be staged further, beside the state that it replaces. This is more lenient than `fitOnDisk`, so
  * that an empty disk takes all that a disk of its size has admitted.
@@ -213,11 +222,6 @@ export function historyBudgetWhileRejecting(usage: DiskUsage): number {
 
 /**
  * The most that checkpoints may have to write. A delete moves each value into the history, and the database can reuse
- * its old pages only a few commits later. So on a nearly full disk, a large delete fits only in small steps. Free
- * pages do not count, since they may be too scattered for the values.
+ * its old pages only a few commits later. So on a nearly full disk, a large delete fits only in small steps.
  */
-export function dirtyBudgetBytes(usage: DiskUsage | undefined): number {
-  if (usage === undefined || reserveBytes(usage) === 0) return Number.POSITIVE_INFINITY
-  const roomBytes = usage.freeBytes + usage.reservedBytes - reserveBytes(usage) - WAL_ROOM_BYTES
-  return Math.max(MIB / 4, roomBytes / 8)
-}
+export const dirtyBudgetBytes = (usage: DiskUsage | undefined): number => Math.max(MIB / 4, growthRoomBytes(usage) / 8)
