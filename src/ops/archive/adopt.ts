@@ -43,8 +43,11 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
         'Give it a target of its own.',
       )
     if (identity.peers.size > 0) refuseCluster(of.location)
-    const head = await archive.head(await archive.images())
-    if (head === undefined) throw withoutImage(of.location)
+    const newest = (await archive.images()).at(-1)
+    if (newest === undefined) throw withoutImage(of.location)
+    const { head, damage } = await archive.end(newest)
+    if (damage !== undefined)
+      refuse('backup-damaged', damage.message, 'No record can follow a damaged one. Give this directory a new target.')
     const id = toHex(world.random.bytes(8))
     const known = await readLocalState(world, dataDirectory)
     const local = new LocalStateFile(world, dataDirectory, {

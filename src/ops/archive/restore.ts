@@ -8,11 +8,11 @@ import { contentOf, removeRestored, removeStores, withLock } from './data-direct
 import { LocalStateFile } from './local-state.ts'
 import { withoutImage } from './mark.ts'
 import { Replay, type RestoreProgress } from './replay.ts'
-import type { Head, ImageName, ServerArchive } from './server-archive.ts'
+import { isDamage, type Head, type ImageName, type ServerArchive, type StoredRecord } from './server-archive.ts'
 import { revisionAfter } from './skip.ts'
 import { StoreBuilder } from './store-builder.ts'
 import { takeOver } from './takeover.ts'
-import { resultOf } from './waits.ts'
+import { failureOf, resultOf } from './waits.ts'
 
 /** A restore starts again if its image is pruned, or superseded by a break. */
 const MAX_ATTEMPTS = 4
@@ -181,7 +181,7 @@ function chooseImage(images: readonly ImageName[], untilMs: number, location: st
 
 async function hasArchiveChanged(archive: ServerArchive, image: ImageName, error: unknown): Promise<boolean> {
   if (error instanceof Superseded) return true
-  if (!(error instanceof SkeinError) || error.code !== 'backup-damaged') return false
+  if (!isDamage(error)) return false
   return (await archive.images()).every(({ number }) => number !== image.number)
 }
 
@@ -214,8 +214,8 @@ async function attempt(
     let head: Head = { number: image.number, checksum: manifest.record, state: manifest.state }
     // A writer continues meanwhile. A takeover should have few records left to read, since it reads them one by one.
     for (let isBehind = true; isBehind;) {
-      const last = await lastRecord(archive, images, head)
-      for await (const record of archive.recordsAfter(head, last.number)) {
+      const last = await lastRecord(archive, images.at(-1) ?? image, head, untilMs)
+      for await (const record of untilDamage(archive.recordsAfter(head, last.number), replay, untilMs)) {
         await replay.add(record)
         if (replay.end !== undefined) break
         onProgress({ step: 'log', done: record.number - head.number, total: last.number - head.number })
@@ -251,8 +251,27 @@ async function attempt(
 
 const CAUGHT_UP_RECORDS = 10
 
-async function lastRecord(archive: ServerArchive, images: readonly ImageName[], known: Head): Promise<Head> {
-  const from = Math.max(known.number, images.at(-1)?.number ?? 0)
-  const last = (await archive.list('log', from)).at(-1)?.label ?? from
-  return last <= known.number ? known : archive.needRecord(last)
+async function lastRecord(archive: ServerArchive, newest: ImageName, known: Head, untilMs: number): Promise<Head> {
+  const { head, damage } = await archive.end(newest, Math.max(known.number, newest.number))
+  if (damage !== undefined && head.state.atMs < untilMs) throw withLastMoment(damage, head.state.atMs)
+  return head.number <= known.number ? known : head
+}
+
+/** A restore of exactly the last moment before a damaged record does not need that record. */
+async function* untilDamage(
+  records: AsyncIterable<StoredRecord>,
+  replay: Replay,
+  untilMs: number,
+): AsyncGenerator<StoredRecord> {
+  try {
+    yield* records
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    if (replay.atMs < untilMs) throw withLastMoment(error, replay.atMs)
+  }
+}
+
+function withLastMoment(damage: SkeinError, atMs: number): SkeinError {
+  const hint = `\`skein restore --at ${new Date(atMs).toISOString()}\` restores the last moment before that file.`
+  return new SkeinError({ ...failureOf(damage), hint })
 }

@@ -21,6 +21,8 @@ export type Head = { readonly number: number; readonly checksum: number; readonl
 export type StoredRecord = ArchiveRecord & Head
 export type NewRecord = Omit<ArchiveRecord, 'previous'>
 export type ImageName = { readonly number: number; readonly atMs: number }
+/** The last record that can be read, and why a later one cannot. */
+export type End = { readonly head: Head; readonly damage: SkeinError | undefined }
 export type Folder = 'images' | 'pieces' | 'chunks' | 'log'
 export type Listed = { readonly name: string; readonly label: number; readonly sizeBytes: number }
 
@@ -49,6 +51,7 @@ const NAMES: Readonly<Record<Folder, RegExp>> = {
 const FOLDERS: readonly Folder[] = ['images', 'pieces', 'chunks', 'log']
 const PARALLEL_READS = 32
 const PARALLEL_DELETES = 8
+const MAX_DAMAGED_RECORDS = 100
 
 const labelText = (label: number): string => String(label).padStart(DIGITS, '0')
 const recordText = (number: number): string =>
@@ -57,6 +60,9 @@ const recordText = (number: number): string =>
 /** The instance tells apart directories that have had one member id. A restore keeps it. */
 export const archiveNameOf = ({ member, instance }: Identity): string =>
   `${member.toString(16)}-${toHex(instance.subarray(0, 4))}`
+
+export const isDamage = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && error.code === 'backup-damaged'
 
 export const pieceName = (label: number, writer: string, count: number): string =>
   `${labelText(label)}-${writer}-${count}`
@@ -169,6 +175,21 @@ export class ServerArchive {
     return last === 0 ? undefined : this.needRecord(last)
   }
 
+  /** Like `head`, for a reader, to which the moments before a damaged record are still of use. It starts at `from`. */
+  async end(image: ImageName, from: number = image.number): Promise<End> {
+    const listed = (await this.list('log', from)).slice(-MAX_DAMAGED_RECORDS).map(({ label }) => label)
+    let damage: SkeinError | undefined
+    for (const number of listed.length > 0 ? listed.toReversed() : [from])
+      try {
+        return { head: await this.needRecord(number), damage }
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        damage = error
+      }
+    const { record, state } = await this.manifest(image)
+    return { head: { number: image.number, checksum: record, state }, damage }
+  }
+
   /** Yields the records after `start` up to the number `last`, and checks that each continues the one before. */
   async *recordsAfter(start: Omit<Head, 'state'>, last: number): AsyncGenerator<StoredRecord> {
     const numbers = Array.from({ length: last - start.number }, (_, at) => start.number + 1 + at)
@@ -177,7 +198,7 @@ export class ServerArchive {
     let undecided: StoredRecord | undefined
     const read = async (number: number): Promise<StoredRecord | SkeinError> =>
       this.needRecord(number).catch((error: unknown) => {
-        if (error instanceof SkeinError && error.code === 'backup-damaged') return error
+        if (isDamage(error)) return error
         throw error
       })
     for await (const record of inOrder(numbers, PARALLEL_READS, read)) {

@@ -1,7 +1,8 @@
 /** What a target's archive has: its members, and the moments that each can restore. */
+import type { SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveHole } from '../../protocol/wire/index.ts'
 import { listMembers, readMark, requireKey, type Mark } from './mark.ts'
-import type { Head, ImageName, ServerArchive } from './server-archive.ts'
+import { isDamage, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
 import type { TargetFiles } from './target-files.ts'
 import { inOrder } from './waits.ts'
 
@@ -13,7 +14,9 @@ export type MemberSurvey = {
   readonly archive: ServerArchive
   /** Oldest first. */
   readonly images: readonly ImageName[]
+  /** The last record that can be read, and why a later one cannot. */
   readonly head: Head | undefined
+  readonly damage: SkeinError | undefined
 }
 
 export type Survey = { readonly mark: Mark; readonly members: readonly MemberSurvey[] }
@@ -25,7 +28,9 @@ export async function survey(files: TargetFiles): Promise<Survey> {
   requireKey(files, mark)
   const read = async (archive: ServerArchive): Promise<MemberSurvey> => {
     const images = await archive.images()
-    return { archive, images, head: await archive.head(images) }
+    const newest = images.at(-1)
+    if (newest === undefined) return { archive, images, head: await archive.head(images), damage: undefined }
+    return { archive, images, ...(await archive.end(newest)) }
   }
   const members: MemberSurvey[] = []
   for await (const member of inOrder(await listMembers(files), PARALLEL_MEMBERS, read)) members.push(member)
@@ -57,9 +62,9 @@ export async function rangesOf({ archive, images, head }: MemberSurvey): Promise
   let number = head.state.lastHoles
   let uncheckedBeforeMs: number | undefined
   for (let count = 0; number > oldest.number; count++) {
-    const record = await archive.record(number)
-    const before = await archive.record(number - 1)
-    // The writer has pruned meanwhile.
+    const record = await archive.record(number).catch(unlessDamaged)
+    const before = await archive.record(number - 1).catch(unlessDamaged)
+    // The writer has pruned meanwhile, or `skein backup verify` will report the damage.
     if (record === undefined || before === undefined) break
     if (count === MAX_RECORDS_WITH_HOLES) {
       uncheckedBeforeMs = record.state.atMs
@@ -73,6 +78,11 @@ export async function rangesOf({ archive, images, head }: MemberSurvey): Promise
   }
   const lacksImage = (images.at(-1)?.number ?? 0) < head.state.lastBreak
   return { ranges: between(holes, oldest.atMs, head.state.atMs), uncheckedBeforeMs, lacksImage }
+}
+
+function unlessDamaged(error: unknown): undefined {
+  if (!isDamage(error)) throw error
+  return undefined
 }
 
 function between(holes: readonly ArchiveHole[], firstMs: number, lastMs: number): readonly RestorableRange[] {

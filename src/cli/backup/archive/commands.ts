@@ -31,6 +31,7 @@ export async function listArchive(location: string, parsed: Parsed, output: Outp
         member: member.archive.name,
         ...(await rangesOf(member)),
         images: member.images.length,
+        damage: member.damage?.message,
       })),
     )
   })
@@ -48,7 +49,8 @@ export async function listArchive(location: string, parsed: Parsed, output: Outp
     const cells = rows.map((row) => ({ cells: row.map((text) => ({ text })) }))
     for (const line of table(output, columns, cells)) output.print(line)
   }
-  for (const { member, lacksImage, uncheckedBeforeMs } of members) {
+  for (const { member, lacksImage, uncheckedBeforeMs, damage } of members) {
+    if (damage !== undefined) output.progress(`warning: the newest writes of ${member} cannot be restored: ${damage}`)
     if (lacksImage)
       output.progress(`warning: the newest writes of ${member} await an image, and cannot be restored yet`)
     if (uncheckedBeforeMs !== undefined)
