@@ -4,7 +4,7 @@ import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveState } from '../../protocol/wire/index.ts'
 import type { Image } from './image.ts'
 import { logKey, withWriter, type LocalState, type LocalStateFile } from './local-state.ts'
-import { registerMember, requireFencing, useMark } from './mark.ts'
+import { isRegistered, registerMember, requireFencing, useMark } from './mark.ts'
 import { ADOPT_HINT } from './record-log.ts'
 import { chunkOf, NO_CONTENT, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
 import { resultOf, stopwatch } from './waits.ts'
@@ -52,7 +52,11 @@ export async function connect({ archive, source, local, id, store, isAlone }: Co
   const { files } = archive
   await requireFencing(files)
   const hasLostArchive = (await useMark(files, store)) === 'created' && local.current.writers.length > 0
-  await registerMember(archive)
+  if (!(await isRegistered(archive))) {
+    // Whatever has deleted the registration may have deleted chunks, and the next start would not know of it.
+    if (local.current.writers.length > 0) await local.change({ needsBreak: true })
+    await registerMember(archive)
+  }
   if (source.identity().isArchived !== true) await resultOf<void>((done) => source.setArchived(true, done))
   for (;;) {
     const images = await archive.images()
@@ -91,25 +95,31 @@ export type Inheritance = {
   readonly uploaded: Map<string, number>
 }
 
-/** Reads what earlier processes have uploaded. Older chunks that the newest image lacks may be pruned at any time. */
+/**
+ * Reads what earlier processes have uploaded. Older chunks that the newest image lacks may be pruned at any time.
+ * `mayLackChunks` lists all chunks, instead of trusting that image's inventory.
+ */
 export async function readInheritance(
   archive: ServerArchive,
   newest: ImageName | undefined,
   isLocal: (path: string) => boolean,
+  mayLackChunks: boolean,
 ): Promise<Inheritance> {
   const uploaded = new Map<string, number>()
+  const firstLater = (newest?.number ?? 0) + 1
+  let inventory = new Map<string, number>()
   let image: Image | undefined
   try {
     const manifest = newest && (await archive.manifest(newest))
-    for (const [path, label] of await archive.inventory(manifest?.inventory ?? []))
-      if (isLocal(path)) uploaded.set(path, label)
+    inventory = await archive.inventory(manifest?.inventory ?? [])
     image = newest && manifest && { ...newest, sizeBytes: manifest.sizeBytes, replayBytes: manifest.state.replayBytes }
   } catch (error) {
     if (!(error instanceof SkeinError) || error.code !== 'backup-damaged') throw error
   }
-  for (const listed of await archive.list('chunks', (newest?.number ?? 0) + 1)) {
+  if (!mayLackChunks) for (const [path, label] of inventory) if (isLocal(path)) uploaded.set(path, label)
+  for (const listed of await archive.list('chunks', mayLackChunks ? 0 : firstLater)) {
     const { path, label } = chunkOf(listed)
-    if (isLocal(path)) uploaded.set(path, label)
+    if (isLocal(path) && (label >= firstLater || inventory.get(path) === label)) uploaded.set(path, label)
   }
   return { image, uploaded }
 }

@@ -92,8 +92,17 @@ export async function useMark(files: TargetFiles, store: string): Promise<'creat
   return isNew ? 'created' : 'found'
 }
 
+export async function isRegistered({ files, name }: ServerArchive): Promise<boolean> {
+  return (await files.getPlain(MEMBERS + name)) !== undefined
+}
+
 export async function registerMember({ files, name }: ServerArchive): Promise<void> {
-  if ((await files.getPlain(MEMBERS + name)) === undefined) await files.putPlain(MEMBERS + name, jsonOf({}))
+  await files.putPlain(MEMBERS + name, jsonOf({}))
+}
+
+/** These are an archive's oldest files, so a lifecycle rule expires them first. An unmounted directory lacks them too. */
+export async function isMarked(archive: ServerArchive): Promise<boolean> {
+  return (await archive.files.getPlain(STORE)) !== undefined && isRegistered(archive)
 }
 
 /** Deletes a member's archive. Its registration goes last, so that an interrupted call is repeated. */

@@ -175,6 +175,16 @@ export class ServerArchive {
     return last === 0 ? undefined : this.needRecord(last)
   }
 
+  /** Whether a record is missing after the number `start`, up to `last`. */
+  async lacksRecords(start: number, last: number): Promise<boolean> {
+    if (last <= start) return false
+    const listed = new Set((await this.list('log', start + 1, last - start)).map(({ label }) => label))
+    for (let number = start + 1; number <= last; number++)
+      // A listing may lag behind the writes.
+      if (!listed.has(number) && (await this.record(number)) === undefined) return true
+    return false
+  }
+
   /** Like `head`, for a reader, to which the moments before a damaged record are still of use. It starts at `from`. */
   async end(image: ImageName, from: number = image.number): Promise<End> {
     const listed = (await this.list('log', from)).slice(-MAX_DAMAGED_RECORDS).map(({ label }) => label)

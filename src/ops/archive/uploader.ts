@@ -6,6 +6,7 @@ import { ImageUpload, type Image } from './image.ts'
 import type { LocalChunks } from './local-chunks.ts'
 import type { LocalStateFile } from './local-state.ts'
 import type { LogTap } from './log-tap.ts'
+import { isMarked } from './mark.ts'
 import type { Needs } from './needs.ts'
 import type { Cut } from './pending-cuts.ts'
 import { prune, pruneMembers } from './prune.ts'
@@ -101,16 +102,20 @@ export class Uploader {
     return 0
   }
 
-  /** Resolves with false if the target has lost the image on which the records build. */
-  async prune(): Promise<boolean> {
-    const { archive, settings, source, sender } = this.#host
+  /** Resolves with what the target has lost, if a restore of the newest moment needs that. Nothing is deleted then. */
+  async prune(): Promise<string | undefined> {
+    const { archive, settings, source, sender, records } = this.#host
     const expected = this.#image?.number ?? 0
     const sinceMs = archive.files.world.clock.wallMs() - settings.keepMs
+    const lastNeeded = this.isRestorable ? records.head.number : 0
     const images = await archive.images()
-    if ((images.at(-1)?.number ?? 0) < expected) return false
+    const newest = images.at(-1)?.number ?? 0
+    if (newest < expected) return 'the newest image'
+    if (!(await isMarked(archive))) return 'the mark'
+    if (await archive.lacksRecords(newest, lastNeeded)) return 'a record'
     await prune(archive, images, sinceMs, (chunk) => sender.isLive(chunk))
     await pruneMembers(archive, sinceMs, (member) => source.isRemoved(member))
-    return true
+    return undefined
   }
 
   #nowMs(): number {

@@ -13,6 +13,7 @@ import { Cutter } from './cutter.ts'
 import { LocalChunks } from './local-chunks.ts'
 import { withLogEnds, type LocalStateFile } from './local-state.ts'
 import { LogTap } from './log-tap.ts'
+import { isMarked } from './mark.ts'
 import { Needs } from './needs.ts'
 import { RecordLog } from './record-log.ts'
 import { RecordSender } from './record-sender.ts'
@@ -27,6 +28,7 @@ const RETRY_MS = 1_000
 const ELIGIBLE_POLL_MS = 20
 const MAX_SILENCE_MS = 60_000
 const MAX_PRUNE_EVERY_MS = 3_600_000
+const CHECK_MARK_EVERY_MS = 60_000
 /** The first warning comes once a write is this old. Each further one waits twice as long. */
 export const WARN_AFTER_MS = 30_000
 /** An outage of this length frees the disk: it gives up deleted chunks and a running image, and may release the WAL. */
@@ -426,9 +428,14 @@ export class ArchiveWriter {
     if (connection.hasLostArchive)
       warn('backup-missing', `${target.location} has no archive of this store, so a new one begins there`)
     const records = this.#openRecords(archive, connection)
-    const { image, uploaded } = await readInheritance(archive, connection.images.at(-1), (path) =>
-      this.chunks.isReadable(path),
-    )
+    const newest = connection.images.at(-1)
+    const lacksRecords = newest !== undefined && (await archive.lacksRecords(newest.number, connection.head.number))
+    if (lacksRecords)
+      warn('backup-incomplete', `a record has vanished from ${target.location}, so the archive gets a new image`)
+    if (lacksRecords || local.current.needsBreak === true) needs.noteBreak()
+    const mayLackChunks = needs.isBroken || (newest?.number ?? 0) < connection.head.state.lastBreak
+    const isLocal = (path: string): boolean => this.chunks.isReadable(path)
+    const { image, uploaded } = await readInheritance(archive, newest, isLocal, mayLackChunks)
     const nextCount = (): number => this.#pieces++
     const shared = { archive, source, tap, chunks: this.chunks, records, nextCount }
     const sender = new RecordSender(
@@ -467,6 +474,7 @@ export class ArchiveWriter {
     this.#uploader = uploader
     if (!connection.wasClosed) settle(world, archive.removeUnfinished(), () => undefined)
     this.#repeat(async () => this.#prune(uploader))
+    this.#repeat(async () => this.#checkMark(archive, uploader))
   }
 
   #openRecords(archive: ServerArchive, { head, sinceHeadMs }: Awaited<ReturnType<typeof connect>>): RecordLog {
@@ -492,20 +500,27 @@ export class ArchiveWriter {
   }
 
   async #prune(uploader: Uploader): Promise<void> {
-    const { settings, target } = this.#host
+    const { settings } = this.#host
     const everyMs = Math.min(MAX_PRUNE_EVERY_MS, settings.keepMs / 2)
     const { images } = uploader.counts
-    let isIntact = true
-    await this.#succeeds(uploader.prune().then((result) => void (isIntact = result)))
-    if (!isIntact) {
-      const hint =
-        'No lifecycle rule may expire the archive. Restart the server to begin a new one, in an empty prefix.'
-      return this.#refuse({
-        ...failure('backup-damaged', `the newest image has vanished from ${target.location}`),
-        hint,
-      })
-    }
+    let lost: string | undefined
+    await this.#succeeds(uploader.prune().then((result) => void (lost = result)))
+    if (lost !== undefined) return this.#onLost(lost)
     return images === uploader.counts.images && this.stopReason === undefined ? this.#pruning.wait(everyMs) : undefined
+  }
+
+  /** A target that was emptied or unmounted still accepts records, from which nothing can be restored. */
+  async #checkMark(archive: ServerArchive, uploader: Uploader): Promise<void> {
+    const { records } = uploader.counts
+    await this.progress.until(() => this.stopReason !== undefined, CHECK_MARK_EVERY_MS)
+    if (uploader.counts.records > records && !(await isMarked(archive))) this.#onLost('the mark')
+  }
+
+  #onLost(what: string): void {
+    this.#refuse({
+      ...failure('backup-damaged', `${what} has vanished from ${this.#host.target.location}`),
+      hint: 'Check that the target is mounted, and that no lifecycle rule expires its files. Then restart the server, which sends what is missing.',
+    })
   }
 
   async #onRequest(): Promise<void> {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rangesOf, soleMember, survey } from '../../../ops/archive/index.ts'
-import { beginStore, onSite, textOf } from './site.testkit.ts'
+import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
 
 const namesIn = (site, folder) =>
   [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`)).toSorted()
@@ -42,4 +42,59 @@ test('an archive without any record does not pass its image for the newest momen
     site.kill((await beginStore(site)).machine)
     for (const name of namesIn(site, 'log')) site.bucket.files.delete(name)
     await assert.rejects(site.restore(), { code: 'backup-damaged' })
+  }))
+
+const PHOTO = new Uint8Array(300_000).fill(7)
+
+async function archivePhoto(client) {
+  await client.buckets.create('photos')
+  await client.bucket('photos').put('cat', PHOTO)
+  await client.maintenance.archived()
+}
+
+async function assertRestores(site, machine, order) {
+  await site.connect(machine).maintenance.archived()
+  const restored = await replaceMachine(site, machine)
+  assert.equal(await textOf(restored, 'order'), order)
+  assert.ok(Buffer.from(await (await restored.bucket('photos').get('cat')).bytes()).equals(PHOTO))
+}
+
+test('a writer stops when a lifecycle rule has expired its oldest files, and a restart sends them again', async () =>
+  onSite({ backup: { minImageBytes: 1 } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await archivePhoto(client)
+    await archiveValues(site, client, ['packed', 'shipped', 'delivered'])
+    for (const name of site.bucket.files.keys())
+      if (!/\/(log|images|pieces)\//.test(name)) site.bucket.files.delete(name)
+    await client.put('order', 'returned')
+    await site.simulation.sleep(65_000)
+    assert.deepEqual(warningsOf(machine), ['backup-stopped'])
+    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged' })
+    await site.start(machine)
+    await assertRestores(site, machine, 'returned')
+  }))
+
+test('a writer notices within a minute that its target was emptied', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await archivePhoto(client)
+    site.bucket.files.clear()
+    await client.put('order', 'packed')
+    await site.simulation.sleep(65_000)
+    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged' })
+    await site.start(machine)
+    await assertRestores(site, machine, 'packed')
+  }))
+
+test('a writer notices the files that it has written while its target was unmounted', async () =>
+  onSite({ backup: { keepMs: 60_000 } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const mounted = new Set(site.bucket.files.keys())
+    await archivePhoto(client)
+    for (const name of site.bucket.files.keys()) if (!mounted.has(name)) site.bucket.files.delete(name)
+    await archiveValues(site, client, ['packed'])
+    await site.simulation.sleep(35_000)
+    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged' })
+    await site.start(machine)
+    await assertRestores(site, machine, 'packed')
   }))
