@@ -24,13 +24,15 @@ export type ArchiveTarget = {
   readonly isSingleWriter: boolean
 }
 
+export type Method = 'get' | 'put' | 'list' | 'delete'
+
 export type RetryPolicy = {
   /** Whether to repeat a request that has been failing for so long. */
-  readonly shouldRetry: (error: SkeinError, failingMs: number) => boolean
-  readonly onSuccess?: () => void
+  readonly shouldRetry: (error: SkeinError, failingMs: number, method: Method) => boolean
+  readonly onSuccess?: (method: Method) => void
 }
 
-export type RequestCounts = Record<'get' | 'put' | 'list' | 'delete' | 'failed' | 'sentBytes', number>
+export type RequestCounts = Record<Method | 'failed' | 'sentBytes', number>
 
 /** A file starts with its format, and the CRC-32 of its name and content. */
 const FORMAT = 1
@@ -142,21 +144,21 @@ export class TargetFiles {
     return refuse('backup-damaged', `${this.of.location}/${name} ${why}`, hint)
   }
 
-  async #request<T>(kind: keyof RequestCounts, timeoutMs: number, send: () => Promise<T>): Promise<T> {
+  async #request<T>(method: Method, timeoutMs: number, send: () => Promise<T>): Promise<T> {
     const { clock, random } = this.world
     let failingSinceMs: number | undefined
     for (let failures = 0, limitMs = timeoutMs; ; failures++) {
       this.throwIfClosed()
-      this.counts[kind]++
+      this.counts[method]++
       const outcome = await this.#attempt(limitMs, send)
       this.throwIfClosed()
       if (!(outcome instanceof SkeinError)) {
-        this.#policy.onSuccess?.()
+        this.#policy.onSuccess?.(method)
         return outcome.value
       }
       this.counts.failed++
       failingSinceMs ??= clock.monotonicMs()
-      if (!this.#policy.shouldRetry(outcome, clock.monotonicMs() - failingSinceMs)) throw outcome
+      if (!this.#policy.shouldRetry(outcome, clock.monotonicMs() - failingSinceMs, method)) throw outcome
       if (outcome.code === 'timed-out') limitMs *= 2
       await sleep(this.world, jitteredBackoffMs(BACKOFF, failures, random.fraction()))
     }

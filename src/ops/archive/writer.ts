@@ -19,7 +19,7 @@ import { RecordLog } from './record-log.ts'
 import { RecordSender } from './record-sender.ts'
 import { archiveNameOf, NO_CONTENT, ServerArchive } from './server-archive.ts'
 import type { ArchiveSettings } from './settings.ts'
-import { TargetFiles, type ArchiveTarget, type RequestCounts } from './target-files.ts'
+import { TargetFiles, type ArchiveTarget, type Method, type RequestCounts } from './target-files.ts'
 import { Uploader } from './uploader.ts'
 import { failureOf, settle, sleep, Wakeup } from './waits.ts'
 
@@ -28,6 +28,8 @@ const RETRY_MS = 1_000
 const ELIGIBLE_POLL_MS = 20
 const MAX_SILENCE_MS = 60_000
 const MAX_PRUNE_EVERY_MS = 3_600_000
+/** The next prune repeats a deletion that has failed for this long. */
+const DELETE_FOR_MS = 30_000
 const CHECK_MARK_EVERY_MS = 60_000
 /** The first warning comes once a write is this old. Each further one waits twice as long. */
 export const WARN_AFTER_MS = 30_000
@@ -96,6 +98,8 @@ export class ArchiveWriter {
   #uploader: Uploader | undefined
   #source: ArchiveSource | undefined
   #problem: { readonly failure: Failure; readonly sinceMs: number } | undefined
+  /** A target that is full or read-only still answers polls, which must not end the outage. */
+  #isPutFailing = false
   #answeredMs = -Infinity
   #warnAtLagMs = 0
   /** Callers wait for the cuts up to this one. */
@@ -113,8 +117,12 @@ export class ArchiveWriter {
     this.#pruning = new Wakeup(world)
     this.chunks = new LocalChunks(world, options.dataDirectory, () => this.#cutter?.wake())
     this.#files = new TargetFiles(world, target, {
-      shouldRetry: (error) => (this.#noteProblem(error), true),
-      onSuccess: () => this.#onAnswer(),
+      shouldRetry: (error, failingMs, method) => {
+        this.#noteProblem(error)
+        this.#isPutFailing ||= method === 'put'
+        return method !== 'delete' || failingMs < DELETE_FOR_MS
+      },
+      onSuccess: (method) => this.#onAnswer(method),
     })
     const hasLease = (): boolean => this.#records?.hasLease ?? true
     this.#gate = settings.handOver ? new AckGate(world, hasLease, () => this.#records?.wake()) : undefined
@@ -313,8 +321,10 @@ export class ArchiveWriter {
     this.#problem = { failure: problem, sinceMs: this.#problem?.sinceMs ?? this.#nowMs() }
   }
 
-  #onAnswer(): void {
+  #onAnswer(method: Method): void {
     this.#answeredMs = this.#nowMs()
+    if (this.#isPutFailing && method !== 'put') return
+    this.#isPutFailing = false
     this.#problem = undefined
     this.chunks.setHolding(true)
   }
@@ -500,11 +510,15 @@ export class ArchiveWriter {
   }
 
   async #prune(uploader: Uploader): Promise<void> {
-    const { settings } = this.#host
+    const { settings, target, warn } = this.#host
     const everyMs = Math.min(MAX_PRUNE_EVERY_MS, settings.keepMs / 2)
     const { images } = uploader.counts
-    let lost: string | undefined
-    await this.#succeeds(uploader.prune().then((result) => void (lost = result)))
+    const lost = await uploader.prune().catch((error: unknown) => {
+      if (!(error instanceof SkeinError)) throw error
+      if (this.stopReason === undefined)
+        warn('backup-incomplete', `cannot prune ${target.location}, which keeps expired data: ${error.message}`)
+      return undefined
+    })
     if (lost !== undefined) return this.#onLost(lost)
     return images === uploader.counts.images && this.stopReason === undefined ? this.#pruning.wait(everyMs) : undefined
   }

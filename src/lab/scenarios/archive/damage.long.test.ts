@@ -98,3 +98,29 @@ test('a writer notices the files that it has written while its target was unmoun
     await site.start(machine)
     await assertRestores(site, machine, 'packed')
   }))
+
+test('a target that refuses deletions causes a warning, and is pruned once it allows them', async () =>
+  onSite({ backup: { keepMs: 20_000 } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const [first] = namesIn(site, 'images')
+    site.bucket.intercept = (method) => (method === 'delete' ? 'refuse' : undefined)
+    await site.simulation.sleep(100_000)
+    assert.deepEqual([...new Set(warningsOf(machine))], ['backup-incomplete'])
+    await archiveValues(site, client, ['packed'])
+    site.bucket.intercept = undefined
+    await site.simulation.sleep(20_000)
+    assert.ok(!site.bucket.files.has(first))
+  }))
+
+test('every warning names the error of a target that answers polls, but refuses uploads', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.buckets.create('photos')
+    await client.maintenance.archived()
+    site.bucket.intercept = (method) => (method === 'put' ? 'refuse' : undefined)
+    await client.bucket('photos').put('cat', PHOTO)
+    await site.simulation.sleep(300_000)
+    const warnings = machine.events.filter(({ code }) => code === 'backup-behind')
+    assert.equal(warnings.length, 4)
+    for (const { message } of warnings) assert.match(message, /the request was refused/)
+  }))
