@@ -1,0 +1,71 @@
+/** Which directory may continue an archive, and what it gets from the one before. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { amendLogs } from '../../../cluster/member/index.ts'
+import { beginStore, onSite, textOf } from './site.testkit.ts'
+import { DATA } from './site.ts'
+
+test('a directory is refused if only one of its spaces is behind the archive', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.spaces.create('quiet')
+    await client.space('quiet').put('key', 'value')
+    await site.simulation.sleep(2_000)
+    const rollBack = machine.process.disk.image()
+    await client.put('order', 'packed')
+    await client.maintenance.archived()
+    site.kill(machine)
+    rollBack()
+    await assert.rejects(site.start(machine), { code: 'wrong-instance', message: /is ahead/ })
+  }))
+
+test('a handover waits for an upload that takes longer than a silent writer gets', async () =>
+  onSite({ backup: { handOver: true } }, async (site) => {
+    const { client } = await beginStore(site)
+    await client.buckets.create('photos')
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/chunks/') ? 12_000 : undefined)
+    await client.bucket('photos').put('cat', new Uint8Array(300_000))
+    await client.put('order', 'packed')
+    const next = site.addMachine()
+    await site.start(next)
+    assert.equal(await textOf(site.connect(next), 'order'), 'packed')
+  }))
+
+test('a directory that has handed over does not serve while the target is down', async () =>
+  onSite({ backup: { handOver: true } }, async (site) => {
+    const { machine } = await beginStore(site)
+    await site.start(site.addMachine())
+    site.bucket.isDown = true
+    await assert.rejects(site.start(machine), { message: /may have taken over/ })
+  }))
+
+test('a server with another cluster token leaves the writer running', async () =>
+  onSite({ backup: { handOver: true }, clusterToken: 'production' }, async (site) => {
+    const { client } = await beginStore(site)
+    await assert.rejects(site.start(site.addMachine(), { clusterToken: 'staging' }), { code: 'data-mismatch' })
+    await client.put('order', 'packed')
+    await client.maintenance.archived()
+  }))
+
+test('a restore leaves out a deleted space, but skips its revisions', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const restore = async () => {
+      const { machine: copy, revision } = await site.restore()
+      const { value: logs } = await site.simulation.call((done) => amendLogs(copy.process.world, DATA, [], done))
+      return { revision, groups: logs.map(({ group }) => group) }
+    }
+    const before = await restore()
+    await client.spaces.create('brief')
+    for (let round = 0; round < 100; round++) await client.space('brief').put('key', 'value')
+    await client.maintenance.archived()
+    await client.spaces.delete('brief')
+    await site.simulation.sleep(20_000)
+    await site.stop(machine)
+    await site.start(machine)
+    await client.put('order', 'packed')
+    await client.maintenance.archived()
+    const after = await restore()
+    assert.deepEqual(after.groups, before.groups)
+    assert.ok(after.revision > 1_000_000_100)
+  }))
