@@ -1,13 +1,15 @@
 /** What a writer and a restore do when the target loses files, damages them, or refuses some requests. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Client } from '../../../client/index.ts'
 import { rangesOf, soleMember, survey } from '../../../ops/archive/index.ts'
 import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
+import type { Machine, Site } from './site.ts'
 
-const namesIn = (site, folder) =>
+const namesIn = (site: Site, folder: string) =>
   [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`)).toSorted()
 
-async function archiveValues(site, client, values) {
+async function archiveValues(site: Site, client: Client, values: readonly string[]) {
   for (const value of values) {
     await site.simulation.sleep(1_000)
     await client.put('order', value)
@@ -24,13 +26,14 @@ for (const [which, position, expected] of [
       const { machine, client } = await beginStore(site)
       await archiveValues(site, client, ['packed', 'shipped', 'delivered'])
       site.kill(machine)
-      site.bucket.files.get(namesIn(site, 'log').at(position))[10] ^= 1
+      site.bucket.files.get(namesIn(site, 'log').at(position) ?? '')?.fill(255, 10, 20)
 
-      const { error } = await site.launch(site.addMachine())
+      const started = await site.launch(site.addMachine())
+      const error = started.ok ? assert.fail('the server has started') : started.error
       assert.equal(error.code, 'backup-damaged')
-      const atMs = Date.parse(/--at (\S+)`/.exec(error.hint)[1])
-      const { ranges } = await rangesOf(soleMember(await survey(site.filesOn(site.addMachine()))))
-      assert.ok(ranges.at(-1).toMs >= atMs)
+      const atMs = Date.parse(/--at (\S+)`/.exec(error.hint)?.[1] ?? '')
+      const member = soleMember(await survey(site.filesOn(site.addMachine()))) ?? assert.fail()
+      assert.ok((await rangesOf(member)).ranges.some(({ toMs }) => toMs >= atMs))
       await assert.rejects(site.restore(atMs + 1), { code: 'backup-damaged' })
       const copy = (await site.restore(atMs)).machine
       await site.start(copy, { backup: undefined })
@@ -46,17 +49,18 @@ test('an archive without any record does not pass its image for the newest momen
 
 const PHOTO = new Uint8Array(300_000).fill(7)
 
-async function archivePhoto(client) {
+async function archivePhoto(client: Client) {
   await client.buckets.create('photos')
   await client.bucket('photos').put('cat', PHOTO)
   await client.maintenance.archived()
 }
 
-async function assertRestores(site, machine, order) {
+async function assertRestores(site: Site, machine: Machine, order: string) {
   await site.connect(machine).maintenance.archived()
   const restored = await replaceMachine(site, machine)
   assert.equal(await textOf(restored, 'order'), order)
-  assert.ok(Buffer.from(await (await restored.bucket('photos').get('cat')).bytes()).equals(PHOTO))
+  const object = (await restored.bucket('photos').get('cat')) ?? assert.fail()
+  assert.ok(Buffer.from(await object.bytes()).equals(PHOTO))
 }
 
 test('a writer stops when a lifecycle rule has expired its oldest files, and a restart sends them again', async () =>
@@ -102,7 +106,7 @@ test('a writer notices the files that it has written while its target was unmoun
 test('a target that refuses deletions causes a warning, and is pruned once it allows them', async () =>
   onSite({ backup: { keepMs: 20_000 } }, async (site) => {
     const { machine, client } = await beginStore(site)
-    const [first] = namesIn(site, 'images')
+    const [first = assert.fail()] = namesIn(site, 'images')
     site.bucket.intercept = (method) => (method === 'delete' ? 'refuse' : undefined)
     await site.simulation.sleep(100_000)
     assert.deepEqual([...new Set(warningsOf(machine))], ['backup-incomplete'])
@@ -120,7 +124,9 @@ test('every warning names the error of a target that answers polls, but refuses 
     site.bucket.intercept = (method) => (method === 'put' ? 'refuse' : undefined)
     await client.bucket('photos').put('cat', PHOTO)
     await site.simulation.sleep(300_000)
-    const warnings = machine.events.filter(({ code }) => code === 'backup-behind')
+    const warnings = machine.events.flatMap((event) =>
+      event.type === 'warning' && event.code === 'backup-behind' ? [event] : [],
+    )
     assert.equal(warnings.length, 4)
     for (const { message } of warnings) assert.match(message, /the request was refused/)
   }))

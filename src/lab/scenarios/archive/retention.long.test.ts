@@ -2,13 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { beginStore, onSite } from './site.testkit.ts'
+import type { Site } from './site.ts'
 
-const namesIn = (site, folder) => [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`))
+const namesIn = (site: Site, folder: string) =>
+  [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`))
 
 test('a deleted object stays restorable for the retention, when the image before its upload is pruned', async () =>
   onSite({ backup: { keepMs: 60_000 } }, async (site) => {
     const { machine, client } = await beginStore(site)
-    const [firstImage] = namesIn(site, 'images')
+    const [firstImage = assert.fail()] = namesIn(site, 'images')
     const photo = new Uint8Array(300_000).fill(7)
     await client.buckets.create('photos')
     await client.bucket('photos').put('cat', photo)
@@ -24,7 +26,7 @@ test('a deleted object stays restorable for the retention, when the image before
 
     const copy = (await site.restore(beforeMs)).machine
     await site.start(copy, { backup: undefined })
-    const object = await site.connect(copy).bucket('photos').get('cat')
+    const object = (await site.connect(copy).bucket('photos').get('cat')) ?? assert.fail()
     assert.ok(Buffer.from(await object.bytes()).equals(photo))
   }))
 
@@ -54,7 +56,7 @@ test("a removed member's archive stays for one retention", async () =>
     await client.put('order', 'packed')
     await client.maintenance.archived()
     const { members } = await client.memberList()
-    await client.memberRemove(members.find(({ name }) => name === 'S2').id)
+    await client.memberRemove(members.find(({ name }) => name === 'S2')?.id ?? assert.fail())
     await site.simulation.sleep(50_000)
     assert.equal(archives(), 2)
     await site.simulation.sleep(50_000)

@@ -1,7 +1,8 @@
 /** Which directory may continue an archive, and what it gets from the one before. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { amendLogs } from '../../../cluster/member/index.ts'
+import { amendLogs, type StoredLogs } from '../../../cluster/member/index.ts'
+import type { Result } from '../../../platform/base/index.ts'
 import { beginStore, onSite, textOf } from './site.testkit.ts'
 import { DATA } from './site.ts'
 
@@ -51,9 +52,12 @@ test('a restore leaves out a deleted space, but skips its revisions', async () =
   onSite({}, async (site) => {
     const { machine, client } = await beginStore(site)
     const restore = async () => {
-      const { machine: copy, revision } = await site.restore()
-      const { value: logs } = await site.simulation.call((done) => amendLogs(copy.process.world, DATA, [], done))
-      return { revision, groups: logs.map(({ group }) => group) }
+      const { machine: copy, revision = 0 } = await site.restore()
+      const logs = await site.simulation.call<Result<StoredLogs>>((done) =>
+        amendLogs(copy.process.world, DATA, [], done),
+      )
+      assert.ok(logs.ok)
+      return { revision, groups: logs.value.map(({ group }) => group) }
     }
     const before = await restore()
     await client.spaces.create('brief')
