@@ -47,7 +47,11 @@ export function requireKey({ of: { location, cipher } }: TargetFiles, { keyId }:
   if (keyId === cipher?.keyId) return
   const hint = 'A target keeps one key, or none. To change it, give the store a new target.'
   if (cipher === undefined)
-    refuse('invalid-request', `the archive in ${location} is encrypted, but no key is given`, hint)
+    refuse(
+      'invalid-request',
+      `the archive in ${location} is encrypted, but no key is given`,
+      'Give its key as `backup.key`, or with --encryption-key-file.',
+    )
   if (keyId === undefined)
     refuse('invalid-request', `the archive in ${location} is not encrypted, but a key is given`, hint)
   refuse(

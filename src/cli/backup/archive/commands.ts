@@ -97,6 +97,9 @@ export async function adoptArchive(location: string, parsed: Parsed, output: Out
     })
   })
   if (output.json) output.object({ event: 'adopted', directory })
-  else output.print(`${directory} now continues the archive in ${location}, which keeps its earlier moments.`)
+  else {
+    output.print(`${directory} now continues the archive in ${location}, which keeps its earlier moments.`)
+    output.print('Start the server on it. Until that has sent an image, an empty directory restores the old history.')
+  }
   return EXIT.ok
 }
