@@ -66,6 +66,8 @@ export type WriterHost = {
 export type WriterStatus = {
   /** The age of the oldest write that a restore would lack, or 0. */
   readonly lagMs: number
+  /** A healthy archive lags by up to this. */
+  readonly intervalMs: number
   /** Why nothing more will be archived. */
   readonly stopped: Failure | undefined
   /** The last error, unless a request has succeeded since. */
@@ -270,6 +272,7 @@ export class ArchiveWriter {
     const image = this.#uploader?.lastImage
     return {
       lagMs: this.#lagMs(),
+      intervalMs: this.#host.settings.intervalMs,
       stopped: this.stopReason,
       problem: this.#problem?.failure,
       requests: this.#files.counts,
