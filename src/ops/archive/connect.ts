@@ -1,12 +1,12 @@
 /** Proves that a data directory is the one that writes an archive, and makes this process its owner. */
 import type { ArchiveSource } from '../../cluster/member/index.ts'
-import { refuse, SkeinError } from '../../platform/base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveState } from '../../protocol/wire/index.ts'
 import type { Image } from './image.ts'
 import { logKey, withWriter, type LocalState, type LocalStateFile } from './local-state.ts'
 import { isRegistered, registerMember, requireFencing, useMark } from './mark.ts'
 import { ADOPT_HINT } from './record-log.ts'
-import { chunkOf, NO_CONTENT, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
+import { chunkOf, NO_CONTENT, refuseWriter, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
 import { resultOf, stopwatch } from './waits.ts'
 
 /** The codes with which `connect` refuses for good. */
@@ -75,13 +75,13 @@ export async function connect({ archive, source, local, id, store, isAlone }: Co
 function requireOwner({ owner, logs }: ArchiveState, { writers }: LocalState, location: string): void {
   const left = writers.find((writer) => writer.id === owner)?.left
   if (left === undefined)
-    refuse(
+    refuseWriter(
       'wrong-instance',
       `another data directory writes the archive in ${location}: this one is a copy, or was replaced`,
       ADOPT_HINT,
     )
   if (logs.some((log) => (left[logKey(log)] ?? log.index) < log.index))
-    refuse(
+    refuseWriter(
       'wrong-instance',
       `the archive in ${location} is ahead of this data directory, which is a copy or was rolled back`,
       ADOPT_HINT,

@@ -8,7 +8,14 @@ import { contentOf, removeRestored, removeStores, withLock } from './data-direct
 import { LocalStateFile } from './local-state.ts'
 import { withoutImage } from './mark.ts'
 import { Replay, type RestoreProgress } from './replay.ts'
-import { isDamage, type Head, type ImageName, type ServerArchive, type StoredRecord } from './server-archive.ts'
+import {
+  isDamage,
+  refuseWriter,
+  type Head,
+  type ImageName,
+  type ServerArchive,
+  type StoredRecord,
+} from './server-archive.ts'
 import { revisionAfter } from './skip.ts'
 import { StoreBuilder } from './store-builder.ts'
 import { takeOver } from './takeover.ts'
@@ -110,7 +117,7 @@ export async function restoreAndClaim(
 }
 
 export function refuseCluster(location: string): never {
-  return refuse(
+  return refuseWriter(
     'wrong-instance',
     `${location} has the archive of a cluster, and a single server must not come back alone`,
     `If the cluster runs, join it, with \`replaceLostDisk\` or after skein member replace. If it is lost: skein restore ${location} --whole-cluster`,

@@ -8,7 +8,7 @@
  *
  * A label is the number of the next record at the time of the upload. Pruning goes by it.
  */
-import { EMPTY, memberId, SkeinError, toHex, type MemberId } from '../../platform/base/index.ts'
+import { EMPTY, failure, memberId, SkeinError, toHex, type MemberId } from '../../platform/base/index.ts'
 import type { Identity } from '../../cluster/member/index.ts'
 import { ARCHIVE_INVENTORY, ARCHIVE_MANIFEST, ARCHIVE_RECORD } from '../../protocol/wire/index.ts'
 import type { ArchivedChunk, ArchiveManifest, ArchiveRecord, ArchiveState } from '../../protocol/wire/index.ts'
@@ -60,6 +60,11 @@ const recordText = (number: number): string =>
 /** The instance tells apart directories that have had one member id. A restore keeps it. */
 export const archiveNameOf = ({ member, instance }: Identity): string =>
   `${member.toString(16)}-${toHex(instance.subarray(0, 4))}`
+
+/** Unlike a lost or locked data directory, which has the same codes, this is about who may write the archive. */
+export function refuseWriter(code: 'data-in-use' | 'wrong-instance', message: string, hint: string): never {
+  throw new SkeinError({ ...failure(code, message, { isArchive: true }), hint })
+}
 
 export const isDamage = (error: unknown): error is SkeinError =>
   error instanceof SkeinError && error.code === 'backup-damaged'

@@ -1,8 +1,14 @@
 /** Takes an archive from its owner: asks for it, and claims it once the owner has closed it, or stays silent. */
-import { refuse } from '../../platform/base/index.ts'
 import type { ArchiveState } from '../../protocol/wire/index.ts'
 import { REQUEST_WAIT_MS } from './record-log.ts'
-import { NO_CONTENT, type Head, type NewRecord, type ServerArchive, type StoredRecord } from './server-archive.ts'
+import {
+  NO_CONTENT,
+  refuseWriter,
+  type Head,
+  type NewRecord,
+  type ServerArchive,
+  type StoredRecord,
+} from './server-archive.ts'
 import { sleep } from './waits.ts'
 
 const POLL_MS = 100
@@ -55,7 +61,7 @@ export async function takeOver({ archive, id, onRecord, onWait, prepare }: Takeo
     // Without conditional writes, any other record shows a second server.
     const isAnswer = request !== undefined || of.isSingleWriter
     if (next.type === 'claim' || (isAnswer && next.writer !== id && next.type !== 'request' && next.type !== 'leaving'))
-      refuse(
+      refuseWriter(
         'data-in-use',
         `another server is running, and writes the archive in ${of.location}`,
         'A copy, as for staging, needs a target of its own. For deploys that overlap without a volume, set `backup.handOver`.',

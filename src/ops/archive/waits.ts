@@ -14,11 +14,12 @@ export function unlessMissing(error: unknown): undefined {
   return undefined
 }
 
-export const failureOf = ({ code, message, retryable, hint }: SkeinError): Failure => ({
+export const failureOf = ({ code, message, retryable, hint, details }: SkeinError): Failure => ({
   code,
   message,
   retryable,
   hint,
+  details,
 })
 
 /** Calls `done` in a turn. Any error but a `SkeinError` is a bug, and fails the server there. */

@@ -5,12 +5,10 @@ import { failure } from '../../platform/base/index.ts'
 import { withLibraryHint } from './hints.ts'
 
 test("an archive's refusal keeps its hint, although a lost or locked directory has the same code", () => {
-  for (const [code, message] of [
-    ['data-in-use', 'another server is running, and writes the archive in s3://backups/shop'],
-    ['wrong-instance', 'the archive in s3://backups/shop is ahead of this data directory'],
-    ['wrong-instance', 's3://backups/shop has the archive of a cluster'],
-  ] as const) {
-    assert.equal(withLibraryHint({ ...failure(code, message), hint: 'its own' }).hint, 'its own')
-    assert.notEqual(withLibraryHint({ ...failure(code, './archive is taken'), hint: 'its own' }).hint, 'its own')
+  for (const code of ['data-in-use', 'wrong-instance'] as const) {
+    const hintOf = (isArchive: boolean): string =>
+      withLibraryHint({ ...failure(code, 'refused', { isArchive }), hint: 'its own' }).hint
+    assert.equal(hintOf(true), 'its own')
+    assert.notEqual(hintOf(false), 'its own')
   }
 })

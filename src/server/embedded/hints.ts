@@ -20,9 +20,9 @@ export function withLibraryHint(error: Failure): Failure {
   return { ...error, hint: hintOf(error) }
 }
 
-function hintOf({ code, message, hint, details }: Failure): string {
-  // Continuous backup shares these codes, and its hints already name the library's options.
-  if ((code === 'data-in-use' || code === 'wrong-instance') && /the archive (in|of) /.test(message)) return hint
+function hintOf({ code, hint, details }: Failure): string {
+  // An archive's refusals share these codes, and already name the library's options.
+  if (details?.['isArchive'] === true) return hint
   if (code === 'data-in-use' && details?.['isThisProcess'] === true)
     return 'This process already runs the server of that `dataDirectory`. If a framework evaluates the module again, use `Skein.open`, and restart once.'
   if (code === 'data-in-use') return IN_USE

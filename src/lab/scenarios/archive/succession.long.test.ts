@@ -17,7 +17,11 @@ test('a directory is refused if only one of its spaces is behind the archive', a
     await client.maintenance.archived()
     site.kill(machine)
     rollBack()
-    await assert.rejects(site.start(machine), { code: 'wrong-instance', message: /is ahead/ })
+    await assert.rejects(site.start(machine), {
+      code: 'wrong-instance',
+      message: /is ahead/,
+      details: { isArchive: true },
+    })
   }))
 
 test('a handover waits for an upload that takes longer than a silent writer gets', async () =>
