@@ -8,7 +8,7 @@ const namesIn = (site: Site, folder: string) =>
   [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`))
 
 test('a deleted object stays restorable for the retention, when the image before its upload is pruned', async () =>
-  onSite({ backup: { keepMs: 60_000 } }, async (site) => {
+  onSite({ backup: { keepMs: 900_000 } }, async (site) => {
     const { machine, client } = await beginStore(site)
     const [firstImage = assert.fail()] = namesIn(site, 'images')
     const photo = new Uint8Array(300_000).fill(7)
@@ -16,12 +16,13 @@ test('a deleted object stays restorable for the retention, when the image before
     await client.bucket('photos').put('cat', photo)
     await client.maintenance.archived()
     await client.maintenance.defragment(machine.address)
-    await site.simulation.sleep(40_000)
+    await site.simulation.sleep(60_000)
     const { clock } = machine.process.world
     const beforeMs = clock.wallMs()
     await site.simulation.sleep(1_000)
     await client.bucket('photos').delete('cat')
-    await site.simulation.sleep(55_000)
+    // The object's chunk is freed after a grace period of ten minutes, and the next prune follows.
+    await site.simulation.sleep(870_000)
     assert.ok(!site.bucket.files.has(firstImage))
 
     const copy = (await site.restore(beforeMs)).machine
