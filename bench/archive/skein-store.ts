@@ -84,10 +84,10 @@ export async function startSkeinStore(given: MeteredBucket | undefined): Promise
     async write(first, count, valueBytes) {
       if (count === 1) return void (await view.put(keyOf(first), valueOf(valueBytes)))
       const puts = Array.from({ length: count }, (_, i) => view.op.put(keyOf(first + i), valueOf(valueBytes)))
-      return client.transact(async (tx) => void tx.do(...puts))
+      return client.transact(async (tx) => tx.do(...puts))
     },
     cpuMs: () => spentMs(child.pid ?? 0),
-    archived: async () => void (await client.maintenance.archived({ timeoutMs: TIMEOUT_MS })),
+    archived: async () => client.maintenance.archived({ timeoutMs: TIMEOUT_MS }),
     loseDisk,
     restore,
     stop,

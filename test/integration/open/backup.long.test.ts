@@ -1,7 +1,7 @@
 /** `Skein.open` with `backup`, in processes that each have a directory of their own, and an S3 server on loopback. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createServer, request } from 'node:http'
+import { createServer, request, type IncomingMessage, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -29,14 +29,15 @@ async function setUp(t: TestContext) {
   assert.equal((await cli(['backup', 'init', TARGET], { env })).code, 0)
   /** Each request waits for the result. */
   const target = { delay: async (_path: string): Promise<unknown> => undefined }
-  const proxy = createServer(async (incoming, outgoing) => {
+  const forward = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const { method, headers, url = '' } = incoming
     await target.delay(url)
     const forwarded = request(`http://${address}${url}`, { method, headers }, (response) =>
       response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers)),
     )
     incoming.pipe(forwarded.on('error', () => outgoing.destroy()))
-  })
+  }
+  const proxy = createServer((incoming, outgoing) => void forward(incoming, outgoing))
   const port = await freePortRange(1)
   await once(proxy.listen(port, '127.0.0.1'), 'listening')
   t.after(() => proxy.close().closeAllConnections())
@@ -55,7 +56,7 @@ async function setUp(t: TestContext) {
         env: { ...env, AWS_ENDPOINT_URL_S3: backup.endpoint },
       }),
     /** In this process, whose only credentials come from a function. The server has its own thread. */
-    async open() {
+    open: async () => {
       const events: ServerEvent[] = []
       const credentials = async () => ({ accessKeyId: key.id, secretAccessKey: key.secret })
       const options = { ...(await machine({ credentials })), thread: true }
