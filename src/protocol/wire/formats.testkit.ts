@@ -6,6 +6,7 @@ import type { RaftMessage } from '../../raft/index.ts'
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { INDEX_COMMANDS, INDEX_COMPARES, INDEX_RECORDS } from './index-samples.testkit.ts'
 import { INDEX_COMMAND, INDEX_COMPARE, INDEX_RECORD } from './index-service.ts'
+import { SKIP_COMMAND } from './archive.ts'
 import { DROP_RESPONSES } from './sweep-command.ts'
 import {
   groupBy,
@@ -462,6 +463,7 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('index command', INDEX_COMMAND.encode, INDEX_COMMAND.decode, INDEX_COMMANDS),
   ...samplesOf('index compare', INDEX_COMPARE.encode, INDEX_COMPARE.decode, INDEX_COMPARES),
   ...samplesOf('index', INDEX_RECORD.encode, INDEX_RECORD.decode, INDEX_RECORDS),
+  ...samplesOf('skip', SKIP_COMMAND.encode, SKIP_COMMAND.decode, { one: { revision: 1_000_000_007 } }),
   ...samplesOf('timer', TIMER_RECORD.encode, TIMER_RECORD.decode, {
     one: { task: 'pins', key: '7', timer: { dueMs: 9_000, durationMs: 4_000, note: 'a' } },
   }),
