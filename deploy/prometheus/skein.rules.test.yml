@@ -381,6 +381,9 @@ tests:
     input_series:
       - { series: 'skein_archive_lag_seconds{job="skein", instance="a"}', values: '1x10' }
       - { series: 'skein_archive_lag_seconds{job="skein", instance="b"}', values: '0+60x10' }
+      - { series: 'skein_archive_interval_seconds{job="skein", instance="b"}', values: '1x10' }
+      - { series: 'skein_archive_lag_seconds{job="skein", instance="hourly"}', values: '0+60x10' }
+      - { series: 'skein_archive_interval_seconds{job="skein", instance="hourly"}', values: '3600x10' }
       - { series: 'skein_archive_stopped{job="skein", instance="a"}', values: '0x10' }
       - { series: 'skein_archive_stopped{job="skein", instance="c"}', values: '1x10' }
     alert_rule_test:

@@ -162,7 +162,7 @@ groups:
           summary: 'The disk of {{ $labels.instance }} has returned corrupt object data, which is repaired from other replicas.'
           action: 'Check the disk for errors, and replace it if this recurs. What happened: `skein status --since 15m`.'
       - alert: SkeinArchiveBehind
-        expr: skein_archive_lag_seconds > 60
+        expr: skein_archive_lag_seconds > 60 + skein_archive_interval_seconds
         for: 2m
         labels: { severity: warning }
         annotations:

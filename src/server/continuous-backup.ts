@@ -81,13 +81,14 @@ export function archivedHandler({ clock }: World, server: Server, backup: Server
 
 export function addArchive(
   metrics: Metrics,
-  { lagMs, stopped, problem, requests, sent, imageBytes, replayBytes }: WriterStatus,
+  { lagMs, intervalMs, stopped, problem, requests, sent, imageBytes, replayBytes }: WriterStatus,
 ): void {
   metrics.gauge(
     'skein_archive_lag_seconds',
     'The age of the oldest write that a restore from the archive would lack, or 0.',
     lagMs / 1000,
   )
+  metrics.gauge('skein_archive_interval_seconds', 'How long a write may wait for its upload.', intervalMs / 1000)
   metrics.gauge(
     'skein_archive_stopped',
     '1 if the archive gets no more writes, as when another server has taken it over.',

@@ -4,13 +4,15 @@ import { formatDuration } from './format.ts'
 import { singleSample, type Scrape } from './prometheus.ts'
 
 const LAG = 'skein_archive_lag_seconds'
+const INTERVAL = 'skein_archive_interval_seconds'
 const STOPPED = 'skein_archive_stopped'
-/** As for the server's own warning. */
+/** Beyond the interval, as for the server's own warning. */
 const BEHIND_S = 30
 
 export type ArchiveHealth = {
   /** The age of the oldest write that any server has yet to archive. */
   readonly lagMs: number
+  readonly isBehind: boolean
   readonly isStopped: boolean
 }
 
@@ -19,11 +21,14 @@ export function archiveHealthIn(scrapes: readonly (Scrape | undefined)[]): Archi
   const lags = scrapes.flatMap((metrics) => singleSample(metrics, LAG) ?? [])
   if (lags.length === 0) return undefined
   const isStopped = scrapes.some((metrics) => singleSample(metrics, STOPPED) === 1)
-  return { lagMs: lags.reduce((most, lag) => Math.max(most, lag)) * 1_000, isStopped }
+  const isBehind = scrapes.some(
+    (metrics) => (singleSample(metrics, LAG) ?? 0) > BEHIND_S + (singleSample(metrics, INTERVAL) ?? 0),
+  )
+  return { lagMs: lags.reduce((most, lag) => Math.max(most, lag)) * 1_000, isBehind, isStopped }
 }
 
 export const isArchiveHealthy = (health: ArchiveHealth | undefined): boolean =>
-  health !== undefined && !health.isStopped && health.lagMs <= BEHIND_S * 1_000
+  health !== undefined && !health.isStopped && !health.isBehind
 
 export function describeArchive({ lagMs, isStopped }: ArchiveHealth): string {
   if (isStopped) return 'stopped'

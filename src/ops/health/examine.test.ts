@@ -96,6 +96,7 @@ test('names a server whose archive lags, has stopped or is missing, and takes a 
     `skein_backup_expected 1\nskein_archive_lag_seconds ${lagS}\nskein_archive_stopped ${stopped}\n`
   const missing = 'backup-missing: No server knows of a successful backup.'
   assert.deepEqual(findings(archive(0), archive(1.2), archive(30)), [])
+  assert.deepEqual(findings(archive(0), archive(0), `${archive(320)}skein_archive_interval_seconds 300\n`), [])
   assert.deepEqual(findings(archive(0), archive(45), archive(0)), [
     missing,
     'archive-behind: The archive of S2 lacks the last 45\u00A0s of writes.',
