@@ -60,7 +60,7 @@ export const WARNINGS: Registry = {
     hint: 'Check the target and its credentials. The server keeps trying.',
   },
   'backup-incomplete': {
-    meaning: 'The archive lacks an object chunk or the cluster key, or its writer has refused another server.',
+    meaning: 'The archive lacks a file or the cluster key, cannot be pruned, or its writer has refused another server.',
     hint: 'See the message, and run skein backup verify.',
   },
   'backup-missing': {
