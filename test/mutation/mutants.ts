@@ -3,6 +3,7 @@ import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { ADVICE_MUTANTS } from './mutants/advice.ts'
 import { AGEING_MUTANTS } from './mutants/ageing.ts'
 import { FULL_STORE_MUTANTS } from './mutants/full-stores.ts'
+import { ARCHIVE_UPKEEP_MUTANTS } from './mutants/archive-upkeep.ts'
 import { ARCHIVE_MUTANTS } from './mutants/archive.ts'
 import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
@@ -134,6 +135,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...AGEING_MUTANTS,
   ...FULL_STORE_MUTANTS,
   ...ARCHIVE_MUTANTS,
+  ...ARCHIVE_UPKEEP_MUTANTS,
   ...OVERSIZED_SNAPSHOT_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
