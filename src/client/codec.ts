@@ -16,6 +16,7 @@ import {
   strictText,
   text,
   utf8,
+  isMistake,
   reportMistake,
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
@@ -228,7 +229,7 @@ function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Ar
     handleRejection(encoded)
     throw new TypeError(`it returned ${encoded === null ? 'null' : typeof encoded}, not a Uint8Array`)
   } catch (cause) {
-    if (cause instanceof SkeinError && 'warning' in cause.details) throw cause
+    if (isMistake(cause)) throw cause
     throw codecFailed('encode', codec as Codec<never>, key, 0, cause)
   }
 }

@@ -23,6 +23,7 @@ export const FREE_CREDITS = 100
 const { BACKUP_TO, BACKUP_KEY } = process.env
 
 export const skein = Skein.open({
+  strict: true,
   dataDirectory: process.env.DATA_DIRECTORY ?? 'data',
   listen: process.env.STORE_ADDRESS ?? '127.0.0.1:7711',
   clusterToken: process.env.CLUSTER_TOKEN,
@@ -35,5 +36,5 @@ export const account = skein.client.with<number>({ prefix: 'account/' })
 export const attachments = skein.client.bucket('attachments')
 export const replies = skein.client.queue<string>('replies')
 
-skein.onStart(() => skein.client.buckets.create('attachments'))
-skein.onStart(() => replies.work(answerTicket))
+skein.onStart('bucket', () => skein.client.buckets.create('attachments'))
+skein.onStart('replies', () => replies.work(answerTicket))

@@ -65,7 +65,7 @@ export const BACKUP_COMMAND: Command = noun({
     },
     {
       name: 'init',
-      summary: 'mark a target for continuous backup, so that a server on an empty directory may begin a store',
+      summary: 'mark a target for the continuous backup of a new store',
       usage: 'TARGET',
       options: {
         force: flag('begin again in a target whose store was lost before its first image'),
@@ -79,7 +79,7 @@ export const BACKUP_COMMAND: Command = noun({
     },
     {
       name: 'list',
-      summary: 'list the snapshots in a target, or the restorable ranges and holes of an archive',
+      summary: 'list the snapshots in a target, or the restorable ranges of an archive',
       usage: 'TARGET',
       run: async ([location = ''], parsed, output) =>
         (await isArchive(location, parsed, output))

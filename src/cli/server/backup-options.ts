@@ -2,13 +2,19 @@
 import type { BackupOptions } from '../../cluster/member/index.ts'
 import { ENCRYPTION_OPTION } from '../backup/encryption-key.ts'
 import { S3_OPTIONS } from '../backup/s3-settings.ts'
+import { ARCHIVE_DEFAULTS } from '../../platform/base/index.ts'
+import { durationText } from '../duration.ts'
 import { usage } from '../exit.ts'
 import { readOptionBytes } from '../option-files.ts'
 import { duration, flag, isGiven, option, type OptionSpecs, type Parsed } from '../options.ts'
 
 const WITH_TARGET: OptionSpecs = {
-  'backup-interval': duration('time between two uploads to the archive (default 1s)'),
-  'backup-keep': duration('how long each moment of the archive can be restored (default 7d)'),
+  'backup-interval': duration(
+    `time between two uploads to the archive (default ${durationText(ARCHIVE_DEFAULTS.intervalMs)})`,
+  ),
+  'backup-keep': duration(
+    `how long each moment of the archive can be restored (default ${durationText(ARCHIVE_DEFAULTS.keepMs)})`,
+  ),
   'backup-hand-over': flag('stop when a server with an empty directory asks for the archive'),
   'backup-single-writer': flag(
     'promise that no two servers use the target at once, so that it needs no conditional writes',

@@ -146,9 +146,9 @@ export type ServerOptions = {
   readonly isEmbedded?: boolean
   /** The Unix sockets for other processes that have opened the directory, and whether those await a restore. @internal */
   readonly sharing?: { readonly clients: Address; readonly status: Address; readonly awaitsRestore: boolean }
-  /** With `backup`: a `guest` refuses an empty directory, and one that `awaits-restore` starts on it. @internal */
+  /** With `backup`: a `guest` refuses an empty directory, and one that `awaits-restore` starts on it. Default: it restores itself. @internal */
   readonly onEmptyDirectory?: 'guest' | 'awaits-restore' | undefined
-  /** Set by `startServer`. @internal */
+  /** Set by `startServer`. Default: none. @internal */
   readonly archiveHooks?: ArchiveHooks
   /** For simulation tests: observes this server's replica of the home group, to check invariants. @internal */
   readonly witness?: ReplicaObserver | undefined

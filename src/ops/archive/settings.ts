@@ -1,11 +1,7 @@
 /** Checks the option `backup`, and applies its defaults. */
 import type { BackupOptions } from '../../cluster/member/index.ts'
-import { refuse, unknownOption, type OptionNames } from '../../platform/base/index.ts'
+import { ARCHIVE_DEFAULTS, refuse, unknownOption, type OptionNames } from '../../platform/base/index.ts'
 
-export const ARCHIVE_DEFAULTS: { readonly intervalMs: number; readonly keepMs: number } = {
-  intervalMs: 1_000,
-  keepMs: 7 * 86_400_000,
-}
 const MIN_INTERVAL_MS = 100
 const MAX_INTERVAL_MS = 3_600_000
 const MIN_KEEP_MS = 1_000

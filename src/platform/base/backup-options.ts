@@ -1,5 +1,10 @@
 /** The option `backup` of a server. `ops/archive/settings.ts` checks it. */
 
+export const ARCHIVE_DEFAULTS: { readonly intervalMs: number; readonly keepMs: number } = {
+  intervalMs: 1_000,
+  keepMs: 7 * 86_400_000,
+}
+
 /** The options of continuous backup. Experimental. */
 export type BackupOptions = {
   /** Where the archive is: `s3://BUCKET/PREFIX`, or a directory on another disk. Give each store its own. */

@@ -8,7 +8,7 @@
  */
 export { resolveAlias } from './aliases.ts'
 export { fromBase64, toBase64 } from './base64.ts'
-export type { BackupCredentials, BackupOptions } from './backup-options.ts'
+export { ARCHIVE_DEFAULTS, type BackupCredentials, type BackupOptions } from './backup-options.ts'
 export type { Brand, ClusterId, GroupId, LogIndex, MemberId, SpaceId, Term } from './brands.ts'
 export { clusterId, groupId, logIndex, memberId, spaceId, term } from './brands.ts'
 export {
@@ -79,7 +79,7 @@ export { FULL_METADATA, fullFailure, isStoreFull, parseFull, type Full } from '.
 export { TLS_CAUSES, tlsHintFor, withTlsHint } from './tls-hints.ts'
 export { VERSION } from './version.ts'
 export { WARNINGS, type MistakeCode, type WarningCode } from './warning-meanings.ts'
-export { mistake, reportMistake, throttleWarnings, withStrictness, type Warn } from './warnings.ts'
+export { isMistake, mistake, reportMistake, throttleWarnings, withStrictness, type Warn } from './warnings.ts'
 export { whenAll } from './when-all.ts'
 export { excerpt, nearest, quote } from './strings.ts'
 export { encodingOf, fileText, hexKeyOfFile, jsonOfFile, plainText, strictFileText, unquoted } from './text-file.ts'

@@ -31,6 +31,15 @@ export const mistake = (code: MistakeCode, message: string): SkeinError =>
     hint: `The option strict refuses this. See: skein explain ${code}`,
   })
 
+/** Never throws, even for a revoked proxy. */
+export function isMistake(thrown: unknown): boolean {
+  try {
+    return thrown instanceof SkeinError && 'warning' in thrown.details
+  } catch {
+    return false
+  }
+}
+
 /** Warns, or throws `invalid-request` under `strict`. Call it only before the call has any effect. */
 export function reportMistake(warn: Warn | undefined, code: MistakeCode, message: string): void {
   if (warn?.isStrict === true) throw mistake(code, message)

@@ -115,10 +115,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
         replacement: '(this.#uploader?.archivedSerial ?? 0) >= 0 &&',
       },
     ],
-    test: {
-      file: START,
-      name: 'a directory with data serves while its target is down, and warns when it runs without backup',
-    },
+    test: { file: RUNNING, name: 'a writer that was displaced during an outage warns, and fails archived()' },
   },
   {
     name: 'archive-begins-on-unmarked-target',

@@ -187,7 +187,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
-        text: "return running !== undefined || handoffs.some(({ phase }) => phase === 'closed')",
+        text: "return running !== undefined || receiving !== undefined || handoffs.some(({ phase }) => phase === 'closed')",
         replacement: "return running === undefined && handoffs.some(({ phase }) => phase === 'closed')",
       },
     ],

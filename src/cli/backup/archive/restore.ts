@@ -1,12 +1,12 @@
 /** `skein restore TARGET` for an archive: into a single server's directory, or through a backup snapshot. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { discardCopy, refuseCluster, requireNoData, revisionAfter, soleMember } from '../../../ops/archive/index.ts'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
 import { countBacklog, inspectCluster, pauseAllQueues, printBacklog } from '../../../ops/restore/index.ts'
 import type { SpaceBacklog } from '../../../ops/restore/index.ts'
-import { quote, SkeinError } from '../../../platform/base/index.ts'
+import { quote, SkeinError, toHex } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { withClient } from '../../client-session.ts'
 import { commandName } from '../../command-name.ts'
@@ -27,7 +27,7 @@ const INTO_RUNNING_CLUSTER: readonly string[] = ['whole-cluster', 'space', 'all-
 const NEW_CLUSTER: readonly string[] = 'up-data name cluster cluster-token servers port cluster-key-file'.split(' ')
 const NOT_FOR_DIRECTORY: readonly string[] = 'bump-revision replicas force allow-public'.split(' ')
 const BEFORE_ANY_WRITE: readonly string[] = ['usage', 'already-exists', 'not-found', 'invalid-request']
-const RESCUE_GUARANTEES = [
+const RESCUE_GUARANTEES: readonly string[] = [
   'These are the archives of a cluster, so this is a rescue:',
   '  each space and shard is a prefix of its writes, from the member with its newest log;',
   '  there is no common instant, so a transaction across shards may be half applied;',
@@ -65,7 +65,7 @@ export async function restoreArchive(
   })
 }
 
-type Request = Download & { readonly parsed: Parsed; readonly pausesQueues: boolean }
+type ArchiveRestore = Download & { readonly parsed: Parsed; readonly pausesQueues: boolean }
 
 /** Fails before the download if the cluster is unreachable, or has a half of another snapshot. */
 async function checkCluster(parsed: Parsed): Promise<void> {
@@ -78,7 +78,7 @@ async function checkCluster(parsed: Parsed): Promise<void> {
   })
 }
 
-async function intoDirectory(world: World, request: Request, directory: string): Promise<number> {
+async function intoDirectory(world: World, request: ArchiveRestore, directory: string): Promise<number> {
   const { archive, parsed, output, pausesQueues } = request
   const misplaced = NOT_FOR_DIRECTORY.find((name) => isGiven(parsed, name))
   if (misplaced !== undefined) usage(`--${misplaced} cannot be used with an archive and --data alone`)
@@ -115,23 +115,30 @@ async function intoDirectory(world: World, request: Request, directory: string):
   return !arePaused ? EXIT.refused : isInHole ? EXIT.withoutSome : EXIT.ok
 }
 
-async function throughSnapshot(world: World, request: Request, restoreSnapshot: RestoreSnapshot): Promise<number> {
+async function throughSnapshot(
+  world: World,
+  request: ArchiveRestore,
+  restoreSnapshot: RestoreSnapshot,
+): Promise<number> {
   const { parsed, output } = request
   // Unlike a scratch directory, it outlives a killed command, since only the same snapshot can resume its restore.
-  const location = mkdtempSync(join(tmpdir(), SNAPSHOT_OF_ARCHIVE))
+  const location = join(tmpdir(), SNAPSHOT_OF_ARCHIVE + toHex(world.random.bytes(8)))
+  const { loss, needsBump } = await withMembers(request, async ({ copies, damaged, scratch }) => {
+    for (const copy of copies) printMoment(request, copy)
+    if (!isSingleServer(copies)) for (const line of RESCUE_GUARANTEES) output.progress(line)
+    const draft = join(scratch, 'snapshot')
+    mkdirSync(draft, { mode: 0o700 })
+    const strong = await saveSnapshot(world, copies, { location: draft, parsed, output })
+    renameSync(draft, location)
+    return {
+      loss: damaged > 0 ? EXIT.refused : copies.every(({ isInHole }) => isInHole) ? EXIT.withoutSome : EXIT.ok,
+      // A single server's copy has skipped its revisions already.
+      needsBump:
+        !isSingleServer(copies) && !isGiven(parsed, 'bucket') && strong.includes(parsed.text('space') ?? 'default'),
+    }
+  })
   let isNeeded = false
   try {
-    const { loss, needsBump } = await withMembers(request, async ({ copies, damaged }) => {
-      for (const copy of copies) printMoment(request, copy)
-      if (!isSingleServer(copies)) for (const line of RESCUE_GUARANTEES) output.progress(line)
-      const strong = await saveSnapshot(world, copies, { location, parsed, output })
-      return {
-        loss: damaged > 0 ? EXIT.refused : copies.every(({ isInHole }) => isInHole) ? EXIT.withoutSome : EXIT.ok,
-        // A single server's copy has skipped its revisions already.
-        needsBump:
-          !isSingleServer(copies) && !isGiven(parsed, 'bucket') && strong.includes(parsed.text('space') ?? 'default'),
-      }
-    })
     const derived = forSnapshot(request, location, needsBump)
     isNeeded = !parsed.flag('dry-run')
     if (isNeeded) output.progress(`If this is interrupted, resume with: ${resumeCommand(derived)}`)
@@ -152,7 +159,7 @@ async function throughSnapshot(world: World, request: Request, restoreSnapshot: 
 }
 
 /** The same command line, for the snapshot in `location`. */
-function forSnapshot({ archive, parsed, pausesQueues }: Request, location: string, needsBump: boolean): Parsed {
+function forSnapshot({ archive, parsed, pausesQueues }: ArchiveRestore, location: string, needsBump: boolean): Parsed {
   const isBucket = isGiven(parsed, 'bucket')
   const beyond = Math.max(...archive.members.map(({ head }) => (head === undefined ? 0 : revisionAfter(head.state))))
   const bump = parsed.number('bump-revision', 0, 2 ** 50) ?? (needsBump ? beyond : undefined)

@@ -46,7 +46,7 @@ export async function withBackupSource<T>(
     } catch (error) {
       // A removed member's archive stays for the retention, and no server starts on it.
       const isRemoval = error instanceof SkeinError && error.code === 'member-removed'
-      const others = directories.filter((directory) => !(isRemoval && error.message.includes(`${directory}:`)))
+      const others = directories.filter((directory) => !(isRemoval && error.details['directory'] === directory))
       if (others.length === directories.length || others.length === 0) throw error
       directories = others
     }

@@ -3,13 +3,13 @@ import type { Client } from '../../../client/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { EPOCH_MS } from '../../sim/clock.ts'
 import { kindAt, LANES, largeObjectAt, readPosition, work, write, type Position } from './lanes.ts'
-import type { Machine, Site } from './site.ts'
+import type { SiteMachine, Site } from './site.ts'
 
 const MAX_PAUSE_MS = 160
 const RETRY_MS = 200
 
 /** Its times are wall times, which no fault of this scenario changes. */
-export type Acknowledged = Position & {
+export type LaneAck = Position & {
   readonly machine: string
   /** Unique to the attempt, and in its log entry. */
   readonly token: string | undefined
@@ -21,7 +21,7 @@ export type Acknowledged = Position & {
 export type Lifetime = { readonly name: string; readonly machine: string; readonly fromMs: number; untilMs: number }
 
 export class Application {
-  readonly acknowledged: Acknowledged[] = []
+  readonly acknowledged: LaneAck[] = []
   readonly lifetimes: Lifetime[] = []
   /** The next position of each lane. */
   positions: number[] = LANES.map(() => 0)
@@ -40,7 +40,7 @@ export class Application {
     return EPOCH_MS + this.#site.simulation.nowMs
   }
 
-  run(machine: Machine): void {
+  run(machine: SiteMachine): void {
     const client = this.#site.connect(machine, 5_000)
     const worker = work(client)
     const lanes = Promise.all(LANES.map(async (lane) => this.#runLane(client, machine.process.name, lane)))
@@ -58,7 +58,12 @@ export class Application {
   }
 
   /** Reads the position of each lane, and checks that it is at least `least`, and no write from nowhere. */
-  async check(machine: Machine, least: readonly number[], most: readonly number[], check: string): Promise<number[]> {
+  async check(
+    machine: SiteMachine,
+    least: readonly number[],
+    most: readonly number[],
+    check: string,
+  ): Promise<number[]> {
     const client = this.#site.connect(machine)
     const found: number[] = []
     for (const lane of LANES) {
@@ -76,7 +81,7 @@ export class Application {
   }
 
   /** The position that each lane had reached on a machine by then, if it has acknowledged anything. */
-  positionsAt({ process }: Machine, wallMs: number): readonly (number | undefined)[] {
+  positionsAt({ process }: SiteMachine, wallMs: number): readonly (number | undefined)[] {
     const early = this.acknowledged.filter((ack) => ack.machine === process.name && ack.acknowledgedMs < wallMs)
     return LANES.map((lane) => {
       const last = early.findLast((ack) => ack.lane === lane)

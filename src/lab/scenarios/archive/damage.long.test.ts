@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { Client } from '../../../client/index.ts'
 import { rangesOf, soleMember, survey } from '../../../ops/archive/index.ts'
 import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
-import type { Machine, Site } from './site.ts'
+import type { SiteMachine, Site } from './site.ts'
 
 const namesIn = (site: Site, folder: string) =>
   [...site.bucket.files.keys()].filter((name) => name.includes(`/${folder}/`)).toSorted()
@@ -55,7 +55,7 @@ async function archivePhoto(client: Client) {
   await client.maintenance.archived()
 }
 
-async function assertRestores(site: Site, machine: Machine, order: string) {
+async function assertRestores(site: Site, machine: SiteMachine, order: string) {
   await site.connect(machine).maintenance.archived()
   const restored = await replaceMachine(site, machine)
   assert.equal(await textOf(restored, 'order'), order)

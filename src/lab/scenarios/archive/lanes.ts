@@ -15,13 +15,14 @@ const LIFETIMES: readonly number[] = [6, 0]
 const SMALL_BYTES = 500
 const LARGE_BYTES = LARGE_CHUNKS * CHUNK_BYTES - 100
 
-export type Kind = (typeof KINDS)[number]
+export type LaneWrite = (typeof KINDS)[number]
 export type Position = { readonly lane: number; readonly position: number }
 
-export const kindAt = (position: number): Kind => KINDS[position % KINDS.length] as Kind
+export const kindAt = (position: number): LaneWrite => KINDS[position % KINDS.length] as LaneWrite
 const roundOf = (position: number): number => Math.floor(position / KINDS.length)
 /** How many writes of a kind precede a position. */
-const countBefore = (kind: Kind, position: number): number => roundOf(position + KINDS.length - 1 - KINDS.indexOf(kind))
+const countBefore = (kind: LaneWrite, position: number): number =>
+  roundOf(position + KINDS.length - 1 - KINDS.indexOf(kind))
 
 /** The name of the large object that a write stores or deletes. Its content repeats that. */
 export function largeObjectAt({ lane, position }: Position): string {
@@ -113,7 +114,7 @@ export function work(client: Client): { stop(): Promise<void> } {
 }
 
 function expectedAt(lane: number, position: number): string {
-  const count = (kind: Kind): number => countBefore(kind, position)
+  const count = (kind: LaneWrite): number => countBefore(kind, position)
   const rounds = (from: number, to: number): readonly number[] =>
     Array.from({ length: to - from }, (_, at) => from + at)
   const deleted = Math.max(0, count('delete') - (LIFETIMES[lane] as number))

@@ -12,7 +12,7 @@ import { Application, Halt } from './application.ts'
 import { audit } from './audit.ts'
 import { CHUNK_BYTES, findJobProblem, LANES, setUp, work } from './lanes.ts'
 import { Site, type SiteOptions } from './site.ts'
-import { awaitArchived, STEPS, type Stage } from './steps.ts'
+import { awaitArchived, STEPS, type ArchiveStage } from './steps.ts'
 
 const STEPS_PER_SEED = 7
 const MAX_STEP_MS = 400_000
@@ -79,7 +79,7 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
   const application = new Application(site, report)
   let drawn = 0
   const below = (limit: number): number => simulation.draws('archive', phase).integer(drawn++, limit)
-  const stage: Stage = { site, application, machine: site.addMachine(), safe: [], blindSpots: [], below, count }
+  const stage: ArchiveStage = { site, application, machine: site.addMachine(), safe: [], blindSpots: [], below, count }
   const play = async (): Promise<void> => {
     await startStore(stage)
     for (const [number, name] of steps.entries()) {
@@ -115,7 +115,7 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
   }
 }
 
-async function startStore(stage: Stage): Promise<void> {
+async function startStore(stage: ArchiveStage): Promise<void> {
   const { site, application, machine } = stage
   await site.init()
   await site.start(machine)
@@ -127,7 +127,7 @@ async function startStore(stage: Stage): Promise<void> {
 }
 
 /** Once the target works, the archive catches up, and its newest moment has everything. */
-async function checkAtRest(stage: Stage): Promise<void> {
+async function checkAtRest(stage: ArchiveStage): Promise<void> {
   const { site, application } = stage
   site.bucket.failureOdds = 0
   await site.simulation.sleep(2_000)
@@ -152,7 +152,7 @@ async function checkAtRest(stage: Stage): Promise<void> {
 }
 
 /** A moment that `backup list` offers has the writes before it, and no later one. */
-async function checkMoments(stage: Stage): Promise<void> {
+async function checkMoments(stage: ArchiveStage): Promise<void> {
   const { site, application, blindSpots, below, count } = stage
   // It would prune meanwhile.
   await site.stop(stage.machine)

@@ -4,7 +4,7 @@ import { codecs, httpGetText, type Client } from '../../../client/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { unexpectedCrashes } from '../../problems.ts'
 import { simulationOf } from '../../sim/simulation.ts'
-import { Site, type Machine, type SiteOptions } from './site.ts'
+import { Site, type SiteMachine, type SiteOptions } from './site.ts'
 
 export async function onSite(options: SiteOptions, play: (site: Site) => Promise<void>): Promise<void> {
   const simulation = simulationOf({ seed: 1, yieldMacrotask })
@@ -13,7 +13,7 @@ export async function onSite(options: SiteOptions, play: (site: Site) => Promise
 }
 
 /** A running store whose archive has the key `order`. */
-export async function beginStore(site: Site): Promise<{ readonly machine: Machine; readonly client: Client }> {
+export async function beginStore(site: Site): Promise<{ readonly machine: SiteMachine; readonly client: Client }> {
   await site.init()
   const machine = site.addMachine()
   await site.start(machine)
@@ -24,7 +24,7 @@ export async function beginStore(site: Site): Promise<{ readonly machine: Machin
 }
 
 /** Kills the machine, and starts another on an empty disk. */
-export async function replaceMachine(site: Site, machine: Machine): Promise<Client> {
+export async function replaceMachine(site: Site, machine: SiteMachine): Promise<Client> {
   site.kill(machine, false)
   const next = site.addMachine()
   await site.start(next)
@@ -34,12 +34,12 @@ export async function replaceMachine(site: Site, machine: Machine): Promise<Clie
 export const textOf = async (client: Client, key: string): Promise<string | undefined> =>
   (await client.with({ codec: codecs.text }).get(key))?.value
 
-export const warningsOf = ({ events }: Machine): readonly string[] =>
+export const warningsOf = ({ events }: SiteMachine): readonly string[] =>
   events.flatMap((event) =>
     event.type === 'warning' && event.code?.startsWith('backup-') === true ? [event.code] : [],
   )
 
-export const metricsOf = async ({ simulation }: Site, { address }: Machine): Promise<string> =>
+export const metricsOf = async ({ simulation }: Site, { address }: SiteMachine): Promise<string> =>
   (await httpGetText(simulation.process('application').world, {
     address,
     path: '/metrics',

@@ -17,7 +17,7 @@ import { SimBucket } from './bucket.ts'
 export const DATA = '/data'
 const CLUSTER_KEY = new Uint8Array(32).fill(7)
 
-export type Machine = {
+export type SiteMachine = {
   readonly process: SimProcess
   readonly address: string
   /** Those of all its processes. */
@@ -41,13 +41,13 @@ export class Site {
     this.#options = options
   }
 
-  addMachine(): Machine {
+  addMachine(): SiteMachine {
     const process = this.simulation.process(`M${++this.#machines}`)
     return { process, address: `${process.name}:7701`, events: [], running: undefined }
   }
 
   /** The target, as a command on this machine sees it. */
-  filesOn({ process }: Machine): TargetFiles {
+  filesOn({ process }: SiteMachine): TargetFiles {
     return new TargetFiles(
       process.world,
       this.bucket.open(process.world, process.name, this.backup.singleWriter === true),
@@ -59,7 +59,7 @@ export class Site {
   }
 
   /** Starts a new process, and ends any other on the machine. Never resolves if that process crashes. */
-  async launch(machine: Machine, changes: Partial<ServerOptions> = {}): Promise<Result<RunningServer>> {
+  async launch(machine: SiteMachine, changes: Partial<ServerOptions> = {}): Promise<Result<RunningServer>> {
     const { process, address } = machine
     this.kill(machine)
     const world = process.restart()
@@ -78,25 +78,25 @@ export class Site {
     return started
   }
 
-  async start(machine: Machine, changes: Partial<ServerOptions> = {}): Promise<RunningServer> {
+  async start(machine: SiteMachine, changes: Partial<ServerOptions> = {}): Promise<RunningServer> {
     const started = await this.launch(machine, changes)
     if (!started.ok) throw new SkeinError(started.error)
     return started.value
   }
 
-  async stop(machine: Machine): Promise<void> {
+  async stop(machine: SiteMachine): Promise<void> {
     const { running } = machine
     machine.running = undefined
     if (running !== undefined)
       await this.simulation.call<void>((done) => machine.process.world.endOfTurn(() => running.stop(done)))
   }
 
-  kill(machine: Machine, keepWrites: boolean = true): void {
+  kill(machine: SiteMachine, keepWrites: boolean = true): void {
     machine.running = undefined
     machine.process.crash({ keepWrites, silent: false })
   }
 
-  connect({ address }: Machine, timeoutMs: number = 20_000): Client {
+  connect({ address }: SiteMachine, timeoutMs: number = 20_000): Client {
     return connectClient(this.simulation.process('application').world, { endpoints: [address], timeoutMs })
   }
 
@@ -104,7 +104,7 @@ export class Site {
   async restore(
     atMs?: number,
     keepsRevisions: boolean = false,
-  ): Promise<RestoreReport & { readonly machine: Machine }> {
+  ): Promise<RestoreReport & { readonly machine: SiteMachine }> {
     const machine = this.addMachine()
     const found = await survey(this.filesOn(machine))
     const { archive } = soleMember(found) ?? refuse('not-found', 'the target has no archive of a single server')

@@ -6,11 +6,12 @@ import { runScenario } from '../../index.ts'
 import { ARCHIVE } from './scenario.ts'
 
 /** Even seeds hand over. */
-const SEEDS = { 'lose-disk': 1, staging: 1, 'roll-back': 1, zombie: 2 }
+async function pass(step: string, seed: number): Promise<void> {
+  const { problems, tally } = await runScenario(ARCHIVE, ARCHIVE.draw(seed, { steps: [step] }), { yieldMacrotask })
+  assert.deepEqual([problems, tally?.[step]], [[], 1])
+}
 
-for (const [step, seed] of Object.entries(SEEDS))
-  test(`an archive keeps its promises in the step ${step}`, async () => {
-    const given = ARCHIVE.draw(seed, { steps: [step] })
-    const { problems, tally } = await runScenario(ARCHIVE, given, { yieldMacrotask })
-    assert.deepEqual([problems, tally?.[step]], [[], 1])
-  })
+test('an archive keeps its promises in the step lose-disk', async () => pass('lose-disk', 1))
+test('an archive keeps its promises in the step staging', async () => pass('staging', 1))
+test('an archive keeps its promises in the step roll-back', async () => pass('roll-back', 1))
+test('an archive keeps its promises in the step zombie', async () => pass('zombie', 2))

@@ -4,7 +4,7 @@ import { adopt, survey } from '../../../ops/archive/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { Halt, type Application } from './application.ts'
 import { SHARDED } from './lanes.ts'
-import { DATA, type Machine, type Site } from './site.ts'
+import { DATA, type SiteMachine, type Site } from './site.ts'
 
 const ARCHIVED_MS = 90_000
 /** A healthy archive loses less: an interval, and the upload of a few chunks. */
@@ -14,11 +14,11 @@ const IDLE_MS = 60_000
 const MAX_IDLE_PUTS = 6
 const MAX_IDLE_GETS = 30
 
-export type Stage = {
+export type ArchiveStage = {
   readonly site: Site
   readonly application: Application
   /** The machine that serves. */
-  machine: Machine
+  machine: SiteMachine
   /** The positions that no restore may fall behind. */
   safe: readonly number[]
   /** The spans of wall time in which the machine that served was paused, or ran without its archive. */
@@ -27,28 +27,28 @@ export type Stage = {
   readonly count: (what: string, more?: number) => void
 }
 
-export type Step = {
+export type ArchiveStep = {
   /** The option of `backup` that it needs, or excludes. */
   readonly needs?: (backup: Site['backup']) => boolean
-  readonly run: (stage: Stage) => Promise<unknown>
+  readonly run: (stage: ArchiveStage) => Promise<unknown>
 }
 
 const isFenced = ({ singleWriter }: Site['backup']): boolean => singleWriter !== true
-const sleep = async ({ site }: Stage, ms: number): Promise<void> => site.simulation.sleep(ms)
+const sleep = async ({ site }: ArchiveStage, ms: number): Promise<void> => site.simulation.sleep(ms)
 
-async function withClient(stage: Stage, use: (client: Client) => Promise<unknown>): Promise<void> {
+async function withClient(stage: ArchiveStage, use: (client: Client) => Promise<unknown>): Promise<void> {
   const client = stage.site.connect(stage.machine)
   await use(client).finally(() => client.close())
 }
 
 /** Starts an operator's command, whose outcome does not matter. */
-function attempt(stage: Stage, use: (client: Client) => Promise<unknown>): void {
+function attempt(stage: ArchiveStage, use: (client: Client) => Promise<unknown>): void {
   void withClient(stage, use).catch((error: unknown) => {
     if (!(error instanceof SkeinError)) throw error
   })
 }
 
-export async function awaitArchived(stage: Stage): Promise<void> {
+export async function awaitArchived(stage: ArchiveStage): Promise<void> {
   const before = [...stage.application.positions]
   await withClient(stage, async ({ maintenance }) => maintenance.archived({ timeoutMs: ARCHIVED_MS })).catch(
     (error: unknown) => {
@@ -59,14 +59,19 @@ export async function awaitArchived(stage: Stage): Promise<void> {
 }
 
 /** The promises about other servers hold while the writer reaches the target. */
-async function heal(stage: Stage): Promise<void> {
+async function heal(stage: ArchiveStage): Promise<void> {
   stage.site.bucket.failureOdds = 0
   await sleep(stage, 2_500)
   await awaitArchived(stage)
 }
 
 /** Checks a machine that has restored the store, and lets the application continue there. */
-async function moveTo(stage: Stage, machine: Machine, least: readonly number[], check: string): Promise<void> {
+async function moveTo(
+  stage: ArchiveStage,
+  machine: SiteMachine,
+  least: readonly number[],
+  check: string,
+): Promise<void> {
   const { application } = stage
   await application.halt(true)
   const most = application.positions.map((position) => position + 1)
@@ -76,7 +81,7 @@ async function moveTo(stage: Stage, machine: Machine, least: readonly number[], 
   application.run(machine)
 }
 
-async function expectRefusal({ site }: Stage, machine: Machine, code: string, check: string): Promise<void> {
+async function expectRefusal({ site }: ArchiveStage, machine: SiteMachine, code: string, check: string): Promise<void> {
   const started = await site.launch(machine)
   site.kill(machine)
   if (started.ok || started.error.code !== code)
@@ -85,13 +90,17 @@ async function expectRefusal({ site }: Stage, machine: Machine, code: string, ch
     )
 }
 
-async function crash(stage: Stage): Promise<void> {
+async function crash(stage: ArchiveStage): Promise<void> {
   stage.site.kill(stage.machine, stage.below(2) === 0)
   await sleep(stage, stage.below(300))
   await stage.site.start(stage.machine)
 }
 
-async function outage(stage: Stage, durationMs: number, meanwhile?: (stage: Stage) => Promise<void>): Promise<void> {
+async function outage(
+  stage: ArchiveStage,
+  durationMs: number,
+  meanwhile?: (stage: ArchiveStage) => Promise<void>,
+): Promise<void> {
   stage.site.bucket.isDown = true
   await sleep(stage, durationMs)
   await meanwhile?.(stage)
@@ -99,7 +108,7 @@ async function outage(stage: Stage, durationMs: number, meanwhile?: (stage: Stag
 }
 
 async function loseDisk(
-  stage: Stage,
+  stage: ArchiveStage,
   least: readonly number[] = stage.safe,
   check = 'archived-is-kept',
 ): Promise<void> {
@@ -118,7 +127,7 @@ async function loseDisk(
   await moveTo(stage, next, least, check)
 }
 
-async function deploy(stage: Stage): Promise<void> {
+async function deploy(stage: ArchiveStage): Promise<void> {
   const { site, application } = stage
   await heal(stage)
   const [old, next] = [stage.machine, site.addMachine()]
@@ -130,7 +139,7 @@ async function deploy(stage: Stage): Promise<void> {
   await expectRefusal(stage, old, 'wrong-instance', 'one-history')
 }
 
-async function race(stage: Stage): Promise<void> {
+async function race(stage: ArchiveStage): Promise<void> {
   const { site } = stage
   await heal(stage)
   site.kill(stage.machine)
@@ -138,13 +147,13 @@ async function race(stage: Stage): Promise<void> {
   const launches = rivals.map(async (machine) =>
     sleep(stage, stage.below(2_000)).then(async () => site.launch(machine)),
   )
-  const winners = (await Promise.all(launches)).flatMap(({ ok }, at) => (ok ? [rivals[at] as Machine] : []))
+  const winners = (await Promise.all(launches)).flatMap(({ ok }, at) => (ok ? [rivals[at] as SiteMachine] : []))
   if (winners.length !== 1) throw new Halt(`one-history: ${winners.length} of two empty servers have started`)
-  await moveTo(stage, winners[0] as Machine, stage.safe, 'archived-is-kept')
+  await moveTo(stage, winners[0] as SiteMachine, stage.safe, 'archived-is-kept')
 }
 
 /** The old server is paused while another takes over, and perhaps prunes all that it has written. */
-async function zombie(stage: Stage): Promise<void> {
+async function zombie(stage: ArchiveStage): Promise<void> {
   const { site } = stage
   await heal(stage)
   const [old, next] = [stage.machine, site.addMachine()]
@@ -172,7 +181,7 @@ async function zombie(stage: Stage): Promise<void> {
     throw new Halt('one-history: a displaced server has acknowledged a write')
 }
 
-async function rollBack(stage: Stage): Promise<void> {
+async function rollBack(stage: ArchiveStage): Promise<void> {
   const { site, machine } = stage
   await heal(stage)
   const putBack = machine.process.disk.image()
@@ -186,7 +195,7 @@ async function rollBack(stage: Stage): Promise<void> {
 }
 
 /** An operator returns to an earlier moment, and makes that the store. */
-async function rewind(stage: Stage): Promise<void> {
+async function rewind(stage: ArchiveStage): Promise<void> {
   const { site, application, machine: old } = stage
   await heal(stage)
   await sleep(stage, 1_500)
@@ -212,7 +221,7 @@ async function rewind(stage: Stage): Promise<void> {
   await expectRefusal(stage, old, 'wrong-instance', 'one-history')
 }
 
-async function idle(stage: Stage): Promise<void> {
+async function idle(stage: ArchiveStage): Promise<void> {
   const { site, application } = stage
   await application.halt(false)
   await heal(stage)
@@ -230,13 +239,13 @@ async function idle(stage: Stage): Promise<void> {
   application.run(stage.machine)
 }
 
-async function blind(stage: Stage, run: () => Promise<void>): Promise<void> {
+async function blind(stage: ArchiveStage, run: () => Promise<void>): Promise<void> {
   const fromMs = stage.application.wallMs
   await run()
   stage.blindSpots.push([fromMs, stage.application.wallMs])
 }
 
-export const STEPS: Readonly<Record<string, Step>> = {
+export const STEPS: Readonly<Record<string, ArchiveStep>> = {
   crash: { run: crash },
   restart: { run: async (stage) => stage.site.stop(stage.machine).then(async () => stage.site.start(stage.machine)) },
   'short-outage': { run: async (stage) => outage(stage, stage.below(8_000)) },

@@ -4,7 +4,7 @@ import { chmod, copyFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { amendLogs, planReplay, readIdentity, saveIdentity } from '../../../cluster/member/index.ts'
 import type { Identity, StoredLogs } from '../../../cluster/member/index.ts'
-import { refuse, SkeinError, type Done } from '../../../platform/base/index.ts'
+import { failure, refuse, SkeinError, type Done } from '../../../platform/base/index.ts'
 import { LOST_AND_FOUND, type World } from '../../../platform/world/index.ts'
 import { withTemporaryDirectory } from '../index.ts'
 import { claimScratchPrefix } from './scratch-directory.ts'
@@ -54,7 +54,7 @@ export async function withDirectoryCopies<T>(
 export function blameOriginal({ original, dataDirectory }: DirectoryCopy, error: unknown): never {
   if (!(error instanceof SkeinError) || error.code === 'disk-full') throw error
   const message = `cannot read ${original}: ${error.message.replaceAll(dataDirectory, original)}`
-  return refuse(error.code, message, 'Leave that directory out.')
+  throw new SkeinError({ ...failure(error.code, message, { directory: original }), hint: 'Leave that directory out.' })
 }
 
 async function identityIn(world: World, directory: string): Promise<Identity> {
