@@ -28,6 +28,8 @@ export async function archiveAt(world: World, location: string, parsed: Parsed, 
     return refuse('not-found', `no store has used ${location} yet`, 'Check the target, or start its store.')
   const [first, ...others] = members.filter(({ images }) => images.length > 0)
   if (first === undefined) throw withoutImage(location)
+  for (const { archive } of members.filter(({ images }) => images.length === 0))
+    output.progress(`warning: the archive of the member ${archive.name} has no image yet, and is left out`)
   return { location, mark, store: mark.store, members: [first, ...others] }
 }
 
