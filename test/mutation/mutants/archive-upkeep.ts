@@ -39,7 +39,7 @@ export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
         replacement: 'head.state.atMs >= 0) await',
       },
     ],
-    test: { file: RETENTION, name: "a removed member's archive stays for one retention" },
+    test: { file: RETENTION, name: 'the archive of a removed member stays for one retention' },
   },
   {
     name: 'archive-takeover-ignores-leaving',

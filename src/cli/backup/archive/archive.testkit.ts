@@ -13,11 +13,11 @@ export type Server = {
   stop(signal?: NodeJS.Signals): Promise<unknown>
 }
 export type Lab = {
-  path(name: string): string
+  readonly path: (name: string) => string
   /** Runs a command, and asserts its exit code. */
-  run(words: readonly string[], code?: number): Promise<Ran>
+  readonly run: (words: readonly string[], code?: number) => Promise<Ran>
   /** Resolves once the server has a leader. Without `--cluster` in `flags`, it is the single server S1. */
-  serve(directory: string, flags?: readonly string[], address?: string): Promise<Server>
+  readonly serve: (directory: string, flags?: readonly string[], address?: string) => Promise<Server>
 }
 
 export function labOf(t: TestContext, env: Readonly<Record<string, string>> = {}): Lab {
@@ -25,7 +25,7 @@ export function labOf(t: TestContext, env: Readonly<Record<string, string>> = {}
   const servers: Server[] = []
   t.after(async () => {
     await Promise.all(servers.map(async (server) => server.stop('SIGKILL')))
-    root.remove()
+    await root.remove()
   })
   const path = (name: string): string => join(root.path, name)
   return {

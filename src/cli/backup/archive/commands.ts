@@ -27,12 +27,18 @@ export async function listArchive(location: string, parsed: Parsed, output: Outp
   const members = await withDisk(async (world) => {
     const found = await survey(await filesAt(world, location, parsed, output))
     return Promise.all(
-      found.members.map(async (member) => ({
-        member: member.archive.name,
-        ...(await rangesOf(member)),
-        images: member.images.length,
-        damage: member.damage?.message,
-      })),
+      found.members.map(async (member) => {
+        const { ranges, uncheckedBeforeMs, lacksImage } = await rangesOf(member)
+        const { archive, images, damage } = member
+        return {
+          member: archive.name,
+          ranges,
+          uncheckedBeforeMs,
+          lacksImage,
+          images: images.length,
+          damage: damage?.message,
+        }
+      }),
     )
   })
   if (output.json) output.object({ archives: members })

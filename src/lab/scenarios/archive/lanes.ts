@@ -105,7 +105,7 @@ export function work(client: Client): { stop(): Promise<void> } {
   return jobs.work(
     async (job) => {
       await job.step('first', async (step) =>
-        step.transact(async (tx) => void tx.do(results.op.put(`step/${job.value}`, 1))),
+        step.transact(async (tx) => tx.do(results.op.put(`step/${job.value}`, 1))),
       )
       return results.op.put(`done/${job.value}`, 1)
     },

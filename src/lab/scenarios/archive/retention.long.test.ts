@@ -47,7 +47,7 @@ test('a value that is erased during the upload of an image leaves with one reten
     assert.ok(![...site.bucket.files.values()].some((bytes) => Buffer.from(bytes).includes('Ann Erased')))
   }))
 
-test("a removed member's archive stays for one retention", async () =>
+test('the archive of a removed member stays for one retention', async () =>
   onSite({ backup: { keepMs: 60_000 } }, async (site) => {
     const { machine, client } = await beginStore(site)
     const archives = () => new Set(namesIn(site, 'images').map((name) => name.split('/')[1])).size
