@@ -96,7 +96,8 @@ class SignalHandler {
   #onSignal(signal: Signal): void {
     const isFirst = this.#shutdown === undefined
     const shutdown = (this.#shutdown ??= new Shutdown())
-    if (!hasOtherHandler(signal)) shutdown.endWith({ type: 'signal', signal })
+    // A `once` handler is gone when a platform repeats its signal, but may still be running.
+    if (!hasOtherHandler(signal) && (isFirst || shutdown.ownSignals > 0)) shutdown.endWith({ type: 'signal', signal })
     if (isFirst) void this.#stopStores(signal, shutdown)
     else shutdown.onLaterSignal(signal)
     // For the application's handlers, which run next.
