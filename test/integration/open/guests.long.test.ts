@@ -53,6 +53,11 @@ const HOLDS: [name: string, begin: string, end: string][] = [
     "client.queue('jobs').push(1); held.then((job) => job.complete())",
   ],
   ['server()', 'await skein.server()', 'skein.stop()'],
+  [
+    'server() of a second handle',
+    "const other = Skein.open(skeinOptions); await client.get('a'); await other.server()",
+    'other.stop()',
+  ],
 ]
 for (const [name, begin, end] of HOLDS)
   test(`${name} holds the process`, async (t) => {

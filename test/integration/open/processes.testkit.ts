@@ -16,7 +16,7 @@ export type Site = {
   readonly options: { readonly dataDirectory: string; readonly listen: string }
   /** Three free ports start here. */
   readonly port: number
-  /** Writes a module that has `skein`, `client`, `sleep` and `signalled`, and returns its path. */
+  /** Writes a module that has `skein`, `skeinOptions`, `client`, `sleep` and `signalled`, and returns its path. */
   write(code: string, options?: Partial<OpenOptions>): string
   run(code: string, how?: RunOptions): Application
   /** Opens the directory in the test's process. */
@@ -38,7 +38,8 @@ export async function createSite(t: TestContext): Promise<Site> {
     const head = `import { eventStream, Skein } from '${LIBRARY}'
       import { once } from 'node:events'
       import { setTimeout as sleep } from 'node:timers/promises'
-      export const skein = Skein.open(${JSON.stringify({ ...options, gracePeriodMs: 60_000, ...more })})
+      const skeinOptions = ${JSON.stringify({ ...options, gracePeriodMs: 60_000, ...more })}
+      export const skein = Skein.open(skeinOptions)
       const { client } = skein
       const signalled = (name = 'SIGUSR2') => once(process, name)`
     writeFileSync(path, `${head}\n${code}`)

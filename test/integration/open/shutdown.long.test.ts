@@ -109,6 +109,51 @@ for (const [name, code, exit] of OTHER_HANDLERS)
     assert.deepEqual(linesOf(app), ['began 1', 'stopping', 'finished 1'])
   })
 
+test('no statement runs after an exit in a timer that has set a failure code', async (t) => {
+  const app = (await createSite(t)).run(`${BUSY}
+    skein.signal.onabort = () => (isStopping = true)
+    let isStopping = false
+    setInterval(() => isStopping && ((process.exitCode = 3), process.exit(), console.log('ran on')), 10)
+    console.log('up')`)
+  await app.prints('up')
+  await app.prints('began 1')
+  app.child.kill('SIGTERM')
+  assert.equal(await app.exits(), 3)
+  assert.doesNotMatch(app.output, /ran on/)
+})
+
+test('a repeated signal leaves the store to a handler that was added with once', async (t) => {
+  const app = (await createSite(t)).run(`
+    setInterval(() => {}, 1_000)
+    process.once('SIGTERM', async () => {
+      console.log('handling')
+      await signalled()
+      for (const key of ['late', 'later']) await sleep(400).then(() => client.put(key, 'x'))
+      process.exit(3)
+    })
+    await skein.start()
+    console.log('up')`)
+  await app.prints('up')
+  app.child.kill('SIGTERM')
+  await app.prints('handling')
+  app.child.kill('SIGTERM')
+  app.child.kill('SIGUSR2')
+  assert.equal(await app.exits(), 3)
+})
+
+test('with strict, a background loop that a call of stop ends does not cut off a job', async (t) => {
+  const loop = `const watch = client.watch({ key: 'news' })
+    void (async () => { for await (const _ of watch); })()
+    await watch.started
+    process.on('SIGHUP', () => void skein.stop().then(() => process.exit(3)))`
+  const app = (await createSite(t)).run(`${loop}; ${BUSY}`, { options: { strict: true } })
+  await app.prints('began 1')
+  app.child.kill('SIGHUP')
+  await app.prints('stopping')
+  app.child.kill('SIGUSR2')
+  assert.deepEqual([await app.exits(), linesOf(app).at(-1)], [3, 'finished 1'])
+})
+
 test('an HTTP request keeps the store without a hook, and a job keeps its watch', async (t) => {
   const site = await createSite(t)
   const app = site.run(`

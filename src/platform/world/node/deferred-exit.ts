@@ -32,12 +32,11 @@ export function deferExit(onExit: (code: ExitCode) => void): () => void {
         original = 'deferred'
         return true
       }
-      // A handler that does not catch the end of its stream must not cut off the running jobs.
-      if ((event === 'unhandledRejection' || event === 'uncaughtException') && isEndOfStream(value)) return true
       const isHandled = proceed()
       if (event === 'uncaughtException' && isHandled === false) original = 'crashing'
       return isHandled
     }),
+    ignoreEndsOfStreams(),
     intercept(process, 'reallyExit', (proceed, [code]) => {
       if (original !== 'deferred') return proceed()
       original = 'idle'
@@ -50,8 +49,14 @@ export function deferExit(onExit: (code: ExitCode) => void): () => void {
       event === 'close' ? callContext().run({ type: 'shutdown' }, proceed) : proceed(),
     ),
   ]
-  return () => restores.forEach((restore) => restore())
+  return () => restores.toReversed().forEach((restore) => restore())
 }
+
+/** Until the result is called, code that does not catch the end of its stream does not cut off the running jobs. */
+export const ignoreEndsOfStreams = (): (() => void) =>
+  intercept(process, 'emit', (proceed, [event, value]) =>
+    (event === 'unhandledRejection' || event === 'uncaughtException') && isEndOfStream(value) ? true : proceed(),
+  )
 
 /** Wraps a method until the result is called. A wrapper that was imported or wrapped meanwhile then only passes calls on. */
 export function intercept(

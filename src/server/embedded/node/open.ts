@@ -9,6 +9,7 @@ import {
   callingFiles,
   currentSandbox,
   handleStopSignals,
+  ignoreEndsOfStreams,
   holdEventLoop,
   isUnderFramework,
   stackAbove,
@@ -35,6 +36,7 @@ const IN_SANDBOX = {
   placeOf: async () => ({ isLocal: true, network: undefined, ephemeral: undefined }),
   openSharedDirectory: undefined,
   handleStopSignals: undefined,
+  ignoreEndsOfStreams: undefined,
   holdEventLoop: undefined,
 } satisfies Partial<OpenHost>
 
@@ -85,6 +87,7 @@ export function openOnNode(
     placeOf,
     openSharedDirectory,
     handleStopSignals,
+    ignoreEndsOfStreams,
     bind: (body) => bindContext(asyncContext, body),
     callContext: callContext(),
     ...(sandbox && IN_SANDBOX),

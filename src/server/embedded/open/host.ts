@@ -53,6 +53,8 @@ export type OpenHost = {
   readonly handleStopSignals:
     | ((stop: (signal: StopSignal) => Promise<void>, gracePeriodMs: number) => () => void)
     | undefined
+  /** Keeps a stream's uncaught `stopping` from ending the process, until the result is called. */
+  readonly ignoreEndsOfStreams: (() => () => void) | undefined
   /** Binds a function to the caller's asynchronous context. */
   readonly bind: <F>(body: F) => F
   readonly callContext: CallContext

@@ -417,6 +417,7 @@ export class OpenedDirectory {
     const { runtime, callContext } = this.#host
     // After a signal, a bundle that a last request loads must not open the store again.
     if (this.#stopSignal === undefined) this.#forget()
+    const endIgnoring = this.#host.ignoreEndsOfStreams?.()
     this.#stopping.abort()
     // The application's other signal handlers may still add hooks.
     await Promise.resolve()
@@ -440,6 +441,7 @@ export class OpenedDirectory {
     for (const client of this.#clients.values()) client.close()
     this.#backoff?.cancel()
     this.#releaseSignals?.()
+    endIgnoring?.()
     this.#forget()
     this.#dispatch({ type: 'stopped' })
   }
