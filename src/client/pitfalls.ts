@@ -25,6 +25,10 @@ const PITFALLS = {
     'lost-update',
     'a transaction function read a key several times and then wrote it several times, as with Promise.all, so only the last change counts: await one change before the next',
   ],
+  repeatedWrite: [
+    'lost-update',
+    'a transaction function read a key several times and then wrote it several times, so only the last change counts: read it again after each change',
+  ],
   awaitedOperation: [
     'operation-dropped',
     'an operation was awaited during a transaction function, and not committed: pass it to tx.do',
@@ -41,6 +45,10 @@ const PITFALLS = {
   discardedStep: [
     'operation-dropped',
     'a transaction was committed without an if(), do() or else() that was called on it: they return a new transaction, so commit that one',
+  ],
+  emptyCommit: [
+    'operation-dropped',
+    'a transaction was committed without an if(), do() or else() that was called on it, and does nothing: they return a new transaction, so commit that one',
   ],
   foreignSpace: [
     'wrong-space',
@@ -68,7 +76,14 @@ const PITFALLS = {
 type Pitfall = keyof typeof PITFALLS
 
 /** These may be intended, or show only after their effect. */
-const ONLY_WARNED = ['awaitedOperation', 'updateTransformsField', 'onePartition'] as const
+const ONLY_WARNED = [
+  'awaitedOperation',
+  'discardedStep',
+  'numbersByBytes',
+  'onePartition',
+  'repeatedWrite',
+  'updateTransformsField',
+] as const
 const isRefused = (pitfall: Pitfall): pitfall is Exclude<Pitfall, (typeof ONLY_WARNED)[number]> =>
   !(ONLY_WARNED as readonly string[]).includes(pitfall)
 

@@ -52,7 +52,6 @@ const MISTAKES: readonly (readonly [MistakeCode, string, (client: Client) => unk
   ['value-incomplete', 'a Map in a job', (client) => client.queue('q').push({ tags: new Set([1]) })],
   ['value-incomplete', 'stripped fields', (client) => stripping(client).update('ann', () => ({ age: 2 }))],
   ['ttl-removed', 'an update without keepTtl', (client) => numbers(client).update('leased', (n = 0) => n + 1)],
-  ['byte-order', 'a comparison of numbers', (client) => numbers(client).when('a').value.greaterThan(9)],
   [
     'operation-dropped',
     'a second do',
@@ -62,8 +61,8 @@ const MISTAKES: readonly (readonly [MistakeCode, string, (client: Client) => unk
     'operation-dropped',
     'a discarded step',
     async (client) => {
-      const first = numbers(client).txn().do(numbers(client).op.put('a', 1))
-      first.if(numbers(client).when('b').exists())
+      const first = numbers(client).txn()
+      first.do(numbers(client).op.put('a', 1))
       return first.commit()
     },
   ],
@@ -130,6 +129,7 @@ clusterTest('strict refuses the direct writes of a transaction function, and no 
     async () => queue.push(1),
     async () => queue.pushMany([1]),
     async () => client.counter('visits').add(1),
+    async () => client.txn().if(view.when('other').exists()).else(view.op.put('direct', 1)).commit(),
     async () => client.transact(async (tx) => tx.do(view.op.put('direct', 1))),
   ]
   await view.put('kept', 1)
@@ -171,10 +171,26 @@ clusterTest(
   },
 )
 
+clusterTest('strict only warns of what may be intended', async (scene) => {
+  const { client, warnings } = strictClientOf(scene)
+  const view = numbers(client)
+  await client.transact(async (tx) => {
+    await tx.get(view, 'a')
+    const read = (await tx.get(view, 'a')) ?? 0
+    for (const more of [1, 2]) tx.do(view.op.put('a', read + more))
+  })
+  const base = view.txn().if(view.when('a').value.lessThan(3)).do(view.op.put('b', 1))
+  base.else(view.op.put('c', 1))
+  await base.commit()
+  assert.deepEqual([(await view.get('a'))?.value, (await view.get('b'))?.value], [2, 1])
+  assert.deepEqual(warnings, ['lost-update', 'byte-order', 'operation-dropped'])
+  client.close()
+})
+
 clusterTest('the set that strict refuses is frozen', async () => {
   assert.deepEqual(
     Object.entries(WARNINGS).flatMap(([code, { strict }]) => (strict === undefined ? [] : [code])),
-    'byte-order data-in-build-output data-not-on-volume lost-update operation-dropped option-ignored prefix-overlap step-delayed ttl-removed unknown-option value-incomplete wrong-space'.split(
+    'data-in-build-output data-not-on-volume lost-update operation-dropped option-ignored prefix-overlap step-delayed ttl-removed unknown-option value-incomplete wrong-space'.split(
       ' ',
     ),
   )

@@ -160,7 +160,8 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
   let isCommitted = false
   const use = (): void => {
     for (const parts of [steps.compare, steps.done, steps.otherwise]) for (const part of parts) checkSpace(host, part)
-    if (isExtended && !isExtensionUsed) warnOnce('discardedStep')
+    const isRefused = warnOnce.isStrict === true && steps.done.length + steps.otherwise.length === 0
+    if (isExtended && !isExtensionUsed) warnOnce(isRefused ? 'emptyCommit' : 'discardedStep')
     onUse()
   }
   const transaction: Transaction<readonly unknown[], readonly unknown[]> & Tracked = {

@@ -22,7 +22,7 @@ export function createOverlapCheck(warn: Warn): OverlapCheck {
     if (before === undefined && names.size < MAX_TRACKED) names.set(name, user)
     if (before === undefined || before === user || before === 'both') return
     const danger = `workers run and delete every key under ${name}/jobs/, and other keys there are the queue's too`
-    const message = `a view lies in the prefix of the queue ${name}: ${danger}; rename one of them`
+    const message = `a view lies in the prefix of the queue ${name}: ${danger}; rename one of them, and restart the process`
     reportMistake(warn, 'prefix-overlap', message)
     names.set(name, 'both')
   }

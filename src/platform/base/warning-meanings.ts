@@ -9,7 +9,6 @@ type WarningKind = {
 
 /** The warnings that report a mistake in the program. */
 export type MistakeCode =
-  | 'byte-order'
   | 'data-in-build-output'
   | 'data-not-on-volume'
   | 'lost-update'
@@ -28,6 +27,7 @@ export type WarningCode =
   | 'backup-incomplete'
   | 'backup-missing'
   | 'backup-stopped'
+  | 'byte-order'
   | 'callback-failed'
   | 'disk-filling'
   | 'error'
@@ -74,7 +74,6 @@ export const WARNINGS: Registry = {
   'byte-order': {
     meaning: 'A condition orders numbers by their bytes, by which 9 is greater than 10.',
     hint: 'Read and compare numbers in a transaction function.',
-    strict: 'the condition',
   },
   'callback-failed': {
     meaning: 'An application callback threw, such as `onError` or `onCall`. Skein continued.',
@@ -117,7 +116,7 @@ export const WARNINGS: Registry = {
   'lost-update': {
     meaning: 'Parallel branches of a transaction function overwrite each other’s change of a key.',
     hint: 'Await one change before the next.',
-    strict: 'the commit',
+    strict: 'the commit, if the reads of the key have overlapped',
   },
   'no-thread': {
     meaning: 'An embedded server runs in the application’s thread, because its own cannot start.',
@@ -135,7 +134,7 @@ export const WARNINGS: Registry = {
     meaning:
       'A transaction lacks an operation that it was given, for example after a second `do`, or a job may drop steps: it has not awaited them, or `afterActive` can replace it.',
     hint: 'Pass all operations to one `do`, commit the transaction that it returns, and await every step.',
-    strict: 'a second `do` or `else`, a commit without a later step, and a push with its cancellation',
+    strict: 'a second `do` or `else`, an empty commit that lacks a later step, and a push with its cancellation',
   },
   'option-ignored': {
     meaning: 'A call has two options that exclude each other, such as `lease` and `ttlSeconds`.',

@@ -22,7 +22,7 @@ type ViewParts<T> = {
   readonly writeBack: WriteBack | undefined
 }
 /** The latest reads of a key without a put between them, and the puts since. */
-type KeyAccess = { reads: number; puts: number }
+type KeyAccess = { reads: number; puts: number; isParallel: boolean; isPending: boolean }
 
 /** Enumerable, so that shallow copies of a view keep it. */
 const VIEW_PARTS: unique symbol = Symbol.for('skein.viewParts')
@@ -42,6 +42,8 @@ export class Run {
   readonly writes: WriteBuffer = new WriteBuffer()
   /** Whether one read-modify-write of a key has overwritten another. */
   hasLostUpdate = false
+  /** Whether its reads also overlapped. After reads in sequence, the last write may be meant to win. */
+  hasParallelUpdate = false
   readonly #accesses = new Map<string, KeyAccess>()
   /** For the keys that were read through a schema. */
   readonly #writeBacks = new Map<string, (next: Uint8Array) => Uint8Array>()
@@ -103,11 +105,16 @@ export class Run {
     const key = naming.keyOf(given)
     const name = latin1(key)
     const access = this.#accesses.get(name)
-    this.#accesses.set(name, { reads: access?.puts === 0 ? access.reads + 1 : 1, puts: 0 })
+    const before = access?.puts === 0 ? access : undefined
+    const isParallel = before !== undefined && (before.isParallel || before.isPending)
+    const current = { reads: (before?.reads ?? 0) + 1, puts: 0, isParallel, isPending: false }
+    this.#accesses.set(name, current)
     const own = this.writes.get(key)
     if (own !== undefined) return own.put && this.#decode({ codec, writeBack }, key, 0, own.put.value)
     this.#locks.track(name)
+    current.isPending = true
     const { value, modRevision } = await this.reads.get(key, name)
+    current.isPending = false
     return value && this.#decode({ codec, writeBack }, key, modRevision, value)
   }
 
@@ -186,7 +193,10 @@ export class Run {
 
   #onPut(name: string): void {
     const [access, writeBack] = [this.#accesses.get(name), this.#writeBacks.get(name)]
-    if (access !== undefined && ++access.puts > 1 && access.reads > 1) this.hasLostUpdate = true
+    if (access !== undefined && ++access.puts > 1 && access.reads > 1) {
+      this.hasLostUpdate = true
+      this.hasParallelUpdate ||= access.isParallel
+    }
     if (writeBack !== undefined) this.writes.amend(name, writeBack)
   }
 

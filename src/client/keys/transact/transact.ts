@@ -144,7 +144,8 @@ class TransactCall<R> {
     } finally {
       awaited.end(run, outcome?.type === 'returned')
     }
-    if (run.hasLostUpdate && (outcome.type === 'returned' || warnOnce.isStrict !== true)) warnOnce('lostUpdate')
+    const isRefusable = run.hasParallelUpdate && outcome.type === 'returned'
+    if (run.hasLostUpdate) warnOnce(warnOnce.isStrict !== true || isRefusable ? 'lostUpdate' : 'repeatedWrite')
     return this.#conclude(run, outcome)
   }
 
