@@ -239,6 +239,7 @@ clusterTest('a delete that cannot fit is refused in every form, with a batch tha
       .do(client.txn().do(rows.op.deleteRange({})).nested())
       .commit(),
   )
+  await refusalOf(client.txn().if(rows.when('other').exists()).else(rows.op.deleteRange({})).commit())
   const maxKeys = await refusalOf(client.deleteRange({ prefix: 'rows/' }))
   assert.equal(await countRows(client), ROW_COUNT)
   assert.ok(maxKeys > 1_000, `${maxKeys} keys`)
