@@ -133,7 +133,7 @@ export class Replay {
       await resultOf((done) => disk.makeDirectory(`${root}/${folder}`, done))
     let done = 0
     await inParallel(missing, PARALLEL_CHUNKS, async ([path, label]) => {
-      const bytes = await archive.files.need(archive.pathOfChunk({ path, label }))
+      const bytes = await archive.files.getExisting(archive.pathOfChunk({ path, label }))
       await resultOf((saved) => disk.replace(`${root}/${path}`, [bytes], saved))
       this.#fetched.set(path, label)
       onProgress({ step: 'objects', done: ++done, total: missing.length })

@@ -135,7 +135,7 @@ export class ServerArchive {
 
   async manifest(image: ImageName): Promise<ArchiveManifest> {
     const path = this.pathOf('images', imageName(image))
-    return this.#decoded(path, ARCHIVE_MANIFEST.decode(await this.files.need(path)))
+    return this.#decoded(path, ARCHIVE_MANIFEST.decode(await this.files.getExisting(path)))
   }
 
   async putManifest(number: number, manifest: ArchiveManifest): Promise<ImageName> {
@@ -145,7 +145,7 @@ export class ServerArchive {
   }
 
   async piece(name: string): Promise<Uint8Array> {
-    return this.files.need(this.pathOf('pieces', name))
+    return this.files.getExisting(this.pathOf('pieces', name))
   }
 
   /** The label of each chunk in these pieces, by its path. */

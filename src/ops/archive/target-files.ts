@@ -87,7 +87,7 @@ export class TargetFiles {
     return content
   }
 
-  async need(name: string): Promise<Uint8Array> {
+  async getExisting(name: string): Promise<Uint8Array> {
     return (await this.get(name)) ?? this.damaged(name, 'is missing')
   }
 
