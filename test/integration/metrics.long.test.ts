@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs'
 import { after, before, describe, test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { labOf } from '../../src/cli/backup/archive/archive.testkit.ts'
 import { scrape as scrapeOf } from '../../src/ops/node/doctor/scrape.ts'
 import { type Scrape } from '../../src/ops/health/prometheus.ts'
 import { connectObjectBackup } from '../../src/client/index.ts'
@@ -293,6 +294,10 @@ describe('/metrics', () => {
     for (const name of (await scrapeWithTls(t)).keys()) told.add(name)
     for (const name of (await scrapeWithQueue(cluster.endpoints)).keys()) told.add(name)
     for (const { name } of (await scrapeWithBackup(endpoint)).values()) told.add(name)
+    const lab = labOf(t)
+    await lab.run(['backup', 'init', lab.path('target')])
+    const archived = await lab.serve('data', ['--backup-to', lab.path('target')])
+    for (const [name] of (await scrape(archived.address)).matchAll(/^skein_archive_\w+/gm)) told.add(name)
     const rules = readFileSync(deploy('prometheus/skein.rules.yml'), 'utf8')
     const expressions = [...rules.matchAll(/^ +expr: (.+)$/gm)].map(([, text]) => text as string)
     const dashboard = JSON.parse(readFileSync(deploy('grafana/skein.json'), 'utf8')) as {
