@@ -119,7 +119,7 @@ test('a guest that has called start keeps its server', async (t) => {
 test('a guest keeps a server that has a peer', async (t) => {
   const site = await createSite(t)
   const peer = { name: 'S2', address: `127.0.0.1:${site.port}` }
-  const shared = { cluster: [{ name: 'S1', address: site.options.listen }, peer], clusterKey: '55'.repeat(32) }
+  const shared = { cluster: [{ name: 'S1', address: site.options.listen }, peer], clusterKey: '55'.repeat(32) as never }
   const other = site.open({ ...shared, name: 'S2', listen: peer.address, dataDirectory: `${site.root}/other` })
   const guest = site.open({ ...shared, name: 'S1' })
   await Promise.all([other.start(), guest.client.put('a', 'x')])
