@@ -90,7 +90,7 @@ export interface Maintenance {
    *
    * ```ts
    * await client.put('orders/7', 'paid')
-   * await client.maintenance.archived() // a lost disk no longer loses that write
+   * await client.maintenance.archived() // that write now survives a lost disk
    * ```
    */
   archived(options?: CallOptions): Promise<void>

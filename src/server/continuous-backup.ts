@@ -12,7 +12,7 @@ import { ARCHIVED_RESPONSE } from '../protocol/wire/index.ts'
 /** Opens `backup.to`, without a request. Rejects with `invalid-request`. */
 export type OpenArchiveTarget = (world: World, backup: BackupOptions, dataDirectory: string) => Promise<ArchiveTarget>
 
-/** A target does its own I/O, so whoever starts a server with `backup` supplies it. */
+/** A target does its own I/O, so the caller of `startServer` supplies it. */
 export type StartServerOptions = ServerOptions & { readonly openArchiveTarget?: OpenArchiveTarget | undefined }
 
 type Start = {

@@ -1,4 +1,4 @@
-/** Judges continuous backup by the servers' metrics. */
+/** Checks the health of continuous backup in the servers' metrics. */
 import type { Finding } from './findings.ts'
 import { formatDuration } from './format.ts'
 import { singleSample, type Scrape } from './prometheus.ts'
