@@ -74,6 +74,8 @@ export type {
   IndexBounds,
   IndexCalls,
   IndexConditions,
+  IndexedField,
+  IndexedPath,
   IndexField,
   IndexScalar,
   IndexStatus,
@@ -289,7 +291,16 @@ export type {
   TxRange,
   TxView,
 } from './client/index.ts'
-export { codecs, eventStream, networkOf, serveDevices, sessionStore, StepError } from './client/index.ts'
+export {
+  codecs,
+  eventStream,
+  lower,
+  networkOf,
+  serveDevices,
+  sessionStore,
+  StepError,
+  withDefault,
+} from './client/index.ts'
 
 /** Lets `Skein.connect` be written the same way with `skein` and `skein/client`. */
 export const Skein: { readonly connect: typeof connect } = { connect }

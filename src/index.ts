@@ -102,6 +102,8 @@ export type {
   IndexBounds,
   IndexCalls,
   IndexConditions,
+  IndexedField,
+  IndexedPath,
   IndexField,
   IndexScalar,
   IndexStatus,
@@ -315,11 +317,13 @@ export {
   codecs,
   eventStream,
   FAILURES,
+  lower,
   networkOf,
   serveDevices,
   sessionStore,
   StepError,
   SkeinError,
+  withDefault,
 } from './client.ts'
 export type { BackupCredentials, Brand, InvariantViolation, MemberId } from './platform/base/index.ts'
 export type {

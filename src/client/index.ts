@@ -37,6 +37,7 @@ export { createGroupOrder, groupMemberOf, type GroupMember } from './undo/group-
 export { hasOrderedGroups, queueRulesIn, type QueueRules } from './undo/queue-rules.ts'
 export { codecs } from './codec.ts'
 export { parseConditions } from './keys/indexes/conditions.ts'
+export { lower, withDefault } from './keys/indexes/field-options.ts'
 export { eventStream } from './event-stream.ts'
 export { describeExpirations, describeRule } from './lifecycle-text.ts'
 export type {

@@ -174,6 +174,8 @@ export type {
   IndexBounds,
   IndexCalls,
   IndexConditions,
+  IndexedField,
+  IndexedPath,
   IndexField,
   IndexScalar,
   IndexStatus,

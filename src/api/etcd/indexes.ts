@@ -1,7 +1,7 @@
 /** skein.v1.Store's calls for secondary indexes: QueryIndex, ListIndexes and ChangeIndex. */
 import type { Requests } from '../../cluster/member/index.ts'
 import { failure } from '../../platform/base/index.ts'
-import { INDEX_COMMAND, INDEX_PATHS, INDEX_REQUEST, indexedKeys } from '../../protocol/wire/index.ts'
+import { INDEX_COMMAND, INDEX_PATHS, INDEX_REQUEST, indexedKeys, isPlainDefinition } from '../../protocol/wire/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import { rejectCall, respondWith, sessionOf, withFeature } from './call.ts'
 import { readOf } from './range.ts'
@@ -21,6 +21,8 @@ export function indexHandlers(requests: Requests): ReadonlyMap<string, UnaryHand
     if (!command.ok) return rejectCall(call, command.error)
     if (command.value.type === 'step')
       return rejectCall(call, failure('invalid-request', 'only the leader proposes the steps of a build'))
+    if (!isPlainDefinition(command.value.definition) && !requests.hasFeature('totalIndexes'))
+      return withFeature(requests, 'totalIndexes', call, () => change(bytes, call))
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
     const write = { kind: 'index', caller: call, bytes, session: session.value, deadlineMs: call.deadlineMs } as const

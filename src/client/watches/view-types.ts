@@ -9,7 +9,7 @@ import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
 import type { WatchOptions } from '../types.ts'
-import type { Index, IndexField, Page, PageOptions } from '../keys/indexes/types.ts'
+import type { Index, IndexedField, Page, PageOptions } from '../keys/indexes/types.ts'
 import type { Following, FollowOptions } from '../following.ts'
 
 export type { Following, FollowOptions }
@@ -121,7 +121,7 @@ export interface View<T> extends TransactCalls {
    * const { entries, next } = await byName.where({ name: { startsWith: 'A' } }).page({ limit: 50 })
    * ```
    */
-  index<const Fields extends readonly IndexField<T>[]>(fields: Fields): Index<T, Fields>
+  index<const Fields extends readonly IndexedField<T>[]>(fields: Fields): Index<T, Fields>
   /** Watches one key or a range, and the whole view if neither is given. */
   watch(options?: ViewWatchOptions): ViewWatch<T>
   /**

@@ -158,6 +158,11 @@ const FEATURES = {
    * level.
    */
   fullStores: 49,
+  /**
+   * Indexes that accept every record, `lower` and defaults in their definitions, and guards of large counts. No call
+   * raises the cluster to this level.
+   */
+  totalIndexes: 50,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

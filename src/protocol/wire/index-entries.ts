@@ -6,11 +6,11 @@
  *
  * Both are strings in Latin-1, so string order is byte order. Markers sort before every query's interval.
  */
-import { fromLatin1, latin1, strictText, text, utf8 } from '../../platform/base/index.ts'
+import { fromLatin1, invariant, latin1, strictText, text, utf8 } from '../../platform/base/index.ts'
+import { indexedValue, parseField, type FieldPath } from './index-fields.ts'
 
-/** An index has no name but its definition. A field is a dotted path, with `[]` after an array. */
+/** An index has no name but its definition. See index-fields.ts for the spelling of a field. */
 export type IndexDefinition = { readonly prefix: Uint8Array; readonly fields: readonly string[] }
-export type FieldPath = { readonly name: string; readonly steps: readonly string[]; readonly isArray: boolean }
 /** A parsed definition. `prefix` is in Latin-1. */
 export type IndexLayout = { readonly prefix: string; readonly paths: readonly FieldPath[] }
 /** The entries from `from` up to, but without, `to`. */
@@ -22,7 +22,6 @@ export const MAX_ENTRY_BYTES = 1_900
 /** The start of an entry's engine key, and LMDB's node. */
 const ENTRY_OVERHEAD_BYTES = 20
 const MAX_FIELDS = 8
-const MAX_PATH_LENGTH = 200
 const MAX_PREFIX_BYTES = 900
 const MAX_ELEMENTS = 256
 const MAX_BYTES_PER_RECORD = 32_768
@@ -36,7 +35,6 @@ export const STRING_END = '\x00\x01'
 export const ALL_ENTRIES: EntryInterval = { from: NULL, to: '\xff' }
 
 const PRINTABLE_ASCII = /^[ -~]*$/
-const PATH = /^[^.[\]]+(?:\.[^.[\]]+)*(?:\[\])?$/
 const float = new DataView(new ArrayBuffer(8))
 
 /** Says what is wrong with a definition, if anything. */
@@ -44,7 +42,7 @@ export function checkIndexDefinition({ prefix, fields }: IndexDefinition): strin
   if (!Array.isArray(fields) || fields.length === 0 || fields.length > MAX_FIELDS)
     return `an index takes a list of 1 to ${MAX_FIELDS} fields, such as ['status', 'createdMs']`
   for (const field of fields as readonly unknown[])
-    if (typeof field !== 'string' || field.length > MAX_PATH_LENGTH || !PATH.test(field))
+    if (parseField(field) === undefined)
       return `an indexed field is a path such as status, total.cents or tags[], not ${JSON.stringify(String(field))}`
   const { paths } = layoutOfIndex({ prefix, fields })
   if (new Set(paths.map(({ name }) => name)).size < paths.length) return 'an index names each field once'
@@ -54,12 +52,16 @@ export function checkIndexDefinition({ prefix, fields }: IndexDefinition): strin
 
 export function layoutOfIndex({ prefix, fields }: IndexDefinition): IndexLayout {
   const paths = fields.map((field) => {
-    const isArray = field.endsWith('[]')
-    const name = isArray ? field.slice(0, -2) : field
-    return { name, steps: name.split('.'), isArray }
+    const path = parseField(field)
+    invariant(path !== undefined, 'index-definition-checked')
+    return path
   })
   return { prefix: latin1(prefix), paths }
 }
+
+/** Whether 0.10.0 knows such a definition. Others need the feature `totalIndexes`. */
+export const isPlainDefinition = (definition: IndexDefinition): boolean =>
+  layoutOfIndex(definition).paths.every(({ isLower, fallback }) => !isLower && fallback === undefined)
 
 /** Equal for equal definitions. */
 export const nameOfIndex = ({ prefix, fields }: IndexDefinition): string => JSON.stringify([latin1(prefix), fields])
@@ -101,9 +103,6 @@ function encodeNumber(value: number): string {
   return encoded
 }
 
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
-
 /** Undefined unless the bytes are a JSON object. Like the client's codec, it accepts a byte-order mark. */
 export function parseIndexedRecord(bytes: Uint8Array): object | undefined {
   const json = strictText(bytes) ?? ''
@@ -114,12 +113,6 @@ export function parseIndexedRecord(bytes: Uint8Array): object | undefined {
   } catch {
     return undefined
   }
-}
-
-export function fieldOf(record: unknown, { steps }: FieldPath): unknown {
-  let value = record
-  for (const step of steps) value = isObject(value) && Object.hasOwn(value, step) ? value[step] : undefined
-  return value
 }
 
 /** The markers of the records that lack the field at this position. */
@@ -140,7 +133,7 @@ export function entriesOfRecord(
   let elements: readonly string[] | undefined
   let tail = ''
   for (const [position, path] of paths.entries()) {
-    const value = fieldOf(record, path)
+    const value = indexedValue(record, path)
     if (value === undefined) entries.push(markersOf(position).from + ownKey)
     if (path.isArray) {
       elements = encodeElements(value ?? [])

@@ -133,6 +133,8 @@ export type IndexRequest = IndexDefinition & {
   readonly revision: number
   readonly withCount: boolean
   readonly withIncomplete: boolean
+  /** False from a client of 0.10.0, which cannot decode what the feature `totalIndexes` adds. */
+  readonly knowsTotal: boolean
 }
 
 export const INDEX_REQUEST: MessageCodec<IndexRequest> = message('IndexRequest', {
@@ -145,6 +147,7 @@ export const INDEX_REQUEST: MessageCodec<IndexRequest> = message('IndexRequest',
   revision: uint64Field(7),
   withCount: boolField(8),
   withIncomplete: boolField(9),
+  knowsTotal: boolField(10),
 })
 
 /** It extends etcd's RangeResponse. */

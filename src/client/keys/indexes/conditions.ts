@@ -1,12 +1,13 @@
 /** Turns a query's conditions, cursor and options into an interval of index entries. */
 import { latin1, refuse, unknownOption, utf8 } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { EntryInterval, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
+import type { EntryInterval, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
 import {
   ALL_ENTRIES,
   encodeField,
   entriesAfter,
   entriesOfRecord,
+  foldField,
   hasEntry,
   MAX_PAGE_RECORDS,
   parseIndexedRecord,
@@ -46,12 +47,13 @@ export function planQuery(definition: IndexDefinition, layout: IndexLayout, cond
   for (const name of given) if (!names.includes(name)) refuseFor(`the index has no field ${name}`)
   const arrayAt = layout.paths.findIndex(({ isArray }) => isArray)
   let head = ''
-  for (const [position, name] of names.slice(0, Math.max(given.length, arrayAt + 1)).entries()) {
+  for (const [position, path] of layout.paths.slice(0, Math.max(given.length, arrayAt + 1)).entries()) {
+    const { name } = path
     if (!given.includes(name)) refuseFor(`${name} is missing`)
     const value = conditions[name]
-    if (!isPlain(value)) head += encodeCondition(name, value)
+    if (!isPlain(value)) head += encodeCondition(path, value)
     else if (position < given.length - 1 || position <= arrayAt) refuseFor(`${name} needs a single value`)
-    else return { definition, layout, head, interval: boundedInterval(head, name, value) }
+    else return { definition, layout, head, interval: boundedInterval(head, path, value) }
   }
   return { definition, layout, head, interval: head === '' ? ALL_ENTRIES : { from: head, to: successor(head) } }
 }
@@ -64,18 +66,20 @@ export function parseConditions(json: string): IndexConditions<unknown, readonly
   return { ...conditions }
 }
 
-function encodeCondition(name: string, given: unknown): string {
+function encodeCondition(path: FieldPath, given: unknown): string {
+  const { name } = path
   const value = isOfClass(given, 'Date') ? ((given as Date).toJSON() ?? Number.NaN) : given
   // An undefined tenant must match neither all records nor those without one.
-  const encoded = value === undefined || Number.isNaN(value) ? undefined : encodeField(value)
+  const encoded = value === undefined || Number.isNaN(value) ? undefined : encodeField(foldField(path, value))
   if (encoded !== undefined) return encoded
   const found = Array.isArray(value) ? 'an array' : Number.isNaN(value) ? 'NaN' : typeof value
   return refuse('invalid-request', `the condition on ${name} must be a string, number, boolean or null, not ${found}`)
 }
 
-function boundedInterval(head: string, name: string, bounds: Readonly<Record<string, unknown>>): EntryInterval {
+function boundedInterval(head: string, path: FieldPath, bounds: Readonly<Record<string, unknown>>): EntryInterval {
+  const { name } = path
   const intervals = Object.entries(bounds).map(([operator, bound]): EntryInterval => {
-    const at = head + encodeCondition(name, bound)
+    const at = head + encodeCondition(path, bound)
     const type = at.slice(0, head.length + 1)
     if (operator === 'gt') return { from: successor(at), to: successor(type) }
     if (operator === 'gte') return { from: at, to: successor(type) }
@@ -86,7 +90,7 @@ function boundedInterval(head: string, name: string, bounds: Readonly<Record<str
     const start = at.slice(0, -STRING_END.length)
     return { from: start, to: successor(start) }
   })
-  const types = new Set(Object.values(bounds).map((bound) => encodeCondition(name, bound)[0]))
+  const types = new Set(Object.values(bounds).map((bound) => encodeCondition(path, bound)[0]))
   if (types.size !== 1) refuse('invalid-request', `${name} needs a value, or bounds of one type`)
   return intervals.reduce((a, b) => ({ from: a.from > b.from ? a.from : b.from, to: a.to < b.to ? a.to : b.to }))
 }

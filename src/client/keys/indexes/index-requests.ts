@@ -56,12 +56,7 @@ export class IndexRequests {
     const deadline = new Deadline(this.#host, options)
     const range = { ...RANGE_DEFAULTS, ...indexedKeys(definition.prefix) }
     await this.#deferredWrites.before({ type: 'range', range }, options)
-    const message = INDEX_REQUEST.encode({
-      ...definition,
-      ...read,
-      from: fromLatin1(read.from),
-      to: fromLatin1(read.to),
-    })
+    const message = encodeRequest(definition, read)
     for (let attempt = 0; ; attempt++) {
       let response: IndexResponse
       try {
@@ -84,8 +79,7 @@ export class IndexRequests {
     const deadline = options.timeoutMs === undefined ? undefined : new Deadline(this.#host, options)
     const limits = (): CallOptions => deadline?.limits() ?? options
     // Read first: for an existing index, read permission is enough.
-    const message = INDEX_REQUEST.encode({ ...definition, ...NOTHING, from: EMPTY, to: EMPTY })
-    const found = await this.#send(INDEX_PATHS.query, message, limits())
+    const found = await this.#send(INDEX_PATHS.query, encodeRequest(definition, NOTHING), limits())
     if (found.isReady) return
     if (recordsIn(found)[0]?.phase.type !== 'building') await this.change('build', definition, limits())
     for (let attempt = 0; ; attempt++) {
@@ -136,8 +130,7 @@ export class IndexRequests {
   }
 
   async #listRecords(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexRecord[]> {
-    const request = { ...NOTHING, prefix, fields: [], from: EMPTY, to: EMPTY }
-    return recordsIn(await this.#send(INDEX_PATHS.list, INDEX_REQUEST.encode(request), options))
+    return recordsIn(await this.#send(INDEX_PATHS.list, encodeRequest({ prefix, fields: [] }, NOTHING), options))
   }
 
   async #create(definition: IndexDefinition, options: CallOptions | undefined): Promise<void> {
@@ -169,6 +162,11 @@ export class IndexRequests {
     const { clock, random } = this.#host.world
     return new Promise((resolve) => void clock.setTimer(jitteredBackoffMs(POLL, attempt, random.fraction()), resolve))
   }
+}
+
+function encodeRequest(definition: IndexDefinition, read: IndexRead): Uint8Array {
+  const interval = { from: fromLatin1(read.from), to: fromLatin1(read.to) }
+  return INDEX_REQUEST.encode({ ...definition, ...read, ...interval, knowsTotal: true })
 }
 
 function recordsIn({ indexes }: IndexResponse): readonly IndexRecord[] {

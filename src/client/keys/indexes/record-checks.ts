@@ -9,6 +9,7 @@ import {
   describeIndex,
   entriesOfRecord,
   fieldOf,
+  indexedValue,
   nameOfIndex,
   parseIndexedRecord,
 } from '../../../protocol/wire/index.ts'
@@ -89,8 +90,8 @@ function outputOf<T>(codec: Codec<T>, value: Uint8Array): T | undefined {
 
 /** A schema that strips the field, as that of another view may, says nothing about it. */
 function isChanged(path: FieldPath, stored: unknown, output: unknown): boolean {
-  const [before, after] = [fieldOf(stored, path), fieldOf(output, path)]
-  if (after === undefined || after === before) return false
+  const [before, after] = [indexedValue(stored, path), indexedValue(output, path)]
+  if (fieldOf(output, path) === undefined || after === before) return false
   const missing = path.isArray ? [] : null
   return typeof after === 'bigint' || JSON.stringify(after ?? missing) !== JSON.stringify(before ?? missing)
 }

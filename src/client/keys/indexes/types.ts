@@ -24,6 +24,16 @@ export type IndexField<T, Depth extends readonly unknown[] = []> = unknown exten
                 : `${Name}.${IndexField<T[Name], [...Depth, unknown]>}`
         }[keyof T & string]
 
+/** A field of an index's definition: a path, perhaps inside `lower` or `withDefault`. */
+export type IndexedField<T> = `${'' | '[lower]'}${IndexField<T>}${'' | `[default=${string}]`}`
+
+/** The path of such a field. */
+export type IndexedPath<Field extends string> = Field extends `[lower]${infer Rest}`
+  ? IndexedPath<Rest>
+  : Field extends `${infer Path}[default=${string}]`
+    ? Path
+    : Field
+
 /** The values at a path of a record, or the elements of its array. A missing field is null. */
 export type IndexValue<T, Path extends string> = unknown extends T
   ? IndexScalar
@@ -57,7 +67,7 @@ export type IndexBounds<Value> = {
 
 /** Values for the first fields of an index, including its array, and perhaps bounds for the next. */
 export type IndexConditions<T, Fields extends readonly string[]> = {
-  readonly [Field in Fields[number] as Field extends `${infer Name}[]` ? Name : Field]?:
+  readonly [Field in IndexedPath<Fields[number]> as Field extends `${infer Name}[]` ? Name : Field]?:
     | IndexValue<T, Field>
     | (Field extends `${string}[]` ? never : IndexBounds<NonNullable<IndexValue<T, Field>>>)
 }

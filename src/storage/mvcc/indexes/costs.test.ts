@@ -38,7 +38,14 @@ function countingStore() {
     readsOfPage(): number {
       const before = reads
       const interval = { from: fromLatin1(ALL_ENTRIES.from), to: fromLatin1(ALL_ENTRIES.to) }
-      const shape = { limit: PAGE_SIZE, reverse: false, revision: 0, withCount: false, withIncomplete: false }
+      const shape = {
+        limit: PAGE_SIZE,
+        reverse: false,
+        revision: 0,
+        withCount: false,
+        withIncomplete: false,
+        knowsTotal: true,
+      }
       const cursor = store.read({
         indexCall: 'query',
         ...definition,

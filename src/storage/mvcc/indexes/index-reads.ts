@@ -6,6 +6,7 @@ import {
   describeIndex,
   INDEX_RECORD,
   INDEX_RESPONSE,
+  isPlainDefinition,
   markersOf,
   MAX_PAGE_RECORDS,
 } from '../../../protocol/wire/index.ts'
@@ -63,7 +64,8 @@ export class IndexCursor implements RangeCursor {
 
   #list(): IndexReadResult {
     const prefix = latin1(this.#request.prefix)
-    return this.#describe(this.#indexes.all().filter((index) => index.prefix.startsWith(prefix)))
+    const listed = this.#indexes.all().filter((index) => index.prefix.startsWith(prefix))
+    return this.#describe(listed.filter(({ definition }) => this.#request.knowsTotal || isPlainDefinition(definition)))
   }
 
   #describe(indexes: readonly FieldIndex[]): IndexReadResult {

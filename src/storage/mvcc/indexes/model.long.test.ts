@@ -76,6 +76,7 @@ class Replica {
       ...interval,
       ...shape,
       withIncomplete: false,
+      knowsTotal: true,
     })
   }
 
