@@ -100,6 +100,7 @@ async function fillAndRecover(directory: string, sizeMib: number, dice: Dice, re
         ),
       )
     }
+    await until('a large write resumes', async () => isTaken(async () => client.put('large', new Uint8Array(100_000))))
     assert.deepEqual(await server?.readiness(), { isReady: true })
     assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
   } finally {

@@ -63,11 +63,19 @@ test('objects, which leave a twentieth of the disk free, do not block the writes
 test('free pages admit small writes for longer than large ones, which may grow the file', () => {
   const reusable = 40
   assert.equal(fitOnDisk(disk({ free: 8, reusable }), MIB, 0), 'tight')
-  assert.equal(fitOnDisk(disk({ free: 8, reusable, dirty: 2 }), MIB, 0), 'full', 'until a checkpoint')
-  assert.equal(fitOnDisk(disk({ free: 3, reusable }), 60_000, 0), 'full')
+  assert.equal(fitOnDisk(disk({ free: 8, reusable, dirty: 4 }), MIB, 0), 'full', 'until a checkpoint')
+  assert.equal(fitOnDisk(disk({ free: 3, reusable }), 400_000, 0), 'full')
   assert.equal(fitOnDisk(disk({ free: 3, reusable }), 300, 0), 'tight')
   assert.equal(fitOnDisk(disk({ free: 1, reusable, reserved: 4 }), 300, 0), 'full', 'until the reserve is released')
   assert.equal(fitOnDisk({ ...disk({ free: 5, reusable }), arePagesPinned: true }, 300, 0), 'full')
+})
+
+test('a drained database that cannot be defragmented takes large writes again', () => {
+  const drained = disk({ size: 64, free: 3.6, inUse: 4.6, reusable: 53 })
+  assert.equal(wantsDefragmentation(drained), false)
+  assert.equal(fitOnDisk(drained, 100_000, 0), 'tight')
+  assert.equal(fitOnDisk(disk({ size: 64, free: 3.6, inUse: 4.6, reusable: 15 }), 100_000, 0), 'full', 'few free pages')
+  assert.equal(fitOnDisk(disk({ size: 1_024, free: 16, reusable: 900 }), 100_000, 0), 'full', 'half the reserve stays')
 })
 
 test('the steps of a delete count neither on free pages nor on the room of the WAL', () => {

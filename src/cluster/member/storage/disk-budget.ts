@@ -138,10 +138,24 @@ export function fitOnDisk(
   if (spareBytes < 0) return 'full'
   // The WAL cannot use the reserve file's space before that is released.
   if (outsideBytes - reservedBytes - costBytes < APPEND_SLACK_BYTES) return 'full'
-  const deleteBytes = costBytes > PAGE_BYTES ? APPEND_SLACK_BYTES + DELETE_FACTOR * costBytes : 0
-  if (outsideBytes < keptBytes / 2 + deleteBytes) return 'full'
+  if (outsideBytes < outsideFloorBytes(usage, costBytes)) return 'full'
   return spareBytes < 2.5 * keptBytes || outsideBytes - costBytes < 2 * keptBytes ? 'tight' : 'well'
 }
+
+/**
+ * What a write leaves outside the database file: half the reserve, and for a large one the room to log and copy its
+ * delete. Draining a backlog can grow the file into that room, and a defragmentation may never fit. So beside many free
+ * pages, where the file seldom grows, the half of the reserve also serves as the WAL's room.
+ */
+function outsideFloorBytes(usage: DiskUsage, costBytes: number): number {
+  const halfReserveBytes = reserveBytes(usage) / 2
+  if (!needsAdjacentPages(costBytes)) return halfReserveBytes
+  const isShared = hasManyFreePages(usage) && !usage.arePagesPinned
+  const keptBytes = isShared ? Math.max(halfReserveBytes, APPEND_SLACK_BYTES) : halfReserveBytes + APPEND_SLACK_BYTES
+  return keptBytes + DELETE_FACTOR * costBytes
+}
+
+const hasManyFreePages = (usage: DiskUsage): boolean => usage.reusableBytes >= 4 * reserveBytes(usage)
 
 /** A key that is to be deleted. `entryBytes` is the size of its entries in secondary indexes. */
 export type DeletedRecord = { readonly keyBytes: number; readonly storedBytes: number; readonly entryBytes: number }
@@ -199,10 +213,8 @@ export function hasRoomToStage(usage: DiskUsage | undefined, pendingBytes: numbe
 
 /** Whether the database's free pages leave the WAL too little room. A large delete on a full disk grows the file. */
 function isBloated(usage: DiskUsage): boolean {
-  const keptBytes = reserveBytes(usage)
-  const isWalShort = freeAfterCheckpoint(usage) + usage.reservedBytes < 4 * keptBytes
-  const isWorthwhile = usage.reusableBytes >= 4 * keptBytes
-  return isWalShort && isWorthwhile
+  const isWalShort = freeAfterCheckpoint(usage) + usage.reservedBytes < 4 * reserveBytes(usage)
+  return isWalShort && hasManyFreePages(usage)
 }
 
 const hasRoomToDefragment = ({ inUseBytes, dirtyBytes, freeBytes }: DiskUsage): boolean =>
