@@ -127,3 +127,14 @@ test('a guest keeps a server that has a peer', async (t) => {
   await site.run(code, { options: { ...shared, name: 'S1' } }).prints('local false')
   assert.equal((await guest.server()).isLocal, true)
 })
+
+test('a guest keeps a server that has gained a peer since it started', async (t) => {
+  const site = await createSite(t)
+  const shared = { clusterKey: '55'.repeat(32) as never }
+  const guest = site.open(shared)
+  await guest.client.put('a', 'x')
+  const joining = { name: 'S2', listen: `127.0.0.1:${site.port}`, join: [(await guest.server()).address] }
+  await site.open({ ...shared, ...joining, dataDirectory: `${site.root}/other` }).start()
+  const code = "await skein.start(); console.log('local', (await skein.server()).isLocal)"
+  await site.run(code, { options: shared }).prints('local false')
+})
