@@ -3,7 +3,7 @@ import type { QueueBaseOptions } from 'bullmq'
 import { createMergeCheck, isSkeinConnection, openBackend, poolClients } from './client/bullmq/index.ts'
 import type { BackendRole, SkeinBackend, SkeinConnection } from './client/bullmq/index.ts'
 import { connect } from './connect.ts'
-import { applicationMs, requireBullmq, warn } from './platform/world/node/index.ts'
+import { applicationMs, requireBullmq, runProcessorsAsJobs, warn } from './platform/world/node/index.ts'
 
 export type { SkeinBackend, SkeinConnection }
 
@@ -22,6 +22,7 @@ export function createSkeinBackend(
   options: QueueBaseOptions<SkeinConnection>,
   role: BackendRole = {},
 ): SkeinBackend {
+  if (role.withBlockingConnection === true) runProcessorsAsJobs()
   return openBackend(HOST, name, options, role)
 }
 

@@ -273,6 +273,15 @@ const AS_JOB = "client.queue('q').work(guard); await client.queue('q').push(1)"
 /** Each calls `guard` during the stop. */
 const GUARDED: [name: string, code: (port: number) => string, exit: number][] = [
   ['no statement runs after an exit in a job', () => AS_JOB, 0],
+  [
+    'no statement runs after an exit in a BullMQ processor',
+    () => `const { withBackend } = await import(${JSON.stringify(import.meta.resolve('bullmq'))})
+      const { createSkeinBackend } = await import(${JSON.stringify(import.meta.resolve('../../../src/bullmq.js'))})
+      const { Queue, Worker } = withBackend(createSkeinBackend)
+      new Worker('q', guard, { connection: { client } })
+      await new Queue('q', { connection: { client } }).add('job', {})`,
+    0,
+  ],
   ['no statement runs after an exit in an onDrain hook', () => "skein.onDrain(guard); console.log('waiting')", 0],
   ['no statement runs after an exit in an onStart hook', () => 'skein.onStart(guard)', 0],
   ['no statement runs after an exit in a timer', () => 'setTimeout(guard)', 3],

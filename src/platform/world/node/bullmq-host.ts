@@ -3,6 +3,10 @@
  * errors, which applications match.
  */
 import { createRequire } from 'node:module'
+import { existingCallContext } from './call-context.ts'
+import { intercept } from './deferred-exit.ts'
+
+const wrappedPrototypes = new WeakSet<object>()
 
 /** Returns undefined if the application's bundle hides the package. Read it defensively: it may be any version. */
 export function requireBullmq(path: '' | '/dist/cjs/scripts'): unknown {
@@ -11,6 +15,19 @@ export function requireBullmq(path: '' | '/dist/cjs/scripts'): unknown {
   } catch {
     return undefined
   }
+}
+
+/**
+ * Makes a stop of `Skein.open` treat BullMQ's processors as jobs. BullMQ shows a back end neither its worker nor its
+ * processor, so this wraps the method that its subclasses override to call one.
+ */
+export function runProcessorsAsJobs(): void {
+  const context = existingCallContext()
+  if (context === undefined) return
+  const prototype = (requireBullmq('') as { Worker?: { prototype: object } } | undefined)?.Worker?.prototype
+  if (prototype === undefined || wrappedPrototypes.has(prototype)) return
+  wrappedPrototypes.add(prototype)
+  intercept(prototype, 'callProcessJob', (proceed) => context.run({ type: 'job' }, proceed))
 }
 
 /** The time as BullMQ sees it. Unlike a World's clock, it follows a test runner's fake timers. */

@@ -11,6 +11,9 @@ const globals = globalThis as { [CONTEXT]?: AsyncLocalStorage<Callee> }
 /** From the first call on, it covers the requests of `node:http` servers. */
 export const callContext = (): AsyncLocalStorage<Callee> => (globals[CONTEXT] ??= createCallContext())
 
+/** Undefined until a store has been opened. */
+export const existingCallContext = (): AsyncLocalStorage<Callee> | undefined => globals[CONTEXT]
+
 function createCallContext(): AsyncLocalStorage<Callee> {
   const context = new AsyncLocalStorage<Callee>()
   subscribe(REQUEST_CHANNEL, (message) => {

@@ -36,7 +36,7 @@ import { zone } from './time-zones.ts'
 
 export { watchAddresses } from './address-changes.ts'
 export { asyncContext } from './async-context.ts'
-export { applicationMs, requireBullmq } from './bullmq-host.ts'
+export { applicationMs, requireBullmq, runProcessorsAsJobs } from './bullmq-host.ts'
 export * from './host-process.ts'
 export { opensslCipher } from './ciphers.ts'
 export { damagedCertificatesIn, pemOf, pemProblem, type PemPart } from './pem.ts'
