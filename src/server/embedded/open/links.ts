@@ -23,6 +23,8 @@ export type Link = {
   readonly server: EmbeddedServer | undefined
   /** Whether this process runs the server, which has no peers. */
   readonly isSingleServer: boolean
+  /** Whether this process runs the server, and that has peers now. It may have gained them since it started. */
+  readonly hasPeers: () => Promise<boolean>
   readonly address: Address
   /** Where this process's client connects. */
   readonly via: Address
@@ -84,10 +86,11 @@ export async function localLink(
     .finally(claimed?.release)
   const { address } = server
   const close: Link['close'] = (limits) => void stopServer(runtime, server, limits)
-  const isSingleServer = (await condition())?.peers.length === 0
+  const hasPeers = async (): Promise<boolean> => (await condition())?.peers.length !== 0
   return {
     server,
-    isSingleServer,
+    isSingleServer: !(await hasPeers()),
+    hasPeers,
     address,
     via: sharing?.clients ?? address,
     clusterId,
@@ -142,6 +145,7 @@ export async function remoteLink(
   return {
     server: undefined,
     isSingleServer: false,
+    hasPeers: async () => false,
     address: report.address,
     via: sockets.clients,
     clusterId: BigInt(report.clusterId),

@@ -391,8 +391,7 @@ export class OpenedDirectory {
 
   async #yieldServer(): Promise<void> {
     await this.#until(isSettled)
-    // The server may have gained peers since it started.
-    if ((await this.currentLink?.condition())?.peers.length !== 0) return
+    if ((await this.currentLink?.hasPeers()) === true) return
     this.#dispatch({ type: 'yield-requested' })
     await this.#until(({ link }) => link.type !== 'yielding')
   }
