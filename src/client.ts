@@ -71,6 +71,9 @@ export type {
   Following,
   EventStreamOptions,
   Index,
+  BoundValue,
+  FieldRange,
+  OneOf,
   IndexBounds,
   IndexCalls,
   IndexConditions,
@@ -301,6 +304,7 @@ export {
   StepError,
   withDefault,
 } from './client/index.ts'
+export { gt, gte, lt, lte, oneOf, startsWith } from './client/index.ts'
 
 /** Lets `Skein.connect` be written the same way with `skein` and `skein/client`. */
 export const Skein: { readonly connect: typeof connect } = { connect }

@@ -99,6 +99,9 @@ export type {
   Following,
   EventStreamOptions,
   Index,
+  BoundValue,
+  FieldRange,
+  OneOf,
   IndexBounds,
   IndexCalls,
   IndexConditions,
@@ -325,6 +328,7 @@ export {
   SkeinError,
   withDefault,
 } from './client.ts'
+export { gt, gte, lt, lte, oneOf, startsWith } from './client.ts'
 export type { BackupCredentials, Brand, InvariantViolation, MemberId } from './platform/base/index.ts'
 export type {
   AccessRules,

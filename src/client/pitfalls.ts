@@ -37,6 +37,14 @@ const PITFALLS = {
     'transform-repeats',
     'update stores its result as the schema’s input, so the next read transforms it again: return the field in its input form',
   ],
+  directQuery: [
+    'unguarded-query',
+    'a transaction function runs a query beside its transaction, so the result may be stale at the commit: use tx.first(query), tx.range(query) or tx.count(query)',
+  ],
+  plainBounds: [
+    'plain-bounds',
+    'where takes a plain object for bounds, so a parsed request in place of a value can match any record: use gt, gte, lt, lte or startsWith, as in gte(1).lt(5)',
+  ],
   secondDo: ['operation-dropped', 'a second do() drops the operations of the first: pass them all to one do(a, b)'],
   secondElse: [
     'operation-dropped',

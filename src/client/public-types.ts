@@ -184,4 +184,5 @@ export type {
   PageOptions,
   Query,
 } from './keys/indexes/types.ts'
+export type { BoundValue, FieldRange, OneOf } from './keys/indexes/operators.ts'
 export type { EventStreamOptions } from './event-stream.ts'

@@ -46,7 +46,7 @@ export const INDEX_COMMAND: Command = noun({
       name: 'query',
       summary: 'print a page of matching records',
       usage: 'PREFIX FIELDS [CONDITIONS]',
-      details: ['CONDITIONS is the argument of where, in JSON, such as {"status":"open","createdMs":{"gte":0}}.'],
+      details: ['CONDITIONS are those of where, in JSON, such as {"status":{"oneOf":["new","open"]},"n":{"gte":0}}.'],
       options: {
         limit: option('N', `maximum number of records (default ${DEFAULT_LIMIT})`),
         reverse: flag('read in descending order'),

@@ -117,8 +117,9 @@ export interface View<T> extends TransactCalls {
    * Experimental.
    *
    * ```ts
+   * import { startsWith } from 'skein'
    * const byName = users.index(['name'])
-   * const { entries, next } = await byName.where({ name: { startsWith: 'A' } }).page({ limit: 50 })
+   * const { entries, next } = await byName.where({ name: startsWith('A') }).page({ limit: 50 })
    * ```
    */
   index<const Fields extends readonly IndexedField<T>[]>(fields: Fields): Index<T, Fields>

@@ -14,9 +14,11 @@ export type MistakeCode =
   | 'lost-update'
   | 'operation-dropped'
   | 'option-ignored'
+  | 'plain-bounds'
   | 'prefix-overlap'
   | 'step-delayed'
   | 'ttl-removed'
+  | 'unguarded-query'
   | 'unknown-option'
   | 'value-incomplete'
   | 'wrong-space'
@@ -141,6 +143,11 @@ export const WARNINGS: Registry = {
     hint: 'Pass only one of them.',
     strict: 'the call',
   },
+  'plain-bounds': {
+    meaning: 'A query has a plain object for its bounds, which parsed JSON can supply in place of a value.',
+    hint: 'Use the functions `gt`, `gte`, `lt`, `lte` and `startsWith`.',
+    strict: 'the query',
+  },
   'prefix-overlap': {
     meaning: 'A view lies in a queue’s prefix, where workers may run its keys as jobs and delete them.',
     hint: 'Rename the queue or the view.',
@@ -205,6 +212,11 @@ export const WARNINGS: Registry = {
     meaning: '`update` removed the TTL or lease of a key, and had no option that says so.',
     hint: 'Pass `keepTtl` or `ttlSeconds`.',
     strict: 'the update',
+  },
+  'unguarded-query': {
+    meaning: 'A transaction function runs a query directly, so its commit does not check the result.',
+    hint: 'Pass the query to `tx.first`, `tx.range` or `tx.count`.',
+    strict: 'the query',
   },
   'unknown-option': {
     meaning: 'A call has no option of this name, and ignored it.',

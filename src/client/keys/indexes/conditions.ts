@@ -1,11 +1,10 @@
-/** Turns a query's conditions, cursor and options into an interval of index entries. */
-import { latin1, refuse, unknownOption, utf8 } from '../../../platform/base/index.ts'
+/** Turns the conditions of one branch of a query into an interval of index entries, and checks a query's options. */
+import { latin1, refuse, unknownOption } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
 import {
   ALL_ENTRIES,
   encodeField,
-  entriesAfter,
   entriesOfRecord,
   foldField,
   hasEntry,
@@ -15,7 +14,7 @@ import {
   successor,
 } from '../../../protocol/wire/index.ts'
 import { checkTypes } from '../../rpc/index.ts'
-import type { IndexConditions, PageOptions } from './types.ts'
+import type { PageOptions } from './types.ts'
 
 export type QueryPlan = {
   readonly definition: IndexDefinition
@@ -28,15 +27,16 @@ export type QueryPlan = {
 export const CALL_OPTIONS: readonly string[] = ['timeoutMs', 'signal']
 export const PAGE_OPTIONS: readonly string[] = ['limit', 'reverse', 'after', 'count']
 const DEFAULT_LIMIT = 100
-/** A version, and base64url. */
-const CURSOR = /^1(?:[\w-]{4}){0,640}(?:[\w-]{2,3})?$/
 
 const isOfClass = (value: unknown, name: string): boolean =>
   Object.prototype.toString.call(value) === `[object ${name}]`
-const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> => isOfClass(value, 'Object')
+export const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> => isOfClass(value, 'Object')
 
-export function planQuery(definition: IndexDefinition, layout: IndexLayout, conditions: unknown): QueryPlan {
-  if (!isPlain(conditions)) refuse('invalid-request', "where takes conditions, such as { status: 'open' }")
+export function planQuery(
+  definition: IndexDefinition,
+  layout: IndexLayout,
+  conditions: Readonly<Record<string, unknown>>,
+): QueryPlan {
   const given = Object.keys(conditions)
   const names = layout.paths.map(({ name }) => name)
   const refuseFor = (problem: string): never =>
@@ -56,14 +56,6 @@ export function planQuery(definition: IndexDefinition, layout: IndexLayout, cond
     else return { definition, layout, head, interval: boundedInterval(head, path, value) }
   }
   return { definition, layout, head, interval: head === '' ? ALL_ENTRIES : { from: head, to: successor(head) } }
-}
-
-/** Parses conditions that an operator has typed. `where` validates them. */
-export function parseConditions(json: string): IndexConditions<unknown, readonly string[]> {
-  const conditions = json.trim() === '' ? {} : parseIndexedRecord(utf8(json))
-  if (conditions === undefined)
-    refuse('invalid-request', 'the conditions must be a JSON object, such as {"status":"open"}')
-  return { ...conditions }
 }
 
 function encodeCondition(path: FieldPath, given: unknown): string {
@@ -92,6 +84,13 @@ function boundedInterval(head: string, path: FieldPath, bounds: Readonly<Record<
   })
   const types = new Set(Object.values(bounds).map((bound) => encodeCondition(path, bound)[0]))
   if (types.size !== 1) refuse('invalid-request', `${name} needs a value, or bounds of one type`)
+  // Null sorts first, so only `lte` means what it says.
+  if (bounds['gt'] === null || bounds['lt'] === null || (bounds['gte'] === null && bounds['lte'] !== null))
+    refuse(
+      'invalid-request',
+      `null cannot bound ${name}, because a bound matches only values of its own type`,
+      "For any string use gte(''), and for any number gte(-Infinity).",
+    )
   return intervals.reduce((a, b) => ({ from: a.from > b.from ? a.from : b.from, to: a.to < b.to ? a.to : b.to }))
 }
 
@@ -104,22 +103,22 @@ export function matchingEntry(
   return 'reason' in entries ? undefined : entries.find((entry) => hasEntry(interval, entry))
 }
 
+/** The record's entry without the fixed fields, if one of a query's branches matches it. */
+export function positionAmong(plans: readonly QueryPlan[], kv: Pick<KeyValue, 'key' | 'value'>): string | undefined {
+  const entries = plans[0] && entriesOfRecord(plans[0].layout, latin1(kv.key), parseIndexedRecord(kv.value))
+  if (entries === undefined || 'reason' in entries) return undefined
+  for (const { head, interval } of plans) {
+    const entry = entries.find((one) => hasEntry(interval, one))
+    if (entry !== undefined) return entry.slice(head.length)
+  }
+  return undefined
+}
+
 /** The entry of a record that a server has returned for the query. */
 export function returnedEntry(plan: QueryPlan, kv: KeyValue): string {
   return (
     matchingEntry(plan, kv) ?? refuse('data-corrupt', 'an index has returned a record that does not match the query')
   )
-}
-
-export function cursorAt(plan: QueryPlan, kv: KeyValue): string {
-  const base64 = btoa(returnedEntry(plan, kv).slice(plan.head.length))
-  return `1${base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
-}
-
-export function intervalAfter({ head, interval }: QueryPlan, cursor: unknown, reverse: boolean): EntryInterval {
-  if (cursor === undefined || cursor === null || cursor === '') return interval
-  if (typeof cursor !== 'string' || !CURSOR.test(cursor)) refuse('invalid-request', 'after must be the next of a page')
-  return entriesAfter(interval, head + atob(cursor.slice(1).replaceAll('-', '+').replaceAll('_', '/')), reverse)
 }
 
 export function checkOptionNames(call: string, options: object, names: readonly string[]): void {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { z } from 'zod'
 import { enableAuth, ROOT } from '../../../lab/scenarios/mixed/users.ts'
-import { codecs, connectClient, type Client, type Query, type Tx } from '../../index.ts'
+import { codecs, connectClient, gt, gte, startsWith, type Client, type Query, type Tx } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { deskOf, fill, keysOf, type Ticket } from './tickets.testkit.ts'
 
@@ -18,9 +18,9 @@ clusterTest(
     const first = await open.page({ limit: 2, reverse: true })
     const second = await open.page({ limit: 2, reverse: true, after: first.next, count: true })
     assert.deepEqual([keysOf(first), keysOf(second), second.count], ['2398,2396', '2394,2392', 1_200])
-    assert.equal(keysOf(await byStatus.where({ status: 'open', n: { gt: 8, lte: 12 } }).page()), '10,12')
-    assert.equal(keysOf(await byStatus.where({ status: 'open', n: { gte: 8, lt: 12 } }).page()), '8,10')
-    assert.equal((await byStatus.where({ status: { startsWith: 'c' } }).first())?.key, '1')
+    assert.equal(keysOf(await byStatus.where({ status: 'open', n: gt(8).lte(12) }).page()), '10,12')
+    assert.equal(keysOf(await byStatus.where({ status: 'open', n: gte(8).lt(12) }).page()), '8,10')
+    assert.equal((await byStatus.where({ status: startsWith('c') }).first())?.key, '1')
     let scanned = 0
     for await (const { key, value } of open.scan()) if (scanned++ === 0) await tickets.put(key, { ...value, n: 1e6 })
     assert.equal(scanned, 1_200)
@@ -58,7 +58,7 @@ clusterTest('mistakes are refused, and a forged cursor stays within its query', 
   for (const wrong of [{ limit: 0 }, { limit: 1_001 }, { after: '%' }, { after: ['1'] }, { offset: 5 }])
     await assert.rejects(open.page(wrong as never), INVALID)
   assert.throws(() => ann.space('wide', { kind: 'sharded' }).index(['a'] as never), { code: 'space-kind' })
-  const some = byStatus.where({ status: 'open', n: { gte: 4, lte: 6 } })
+  const some = byStatus.where({ status: 'open', n: gte(4).lte(6) })
   assert.equal(keysOf(await some.page({ after: '1AAAA' })), '4,6')
   assert.equal(keysOf(await some.page({ after: '1____', reverse: true })), '6,4')
 })
@@ -301,7 +301,7 @@ for (const [title, eventMs, expected] of [
   clusterTest(title, async ({ simulation, clients: [ann] }) => {
     await fill(ann, 2)
     const { tickets, byStatus, open } = deskOf(ann)
-    const reopened = byStatus.where({ status: 'open', n: { gt: 0 } })
+    const reopened = byStatus.where({ status: 'open', n: gt(0) })
     const queue = ann.queue<number>('q')
     await queue.push(1, { id: 'one', keepResult: '1h' })
     const worker = queue.work(async (job) => {

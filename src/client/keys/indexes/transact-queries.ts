@@ -1,28 +1,25 @@
-/** Queries in transaction functions: they see the run's own writes, and each costs the commit one compare. */
+/** Queries in transaction functions: they see the run's own writes, and each branch costs the commit one compare. */
 import { equalBytes, latin1 } from '../../../platform/base/index.ts'
-import type { Compare, KeyValue } from '../../../protocol/etcd/index.ts'
-import type { EntryInterval, IndexCompare } from '../../../protocol/wire/index.ts'
-import {
-  entriesAfter,
-  entriesThrough,
-  hasEntry,
-  INDEX_COMPARE,
-  indexedKeys,
-  MAX_PAGE_RECORDS,
-  nameOfIndex,
-} from '../../../protocol/wire/index.ts'
+import type { Compare } from '../../../protocol/etcd/index.ts'
+import type { IndexCompare } from '../../../protocol/wire/index.ts'
+import { hasEntry, INDEX_COMPARE, indexedKeys, MAX_PAGE_RECORDS, nameOfIndex } from '../../../protocol/wire/index.ts'
 import { neverHolds } from '../messages.ts'
+import { comparePositions, forEachConcurrently, mergeOrdered, type PagedSource } from '../ordered-merge.ts'
 import type { Pair, ReadSet } from '../transact/read-set.ts'
 import type { Overlay } from '../transact/write-buffer.ts'
-import type { CallOptions } from '../../rpc/index.ts'
-import { matchingEntry, returnedEntry, type QueryPlan } from './conditions.ts'
-import type { IndexRead, IndexResult } from './index-requests.ts'
+import { positionAmong, type QueryPlan } from './conditions.ts'
+import { intervalAfter } from './cursors.ts'
+import {
+  coveredBy,
+  sourceOf,
+  type Branch,
+  type Row,
+  type RowRange,
+  type Selection,
+  type SendRead,
+} from './selection.ts'
 
-export type QueryParts = {
-  readonly view: object
-  readonly plan: QueryPlan
-  readonly read: (read: Omit<IndexRead, 'withIncomplete'>, limits: CallOptions | undefined) => Promise<IndexResult>
-}
+export type QueryParts = Selection & { readonly view: object }
 
 /** Enumerable, so that shallow copies of a query keep it. */
 const QUERY_PARTS: unique symbol = Symbol.for('skein.queryParts')
@@ -33,49 +30,82 @@ export const withQueryParts = <T extends object>(query: T, parts: QueryParts): T
 export const queryPartsOf = (query: unknown): QueryParts | undefined =>
   (query as { readonly [QUERY_PARTS]?: QueryParts } | undefined)?.[QUERY_PARTS]
 
+/** Reads up to `limit` matches, and guards every stored record that it has examined for them. */
 export async function readQuery(
   reads: ReadSet,
-  { plan, read }: QueryParts,
+  { branches, accepts }: Selection,
   own: Overlay,
-  { interval, limit, reverse }: { readonly interval: EntryInterval; readonly limit: number; readonly reverse: boolean },
+  range: RowRange,
 ): Promise<readonly Pair[]> {
-  const storedEntries: string[] = []
-  const rows: { readonly entry: string; readonly kv: Pair }[] = []
-  const add = (kv: KeyValue): void => {
-    const entry = returnedEntry(plan, kv)
-    storedEntries.push(entry)
-    if (!own.hides(latin1(kv.key))) rows.push({ entry, kv })
+  const { after, limit, reverse } = range
+  let revision = 0
+  const send: SendRead = async (branch, read) => {
+    const result = await reads.request(async (at, limits) => branch.read({ ...read, revision: at }, limits))
+    revision = result.revision
+    return result
   }
-  let page: IndexResult
-  do {
-    const last = storedEntries.at(-1)
-    const rest = last === undefined ? interval : entriesAfter(interval, last, reverse)
-    // Pages grow while the run's own writes hide their records.
-    const shape = { limit: Math.min(limit + storedEntries.length, MAX_PAGE_RECORDS), reverse, withCount: false }
-    page = await reads.request(async (revision, limits) => read({ ...rest, ...shape, revision }, limits))
-    page.kvs.forEach(add)
-  } while (page.more && rows.length < limit)
+  const stored = branches.map((branch) => {
+    const positions: string[] = []
+    const source: PagedSource<Row> = async (...page) => {
+      const found = await sourceOf(branch, reverse, send)(...page)
+      positions.push(...found.items.map(({ position }) => position))
+      return found
+    }
+    return { plan: branch.plan, positions, source }
+  })
+  const ownRows = matchingPuts(branches, own, range)
+  const isOwn = new Set<Row<Pair>>(ownRows)
+  // The run's puts come first, to win over the stored versions at the same positions.
+  const sources: PagedSource<Row<Pair>>[] = stored.map(({ source }) => source)
+  if (ownRows.length > 0) sources.unshift(async () => ({ items: ownRows, more: false }))
 
-  for (const kv of own.puts) {
-    const entry = matchingEntry({ ...plan, interval }, kv)
-    if (entry !== undefined) rows.push({ entry, kv })
+  const found: Row<Pair>[] = []
+  const guardThrough = (position: string | undefined): void => {
+    for (const { plan, positions } of stored) {
+      const covered = coveredBy(plan, range, position)
+      const count = positions.filter((one) => hasEntry(covered, plan.head + one)).length
+      guard(reads, plan, { ...covered, count, revision })
+    }
   }
-  const direction = reverse ? -1 : 1
-  const found = rows.toSorted((a, b) => (a.entry < b.entry ? -direction : direction)).slice(0, limit)
-  const last = found[limit - 1]
-  const covered = last === undefined ? interval : entriesThrough(interval, last.entry, reverse)
-  const count = storedEntries.filter((entry) => hasEntry(covered, entry)).length
-  guard(reads, plan, { ...covered, count, revision: page.revision })
+  for await (const run of mergeOrdered(sources, { after, reverse, expected: limit, maxPageItems: MAX_PAGE_RECORDS })) {
+    for (const row of run) {
+      const isVisible = isOwn.has(row) || !own.hides(latin1(row.kv.key))
+      if (!isVisible) continue
+      try {
+        if (accepts?.(row.kv) !== false && found.push(row) === limit) break
+      } catch (error) {
+        // The function may catch this, and commit.
+        guardThrough(row.position)
+        throw error
+      }
+    }
+    if (found.length === limit) break
+  }
+  guardThrough(found[limit - 1]?.position)
   for (const { kv } of found) reads.newestQueried = Math.max(reads.newestQueried, kv.modRevision ?? 0)
   return found.map(({ kv }) => kv)
 }
 
-/** Counts the stored matches. Only a change of their number is a conflict. */
-export async function countQuery(reads: ReadSet, { plan, read }: QueryParts): Promise<number> {
-  const counting = { ...plan.interval, limit: 0, reverse: false, withCount: true }
-  const { count } = await reads.request(async (revision, limits) => read({ ...counting, revision }, limits))
-  guard(reads, plan, { ...plan.interval, count, revision: undefined })
-  return count
+function matchingPuts(branches: readonly Branch[], own: Overlay, { after, reverse }: RowRange): readonly Row<Pair>[] {
+  const plans = branches.map(({ plan }) => ({ ...plan, interval: intervalAfter(plan, after, reverse) }))
+  const compare = comparePositions(reverse)
+  const rows = own.puts.flatMap((kv) => {
+    const position = positionAmong(plans, kv)
+    return position === undefined ? [] : { position, kv }
+  })
+  return rows.toSorted((a, b) => compare(a.position, b.position))
+}
+
+/** Counts the stored matches. Only a change of a branch's number is a conflict. */
+export async function countQuery(reads: ReadSet, { branches }: Selection): Promise<number> {
+  let sum = 0
+  await forEachConcurrently(branches, async ({ plan, read }) => {
+    const counting = { ...plan.interval, limit: 0, reverse: false, withCount: true }
+    const { count } = await reads.request(async (revision, limits) => read({ ...counting, revision }, limits))
+    guard(reads, plan, { ...plan.interval, count, revision: undefined })
+    sum += count
+  })
+  return sum
 }
 
 function guard(reads: ReadSet, { definition, head }: QueryPlan, read: Omit<IndexCompare, 'definition'>): void {

@@ -3,6 +3,7 @@ import type { Bytes } from '../../bytes.ts'
 import type { Entry } from '../entry.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Following, FollowOptions } from '../../following.ts'
+import type { BoundValue, FieldRange, OneOf } from './operators.ts'
 
 /** What an indexed field can hold. A date is its ISO string, as in JSON. */
 export type IndexScalar = string | number | boolean | Date | null
@@ -51,7 +52,7 @@ export type IndexValue<T, Path extends string> = unknown extends T
           : IndexValue<Path extends keyof T ? T[Path] : null, ''>
         : null
 
-/** A range of one field. It matches only values of its bounds' type. */
+/** A range as a plain object, which a request's body can forge. It warns: use the functions, such as `gte(1).lt(5)`. */
 export type IndexBounds<Value> = {
   /** Greater than. */
   readonly gt?: Value
@@ -69,7 +70,10 @@ export type IndexBounds<Value> = {
 export type IndexConditions<T, Fields extends readonly string[]> = {
   readonly [Field in IndexedPath<Fields[number]> as Field extends `${infer Name}[]` ? Name : Field]?:
     | IndexValue<T, Field>
-    | (Field extends `${string}[]` ? never : IndexBounds<NonNullable<IndexValue<T, Field>>>)
+    | OneOf<IndexValue<T, Field>>
+    | (Field extends `${string}[]`
+        ? never
+        : FieldRange<BoundValue<IndexValue<T, Field>>> | IndexBounds<NonNullable<IndexValue<T, Field>>>)
 }
 
 /** Which page to read. */
@@ -86,7 +90,7 @@ export type PageOptions = {
 
 /** Some records, as they were at one revision. */
 export type Page<T> = {
-  /** The records. A query's page also ends after 4 MiB. */
+  /** The records. A query's page also ends after 4 MiB, or once its `filter` has examined 10,000 records. */
   readonly entries: readonly Entry<T>[]
   /** The cursor of the next page, or undefined on the last. It never expires. */
   readonly next: string | undefined
@@ -98,6 +102,14 @@ export type Page<T> = {
 
 /** The records that match some conditions, ordered by the index's fields and then by key. Reads are linearizable. */
 export interface Query<T> {
+  /**
+   * Returns the query of the matches that a function accepts. The client runs it on each record that it reads.
+   *
+   * ```ts
+   * const long = users.index(['name']).where().filter((user) => user.name.length > 20)
+   * ```
+   */
+  filter(predicate: (value: T, key: string) => unknown): Query<T>
   /** Reads one page. */
   page(options?: PageOptions & CallOptions): Promise<Page<T>>
   /** Reads the first match, or resolves with undefined. */

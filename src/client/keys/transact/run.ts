@@ -2,7 +2,9 @@
 import { handleRejection, latin1, refuse, text, unknownOption } from '../../../platform/base/index.ts'
 import type { Bytes } from '../../bytes.ts'
 import { decodeValue, type Codec } from '../../codec.ts'
-import { checkOptionNames, intervalAfter, matchingEntry } from '../indexes/conditions.ts'
+import { checkOptionNames, positionAmong } from '../indexes/conditions.ts'
+import { positionIn } from '../indexes/cursors.ts'
+import { isCountedByServers, plansOf } from '../indexes/selection.ts'
 import { countQuery, queryPartsOf, readQuery, type QueryParts } from '../indexes/transact-queries.ts'
 import type { Query } from '../indexes/types.ts'
 import { keysAfter } from '../view-pages.ts'
@@ -67,6 +69,7 @@ export class Run {
       getMany: (view, keys) => this.#reading(async () => this.#getMany(this.#partsOf(view), keys)),
       range: <T>(source: TxView<T> | Query<T>, range?: TxRange) =>
         this.#reading(async () => this.#range<T>(source, range ?? {})),
+      first: (query, options) => this.#reading(async () => this.#first(query, options ?? {})),
       count: (source, range) => this.#reading(async () => this.#count(source, range ?? {})),
       do: (...operations) => this.#do(operations),
     }
@@ -145,14 +148,21 @@ export class Run {
     }))
   }
 
+  async #first<T>(query: Query<T>, options: TxRange): Promise<{ key: string; value: T } | undefined> {
+    if (queryPartsOf(query) === undefined)
+      refuse('invalid-request', 'tx.first takes a query, such as index.where({ email }). For a view, use tx.range')
+    checkOptionNames('tx.first', options, ['reverse'])
+    return (await this.#range(query, { ...options, limit: 1 }))[0]
+  }
+
   async #pairs(naming: Naming, query: QueryParts | undefined, range: TxRange): Promise<readonly Pair[]> {
     const [limit, reverse] = [range.limit ?? Infinity, range.reverse === true]
     const keys = naming.intervalOf(range)
     // An empty end would mean a single key.
     if (limit === 0 || keys.rangeEnd.length === 0) return []
     if (query !== undefined) {
-      const interval = intervalAfter(query.plan, range.after, reverse)
-      return readQuery(this.reads, query, this.writes.overlay(keys), { interval, limit, reverse })
+      const after = positionIn(plansOf(query), range.after)
+      return readQuery(this.reads, query, this.writes.overlay(keys), { after, limit, reverse })
     }
     const interval = keysAfter(naming, keys, range.after, reverse)
     return this.reads.range(interval, this.writes.overlay(interval), limit, reverse)
@@ -164,11 +174,12 @@ export class Run {
     checkOptionNames('tx.count', range, query === undefined ? ['prefix', 'from', 'to'] : [])
     const keys = naming.intervalOf(range)
     const [written, own] = [this.writes.keysIn(keys), this.writes.overlay(keys)]
-    if (written === undefined || keys.rangeEnd.length === 0) return (await this.#pairs(naming, query, range)).length
+    const needsRecords = written === undefined || (query !== undefined && !isCountedByServers(query))
+    if (needsRecords || keys.rangeEnd.length === 0) return (await this.#pairs(naming, query, range)).length
     const stored = await (query === undefined ? this.reads.count(keys) : countQuery(this.reads, query))
     if (stored === undefined) return (await this.reads.range(keys, own, Infinity, false)).length
     const isCounted = ({ key, value }: Pick<KeyState, 'key' | 'value'>): boolean =>
-      value !== undefined && (query === undefined || matchingEntry(query.plan, { key, value }) !== undefined)
+      value !== undefined && (query === undefined || positionAmong(plansOf(query), { key, value }) !== undefined)
     const replaced = await Promise.all(written.map(async ({ key }) => this.reads.get(key, latin1(key))))
     return stored - replaced.filter(isCounted).length + own.puts.filter(isCounted).length
   }

@@ -23,6 +23,7 @@ import { CONFLICT, RETRY_NOW, retryConflicts, type Attempted } from '../conflict
 import { Deadline, type DeadlineHost } from '../deadline.ts'
 import { spanOf, WriteSet } from '../footprint.ts'
 import { AwaitedOperations } from './awaited-operations.ts'
+import { DirectQueries } from './direct-queries.ts'
 import type { DirectWrites } from './direct-writes.ts'
 import { LockHolder, type KeyLocks } from './key-locks.ts'
 import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
@@ -32,14 +33,20 @@ import type { TransactionFunction } from './types.ts'
 
 /** What the transaction functions of one client and space share. */
 export type TransactHost = DeadlineHost &
-  HostContext & { readonly locks: KeyLocks; readonly store: Store; readonly awaited: AwaitedOperations }
+  HostContext & {
+    readonly locks: KeyLocks
+    readonly store: Store
+    readonly awaited: AwaitedOperations
+    readonly directQueries: DirectQueries
+  }
 
 type HostContext = { readonly space: string; readonly warnOnce: WarnOnce; readonly directWrites: DirectWrites }
 
 export function transactHostOf(calls: Calls, closed: AbortSignal, context: HostContext, store: Store): TransactHost {
   const { world, signals, deadlineOf } = calls
   const awaited = new AwaitedOperations(() => context.warnOnce('awaitedOperation'))
-  return { ...context, world, signals, deadlineOf, closed, store, awaited, locks: new Map() }
+  const directQueries = new DirectQueries(world, context.warnOnce)
+  return { ...context, world, signals, deadlineOf, closed, store, awaited, directQueries, locks: new Map() }
 }
 
 /** How long a function may run while others wait for it. It doubles with each overrun, or a slow one would starve. */
@@ -157,7 +164,7 @@ class TransactCall<R> {
     }
     const timer = this.#locks.isHolding() ? this.#host.world.clock.setTimer(this.#holdMs, onOverrun) : undefined
     try {
-      return await this.#wait(run.call(this.#body))
+      return await this.#host.directQueries.during(async () => this.#wait(run.call(this.#body)))
     } finally {
       timer?.cancel()
       run.end()

@@ -40,6 +40,11 @@ export interface Tx {
     query: Query<T>,
     options?: Omit<PageOptions, 'count'>,
   ): Promise<{ readonly key: string; readonly value: T }[]>
+  /** Reads the first match of a query, or resolves with undefined. A record that comes to precede it is a conflict too. */
+  first<T>(
+    query: Query<T>,
+    options?: Pick<PageOptions, 'reverse'>,
+  ): Promise<{ readonly key: string; readonly value: T } | undefined>
   /** Counts the matches of a query, or the keys of a view's range. The commit fails if their number has changed. */
   count<T>(source: Query<T> | TxView<T>, range?: ViewRange): Promise<number>
   /** Adds operations of views and queues to the commit. The last put or delete of a key wins. */

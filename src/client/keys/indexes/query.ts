@@ -1,0 +1,129 @@
+/** The methods of a query. The servers answer one with a single branch and no filter, and `selection.ts` any other. */
+import { handleRejection, isAwaitable, latin1, refuse, text } from '../../../platform/base/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import { MAX_PAGE_RECORDS } from '../../../protocol/wire/index.ts'
+import type { Codec } from '../../codec.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { entryOf, type Entry } from '../entry.ts'
+import type { Pair } from '../transact/read-set.ts'
+import { decodeCopy } from '../transact/run.ts'
+import { CALL_OPTIONS, checkOptionNames, PAGE_OPTIONS, returnedEntry, shapeOf, type PageShape } from './conditions.ts'
+import { cursorAt, intervalAfter, positionIn } from './cursors.ts'
+import type { IndexHost } from './declare-index.ts'
+import type { IndexResult } from './index-requests.ts'
+import {
+  atOneRevision,
+  countSelected,
+  plansOf,
+  selectFirst,
+  selectPage,
+  type Branch,
+  type BranchRead,
+  type RowRange,
+  type Selection,
+} from './selection.ts'
+import { subscribe } from './subscription.ts'
+import { withQueryParts } from './transact-queries.ts'
+import type { Page, PageOptions, Query } from './types.ts'
+
+export type IndexedView<T> = { readonly view: object; readonly codec: Codec<T>; readonly prefix: Uint8Array }
+
+type PageRequest = PageShape & RowRange
+
+export function createQuery<T>(host: IndexHost, indexed: IndexedView<T>, selection: Selection): Query<T> {
+  const { view, codec, prefix } = indexed
+  const plans = plansOf(selection)
+  const [only] = plans.length === 1 && selection.accepts === undefined ? selection.branches : []
+  const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
+  const requestOf = (options: PageOptions): PageRequest => ({
+    ...shapeOf(options),
+    after: positionIn(plans, options.after),
+  })
+  const pageOf = ({ plan }: Branch, request: PageRequest, { kvs, more, count, revision }: IndexResult): Page<T> => {
+    const last = more ? kvs.at(-1) : undefined
+    const next = last && cursorAt(plans, returnedEntry(plan, last).slice(plan.head.length), request.reverse)
+    return { entries: kvs.map(entry), next, ...(request.withCount && { count }), revision }
+  }
+  const page = async (options: PageOptions & CallOptions): Promise<Page<T>> => {
+    const request = requestOf(options)
+    if (only !== undefined) return pageOf(only, request, await readBranch(only, readOf(only, request), options))
+    const { result, revision } = await atOneRevision(host.live.host, options, async (send) => ({
+      ...(request.limit === 0 ? { rows: [], next: undefined } : await selectPage(selection, request, send)),
+      counted: request.withCount && { count: await countSelected(selection, send) },
+    }))
+    const next = result.next === undefined ? undefined : cursorAt(plans, result.next, request.reverse)
+    return { entries: result.rows.map(({ kv }) => entry(kv)), next, ...result.counted, revision }
+  }
+  const begin = (method: string, options: object, names: readonly string[]): void => {
+    checkOptionNames(`query.${method}`, options, names)
+    host.directQueries.check()
+  }
+  const query: Query<T> = {
+    filter: (predicate) => createQuery(host, indexed, withFilter(selection, indexed, predicate)),
+    async page(options = {}) {
+      begin('page', options, [...PAGE_OPTIONS, ...CALL_OPTIONS])
+      return page(options)
+    },
+    async first(options = {}) {
+      begin('first', options, ['reverse', ...CALL_OPTIONS])
+      if (only !== undefined) return (await page({ ...options, limit: 1 })).entries[0]
+      const { reverse } = shapeOf(options)
+      const { result } = await atOneRevision(host.live.host, options, (send) => selectFirst(selection, reverse, send))
+      return result && entry(result.kv)
+    },
+    async count(options = {}) {
+      begin('count', options, CALL_OPTIONS)
+      return (await page({ ...options, limit: 0, count: true })).count ?? 0
+    },
+    async *scan(options = {}) {
+      begin('scan', options, ['reverse', 'after', ...CALL_OPTIONS])
+      // A loop that moves each record forward would otherwise never end (the Halloween problem).
+      const seen = new Set<string>()
+      let { after } = options
+      do {
+        const { entries, next } = await page({ ...options, after, limit: MAX_PAGE_RECORDS })
+        yield* entries.filter(({ keyBytes }) => !seen.has(latin1(keyBytes)))
+        for (const { keyBytes } of entries) seen.add(latin1(keyBytes))
+        after = next
+      } while (after !== undefined)
+    },
+    follow(options = {}) {
+      begin('follow', options, [...PAGE_OPTIONS, 'onError', 'signal'])
+      if (only === undefined) refuse('unimplemented', 'a query with oneOf or filter cannot be followed yet')
+      const request = requestOf(options)
+      const read = { ...readOf(only, request), withIncomplete: false }
+      const send = async (given: BranchRead, limits: CallOptions) => readBranch(only, given, limits)
+      return subscribe(host.live, { plan: only.plan, read, send }, (result) => pageOf(only, request, result), options)
+    },
+  }
+  return withQueryParts(query, { view, ...selection })
+}
+
+function readOf({ plan }: Branch, { after, limit, reverse, withCount }: PageRequest): BranchRead {
+  return { limit, reverse, withCount, ...intervalAfter(plan, after, reverse), revision: 0 }
+}
+
+async function readBranch({ plan, read }: Branch, request: BranchRead, limits: CallOptions): Promise<IndexResult> {
+  const isWhole = request.from === plan.interval.from && request.to === plan.interval.to
+  if (isWhole || !request.withCount) return read(request, limits)
+  // The count includes the earlier pages.
+  const { count, revision } = await read({ ...request, ...plan.interval, limit: 0 }, limits)
+  return { ...(await read({ ...request, withCount: false, revision }, limits)), count }
+}
+
+function withFilter<T>(
+  selection: Selection,
+  { codec, prefix }: IndexedView<T>,
+  predicate: (value: T, key: string) => unknown,
+): Selection {
+  if (typeof predicate !== 'function') refuse('invalid-request', 'filter takes a function, such as (t) => t.stock > 0')
+  const accepts = (record: Pair): boolean => {
+    if (selection.accepts?.(record) === false) return false
+    const { key, value, modRevision = 0 } = record
+    const verdict = predicate(decodeCopy(codec, key, modRevision, value), text(key.subarray(prefix.length)))
+    if (!isAwaitable(verdict)) return Boolean(verdict)
+    handleRejection(verdict)
+    return refuse('invalid-request', 'the function given to filter returned a promise, which would match every record')
+  }
+  return { ...selection, accepts }
+}
