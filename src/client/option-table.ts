@@ -65,7 +65,7 @@ const RANGE: OptionNames<ViewRange> = { prefix: true, from: true, to: true }
 const PREVIOUS: OptionNames<DeleteOptions> = { previous: true }
 const EXPIRY = { ttlSeconds: true, keepTtl: true, lease: true, ignoreLease: true } as const
 const PUT: OptionNames<PutOptions> = { ...EXPIRY, previous: true }
-const WITH: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true, keepUnknownFields: true }
+const WITH: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true, keepUnknownFields: true, unique: true }
 const ATTEMPTS = {
   attempts: true,
   maxStalls: true,

@@ -13,6 +13,7 @@ import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { DirectWrites } from './transact/direct-writes.ts'
 import type { Operation } from './transaction.ts'
+import { constraintsOf } from './unique/constraints.ts'
 
 export type Merged = {
   /** Commits a read or single-key write in a shared transaction. Rejects as it would in a transaction of its own. */
@@ -48,6 +49,8 @@ const REJECTION_CODES: readonly string[] = [
   'request-too-large',
   'folder-full',
   'unimplemented',
+  'unique-violation',
+  'index-unavailable',
 ]
 
 type Merging = {
@@ -163,7 +166,8 @@ export function keysIfMergeable(requests: readonly RequestOp[]): readonly string
 }
 
 export function onlyWrites(request: RequestOp): boolean {
-  if (request.type === 'put') return !request.put.prevKv
+  // A unique put has compares, and may wait for its index.
+  if (request.type === 'put') return !request.put.prevKv && constraintsOf(request.put) === undefined
   if (request.type === 'deleteRange') return !request.deleteRange.prevKv && request.deleteRange.rangeEnd.length === 0
   return request.type === 'txn' && request.txn.compare.length === 0 && request.txn.success.every(onlyWrites)
 }

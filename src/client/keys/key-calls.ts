@@ -33,13 +33,16 @@ import { touch, type LeaseCaches } from './touch.ts'
 import type { DirectWrites } from './transact/direct-writes.ts'
 import { createTransaction, type SpaceContext } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
+import { constraintsOf, UNIQUE } from './unique/constraints.ts'
+import { withUniqueGuards, type UniqueHost } from './unique/guarded-commit.ts'
 import type { WriteResponse } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
-export type KeyContext = SpaceContext & {
-  readonly deferredWrites?: DeferredWrites
-  readonly directWrites?: DirectWrites
-}
+export type KeyContext = SpaceContext &
+  UniqueHost & {
+    readonly deferredWrites?: DeferredWrites
+    readonly directWrites?: DirectWrites
+  }
 
 /** A `Call` that also gets the request's keys, as an operation. */
 type KeyCall = <T>(keys: RequestOp, rpc: Rpc<T>, options: ReadOptions | undefined) => Promise<T>
@@ -97,7 +100,9 @@ export function createKeyCalls(
         if (leaseId(others.lease ?? undefined) !== 0n) context.warnOnce('putIgnoresLease')
         return leases.ttlLeases.withLease(ttlSeconds, async (lease) => clientOf().put(key, value, { ...others, lease }))
       }
+      const constraints = options && constraintsOf(options)
       const request = {
+        ...(constraints && { [UNIQUE]: constraints }),
         key: encodeWritableName('the key', key),
         value: toBytes('the value', value),
         lease: leaseId(options?.lease),
@@ -105,8 +110,9 @@ export function createKeyCalls(
         ignoreValue: options?.ignoreValue ?? false,
         ignoreLease: options?.ignoreLease ?? false,
       }
-      if (options?.keepTtl === true) {
-        const response = await clientOf().txn(keepingTtl(request), options)
+      if (options?.keepTtl === true || constraints !== undefined) {
+        const alone = { compare: [], success: [{ type: 'put', put: request }], failure: [] } as const
+        const response = await clientOf().txn(options?.keepTtl === true ? keepingTtl(request) : alone, options)
         return written({ ...putResponseIn(response), ...(response.header && { header: response.header }) })
       }
       const message = PUT_REQUEST.encode(request)
@@ -129,7 +135,7 @@ export function createKeyCalls(
 }
 
 /** `txn()` returns a builder; `txn(request)` commits a raw etcd `TxnRequest`. */
-function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: SpaceContext): KeyCalls['txn'] {
+function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: KeyContext): KeyCalls['txn'] {
   const send = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
     const isOwn = takesJobs(request) || usesBatches(request) || usesCounts(request)
     const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
@@ -139,8 +145,9 @@ function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: SpaceConte
     notifySent(request, response)
     return response
   }
+  const sendGuarded = withUniqueGuards(context, send)
   const commit: typeof send = (request, options) =>
-    commitWithLeases(ttlLeases, request, (leased) => send(leased, options))
+    commitWithLeases(ttlLeases, request, (leased) => sendGuarded(leased, options))
   const commitGiven = async (
     request: TxnRequest,
     options: CallOptions | undefined,

@@ -10,6 +10,7 @@ import { checkTtl, type TtlOptions } from '../leases/ttl-leases.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { keepingTtl, putResponseIn, type ExpiringPut } from './expiring-puts.ts'
 import { expected, type Operation, type SpaceContext } from './transaction.ts'
+import { UNIQUE, type Constraint } from './unique/constraints.ts'
 
 /** A key range in a view: a `prefix`, or `from` (inclusive) to `to` (exclusive). `{}` is the whole view. */
 export type ViewRange = {
@@ -67,7 +68,12 @@ export type Naming = {
   readonly intervalOf: (range: ViewRange) => Interval
 }
 
-export function createOperations<T>(codec: Codec<T>, naming: Naming, { space, warnOnce }: SpaceContext): Operations<T> {
+export function createOperations<T>(
+  codec: Codec<T>,
+  naming: Naming,
+  { space, warnOnce }: SpaceContext,
+  constraints: readonly Constraint[] = [],
+): Operations<T> {
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, naming.prefix.length, kv)
   const deletion = (interval: Interval, options: DeleteOptions = {}): Operation<Deletion<T>> => ({
     space,
@@ -79,7 +85,8 @@ export function createOperations<T>(codec: Codec<T>, naming: Naming, { space, wa
   })
   return {
     put(key, value, options) {
-      const put = withTtl(putRequest(codec, naming.newKeyOf(key), value, options), options?.ttlSeconds, warnOnce)
+      const request = putRequest(codec, naming.newKeyOf(key), value, options, constraints)
+      const put = withTtl(request, options?.ttlSeconds, warnOnce)
       const resultOf = ({ prevKv }: PutResponse) => ({ previous: prevKv && entry(prevKv) })
       if (options?.keepTtl !== true)
         return { space, request: { type: 'put', put }, read: (response) => resultOf(expected(response, 'put').put) }
@@ -130,7 +137,13 @@ function withTtl(put: PutRequest, ttlSeconds: number | undefined | null, warnOnc
   return { ...put, ttlSeconds }
 }
 
-export function putRequest<T>(codec: Codec<T>, key: Uint8Array, value: T, options: PutOptions = {}): PutRequest {
+export function putRequest<T>(
+  codec: Codec<T>,
+  key: Uint8Array,
+  value: T,
+  options: PutOptions = {},
+  constraints: readonly Constraint[] = [],
+): PutRequest {
   return {
     key,
     value: encodeValue(codec, key, value),
@@ -138,5 +151,6 @@ export function putRequest<T>(codec: Codec<T>, key: Uint8Array, value: T, option
     prevKv: options.previous ?? false,
     ignoreValue: false,
     ignoreLease: options.ignoreLease ?? false,
+    ...(constraints.length > 0 && { [UNIQUE]: constraints }),
   }
 }

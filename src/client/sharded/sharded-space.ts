@@ -185,6 +185,11 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
       },
       with(options) {
         const nested = scopeOf(options, scope === root ? undefined : scope)
+        if (nested.constraints.length > 0)
+          refuse(
+            'space-kind',
+            'a sharded space has no indexes, so no unique fields: keep these records in a strong space',
+          )
         if (!allNameCodecs || options.codec === undefined) return viewOf(nested, false)
         if (prefix.length > 0) warnOnce('replacedPrefix')
         return viewOf(scopeOf(options), true)

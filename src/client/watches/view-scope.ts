@@ -3,6 +3,7 @@ import { concatBytes, isAwaitable, refuse } from '../../platform/base/index.ts'
 import { prefixEnd, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { Naming } from '../keys/operations.ts'
+import { parseConstraints, type Constraint } from '../keys/unique/constraints.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import type { ViewOptions } from './view-types.ts'
 
@@ -11,6 +12,7 @@ export type ViewScope<T> = {
   /** The prefixes as they were given, outermost first. A string is checked for lone surrogates only by writes. */
   readonly prefixes: readonly Bytes[]
   readonly naming: Naming
+  readonly constraints: readonly Constraint[]
   readonly keepsUnknownFields: boolean
 }
 
@@ -25,7 +27,9 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   const prefixes = [...(outer?.prefixes ?? []), ...own]
   const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields ?? false
   if (typeof keepsUnknownFields !== 'boolean') refuse('invalid-request', 'keepUnknownFields must be true or false')
-  return { codec, prefixes, keepsUnknownFields, naming: createNaming(prefixes) }
+  const naming = createNaming(prefixes)
+  const constraints = parseConstraints(options.unique, { prefix: naming.prefix, codec }, outer?.constraints ?? [])
+  return { codec, prefixes, keepsUnknownFields, naming, constraints }
 }
 
 function createNaming(prefixes: readonly Bytes[]): Naming {

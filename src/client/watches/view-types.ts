@@ -25,6 +25,12 @@ export type ViewOptions<T> = {
    * schema strips, such as those of a newer release. Default: false, or as in the enclosing view.
    */
   readonly keepUnknownFields?: boolean
+  /**
+   * Lists of fields whose values no two records may share, such as `[['email'], ['tenant', 'name']]`. A write through this
+   * view that would repeat one rejects with `unique-violation`. Each list is an index. Experimental. Default: those of the
+   * enclosing view, which always apply.
+   */
+  readonly unique?: readonly (readonly NoInfer<IndexedField<T>>[])[]
 }
 
 /** The options of `update`. */

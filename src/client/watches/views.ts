@@ -45,7 +45,12 @@ export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>):
     },
     page: async (options = {}) => readViewPage(client.range, of.naming, options, entry),
     index: (fields, unexpected?: unknown) =>
-      declareIndex(dependencies.indexes, { view, codec: of.codec, prefix }, fields, unexpected),
+      declareIndex(
+        dependencies.indexes,
+        { view, codec: of.codec, prefix, constraints: of.constraints },
+        fields,
+        unexpected,
+      ),
     watch({ key, prefix: under, from, to, ...options } = {}) {
       const interval = key === undefined ? intervalOf(defined({ prefix: under, from, to })) : { key: keyOf(key) }
       return viewWatch(client.watch({ ...options, ...interval }), entry)
@@ -74,10 +79,11 @@ export function createPartitionView<T>(
 ): PartitionView<T> {
   const plainCodec = checkedCodec('a view', of.codec, warn)
   const codec = withWriteCheck(plainCodec, (key, value) => indexes?.declared.checkWrite(of.codec, key, value))
-  const { naming } = of
+  const { naming, constraints } = of
   const { keyOf, newKeyOf, intervalOf, prefix } = naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
-  const op = createOperations(codec, naming, { space, warnOnce })
+  const op = createOperations(codec, naming, { space, warnOnce }, constraints)
+  for (const constraint of constraints) indexes?.declared.add(constraint)
 
   const view: PartitionView<T> = {
     async get(key, options) {
@@ -88,7 +94,7 @@ export function createPartitionView<T>(
       return kvs[0] && entry(kvs[0])
     },
     async put(key, value, options) {
-      const { key: whole, value: bytes, ...rest } = putRequest(codec, newKeyOf(key), value, options)
+      const { key: whole, value: bytes, ...rest } = putRequest(codec, newKeyOf(key), value, options, constraints)
       const response = await client.put(whole, bytes, { ...options, ...rest })
       return { revision: response.header?.revision ?? 0, previous: response.prevKv && entry(response.prevKv) }
     },

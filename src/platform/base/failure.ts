@@ -92,6 +92,7 @@ export type FailureCode =
   | 'codec-failed'
   | 'contended'
   | 'index-unavailable'
+  | 'unique-violation'
   | 'lease-lost'
   | 'job-failed'
   | 'no-result'
@@ -223,6 +224,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     'Choose another path or id. For an active job, push with `afterActive`, or wait until it ends.',
   ),
   'index-unavailable': kind(false, 'Correct what the message names, then call `index.build()` or `skein index build`.'),
+  'unique-violation': kind(false, 'Choose another value. `details.field` names the field, and nothing was written.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
   'permission-denied': kind(
     false,

@@ -28,13 +28,13 @@ export function planBranches(
   const count = choices.reduce((product, { values }) => product * Math.max(1, values.length), 1)
   if (count > MAX_BRANCHES)
     refuse('invalid-request', `a query has at most ${MAX_BRANCHES} combinations of oneOf values, not ${count}`)
-  let combinations: readonly Conditions[] = [{}]
+  let combinations: readonly (readonly (readonly [string, unknown])[])[] = [[]]
   for (const { name, values } of choices) {
     // Null stands in for an empty oneOf, so that the other conditions are still checked.
     const some = values.length === 0 ? [null] : values
-    combinations = combinations.flatMap((fixed) => some.map((value) => ({ ...fixed, [name]: value })))
+    combinations = combinations.flatMap((fixed) => some.map((value) => fixed.concat([[name, value]])))
   }
-  const planned = combinations.map((conditions) => planQuery(definition, layout, conditions))
+  const planned = combinations.map((conditions) => planQuery(definition, layout, Object.fromEntries(conditions)))
   if (Object.values(given).some(hasPlainBounds)) warnOnce('plainBounds')
 
   if (choices.some(({ values }) => values.length === 0))

@@ -1,11 +1,12 @@
 /** `view.index`. */
 import { refuse } from '../../../platform/base/index.ts'
-import { checkIndexDefinition, layoutOfIndex } from '../../../protocol/wire/index.ts'
+import { checkIndexDefinition, layoutOfIndex, nameOfIndex } from '../../../protocol/wire/index.ts'
 import { codecs, hasSchema, type Codec } from '../../codec.ts'
 import type { WarnOnce } from '../../pitfalls.ts'
 import type { DeferredWrites } from '../deferred-writes.ts'
 import type { Call } from '../../rpc/index.ts'
 import type { DirectQueries } from '../transact/direct-queries.ts'
+import { checkForDuplicates } from '../unique/duplicates.ts'
 import { planBranches } from './branches.ts'
 import { CALL_OPTIONS, checkOptionNames, type QueryPlan } from './conditions.ts'
 import { IndexRequests } from './index-requests.ts'
@@ -41,7 +42,10 @@ export function declareIndex<T, Fields extends readonly string[]>(
 ): Index<T, Fields> {
   const { codec, prefix } = indexed
   if (unexpected !== undefined)
-    refuse('invalid-request', 'index takes only a list of fields. For a unique field, check tx.count in a transaction')
+    refuse(
+      'invalid-request',
+      "index takes only a list of fields. For a unique field, give the view unique: [['email']]",
+    )
   if (codec.name !== codecs.json().name)
     refuse('invalid-request', `an index needs a view of JSON values, not one with the codec ${codec.name}`)
   const problem = checkIndexDefinition({ prefix, fields })
@@ -61,6 +65,8 @@ export function declareIndex<T, Fields extends readonly string[]>(
       checkOptionNames('index.build', options, CALL_OPTIONS)
       await host.declared.observe({ definition, layout }, host.requests.build(definition, options))
       await audit?.complete(options)
+      const constraint = indexed.constraints.find(({ name }) => name === nameOfIndex({ prefix, fields }))
+      if (constraint !== undefined) await checkForDuplicates(host.requests, constraint, options)
     },
     async drop(options = {}) {
       checkOptionNames('index.drop', options, CALL_OPTIONS)

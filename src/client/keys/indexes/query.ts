@@ -7,6 +7,7 @@ import type { CallOptions } from '../../rpc/index.ts'
 import { entryOf, type Entry } from '../entry.ts'
 import type { Pair } from '../transact/read-set.ts'
 import { decodeCopy } from '../transact/run.ts'
+import type { Constraint } from '../unique/constraints.ts'
 import { CALL_OPTIONS, checkOptionNames, PAGE_OPTIONS, returnedEntry, shapeOf, type PageShape } from './conditions.ts'
 import { cursorAt, intervalAfter, positionIn } from './cursors.ts'
 import type { IndexHost } from './declare-index.ts'
@@ -26,7 +27,12 @@ import { subscribe } from './subscription.ts'
 import { withQueryParts } from './transact-queries.ts'
 import type { Page, PageOptions, Query } from './types.ts'
 
-export type IndexedView<T> = { readonly view: object; readonly codec: Codec<T>; readonly prefix: Uint8Array }
+export type IndexedView<T> = {
+  readonly view: object
+  readonly codec: Codec<T>
+  readonly prefix: Uint8Array
+  readonly constraints: readonly Constraint[]
+}
 
 type PageRequest = PageShape & RowRange
 

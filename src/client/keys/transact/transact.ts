@@ -303,6 +303,7 @@ const REFUSALS: readonly string[] = [
   'folders-apart',
   'permission-denied',
   'lease-not-found',
+  'unique-violation',
 ]
 
 function isOversized({ code, message, cause }: SkeinError): boolean {

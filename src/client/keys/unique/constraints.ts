@@ -1,0 +1,88 @@
+/**
+ * A view's unique constraints, and the values that a record claims under them. A put carries its view's constraints in a
+ * symbol's property of its message, which survives nesting, write buffers and leases until `guarded-commit.ts` sends it.
+ */
+import { excerpt, failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
+import type { PutRequest } from '../../../protocol/etcd/index.ts'
+import type { IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
+import {
+  checkIndexDefinition,
+  encodeField,
+  indexedValue,
+  layoutOfIndex,
+  nameOfIndex,
+} from '../../../protocol/wire/index.ts'
+import { codecs, type Codec } from '../../codec.ts'
+
+export type Constraint = { readonly name: string; readonly definition: IndexDefinition; readonly layout: IndexLayout }
+
+/** Registered, so that a second copy of this package enforces it too. */
+export const UNIQUE: unique symbol = Symbol.for('skein.unique')
+export type Constrained = { readonly [UNIQUE]?: readonly Constraint[] }
+
+/** Each element is one compare of its put's guard. */
+const MAX_ELEMENTS = 100
+
+export const constraintsOf = (put: object): readonly Constraint[] | undefined => (put as Constrained)[UNIQUE]
+
+/** The constraints of the enclosing view, whose index covers this view's keys too, and then its own. */
+export function parseConstraints(
+  given: unknown,
+  { prefix, codec }: { readonly prefix: Uint8Array; readonly codec: Pick<Codec<unknown>, 'name'> },
+  inherited: readonly Constraint[],
+): readonly Constraint[] {
+  if (given === undefined) return inherited
+  if (!Array.isArray(given) || !given.every((fields) => Array.isArray(fields)))
+    refuse('invalid-request', "unique takes a list of lists of fields, such as [['email'], ['tenant', 'name']]")
+  if (given.length > 0 && codec.name !== codecs.json().name)
+    refuse('invalid-request', `unique needs a view of JSON values, not one with the codec ${codec.name}`)
+  const own = given.map((fields: readonly string[]): Constraint => {
+    const definition = { prefix, fields: [...fields] }
+    const problem = checkIndexDefinition(definition)
+    if (problem !== undefined) refuse('invalid-request', `unique: ${problem}`)
+    return { name: nameOfIndex(definition), definition, layout: layoutOfIndex(definition) }
+  })
+  return [...new Map([...inherited, ...own].map((constraint) => [constraint.name, constraint])).values()]
+}
+
+/**
+ * The record's values, each encoded as the start of its entry: one, or one per element of an array. It has none if a field
+ * is null or missing. An object has no value either, and `checkClaimable` refuses it.
+ */
+export function headsOf({ layout }: Constraint, record: object | undefined): readonly string[] {
+  let heads = record === undefined ? [] : ['']
+  for (const path of layout.paths) {
+    const value = indexedValue(record, path)
+    const values: readonly unknown[] = path.isArray ? (Array.isArray(value) ? value : []) : [value]
+    const encoded = new Set(values.filter(isClaimable).flatMap((one) => encodeField(one) ?? []))
+    heads = heads.flatMap((head) => Array.from(encoded, (one) => head + one))
+  }
+  return heads
+}
+
+const isClaimable = (value: unknown): boolean => value !== undefined && typeof value !== 'object'
+
+/** Refuses a record whose value the guard cannot compare, which would otherwise be written unchecked. */
+export function checkClaimable({ layout }: Constraint, { key }: PutRequest, record: object | undefined): void {
+  for (const path of layout.paths) {
+    const value = indexedValue(record, path) ?? null
+    const isScalar = (one: unknown): boolean => one === null || isClaimable(one)
+    const isList = Array.isArray(value) && value.length <= MAX_ELEMENTS && value.every(isScalar)
+    if (value === null || (path.isArray ? isList : isScalar(value))) continue
+    const scalar = 'a string, number, boolean or null'
+    const wanted = path.isArray ? `an array of at most ${MAX_ELEMENTS} elements, each ${scalar}` : scalar
+    refuse('invalid-request', `cannot write ${excerpt(text(key))}: its unique field ${path.name} must be ${wanted}`)
+  }
+}
+
+/** The key as it ends an entry. */
+export const keyInEntry = ({ layout }: Constraint, key: Uint8Array): string => latin1(key).slice(layout.prefix.length)
+
+export const fieldNamesOf = ({ layout }: Constraint): string => layout.paths.map(({ name }) => name).join(', ')
+
+/** It names no value, which may be personal data. */
+export function violation(constraint: Constraint, key: Uint8Array, otherKey: Uint8Array): SkeinError {
+  const field = fieldNamesOf(constraint)
+  const message = `cannot write ${excerpt(text(key))}: its ${field} must be unique, and equals that of ${excerpt(text(otherKey))}`
+  return new SkeinError(failure('unique-violation', message, { field, key: text(key), otherKey: text(otherKey) }))
+}

@@ -1,0 +1,110 @@
+/**
+ * Commits a transaction with puts of unique views. Every transaction of a client passes through here, whoever built it.
+ *
+ * The first attempt assumes that no other record has the values, and reads nothing. If a guard aborts it, the client reads
+ * who has them, which also builds a missing index, and the next attempt's guards decide on that.
+ *
+ * Guarantees: (1) a constrained put never gives its record a value that another has after the commit; (2) a record may keep
+ * the value that it has; (3) `unique-violation` means that nothing was written, and that the duplicate would have existed.
+ */
+import { equalBytes, refuse } from '../../../platform/base/index.ts'
+import type { RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../../protocol/etcd/index.ts'
+import { MAX_PAGE_RECORDS, type EntryInterval } from '../../../protocol/wire/index.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { CONFLICT, RETRY_NOW, retryConflicts } from '../conflicts.ts'
+import { Deadline, type DeadlineHost } from '../deadline.ts'
+import type { IndexRequests, IndexResult } from '../indexes/index-requests.ts'
+import { forEachConcurrently } from '../ordered-merge.ts'
+import type { TxnCall } from '../transaction.ts'
+import { constraintsOf } from './constraints.ts'
+import { entriesWith, entryOfKey, GuardedTxn, type Claim, type Holders } from './guards.ts'
+import { branchOf, writesOf, type TxnWrites } from './txn-writes.ts'
+
+/** A sharded space has neither. */
+export type UniqueHost = {
+  readonly transactions?: DeadlineHost
+  readonly indexes?: { readonly requests: Pick<IndexRequests, 'query'> }
+}
+
+/** Without a read, each claim takes two compares, and a guard has room for about a hundred. */
+const MAX_ASSUMED_CLAIMS_PER_PUT = 8
+
+export const isConstrained = (operation: RequestOp): boolean =>
+  operation.type === 'put'
+    ? constraintsOf(operation.put) !== undefined
+    : operation.type === 'txn' && hasConstraints(operation.txn)
+
+const hasConstraints = (txn: TxnRequest): boolean =>
+  branchOf(txn, true).some(isConstrained) || branchOf(txn, false).some(isConstrained)
+
+export const withUniqueGuards =
+  (host: UniqueHost, send: TxnCall): TxnCall =>
+  (request, options) =>
+    hasConstraints(request) ? commitGuarded(host, send, request, options) : send(request, options)
+
+async function commitGuarded(
+  { transactions, indexes }: UniqueHost,
+  send: TxnCall,
+  request: TxnRequest,
+  options: CallOptions | undefined,
+): Promise<TxnResponse> {
+  if (transactions === undefined || indexes === undefined)
+    refuse('space-kind', 'a sharded space has no indexes, so it cannot commit the put of a view with unique')
+  const writes = writesOf(request)
+  const txn = new GuardedTxn(request, writes)
+  if (txn.claims.length === 0) return send(request, options)
+  const deadline = new Deadline(transactions, options)
+  const known = new Map<Claim, Holders>()
+  const limit = holdersToRead(writes)
+  const readHolders = async (claim: Claim): Promise<void> => {
+    const query = async (interval: EntryInterval, most: number): Promise<IndexResult> => {
+      const read = { ...interval, limit: most, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
+      return indexes.requests.query(claim.constraint.definition, read, deadline.limit(options))
+    }
+    known.set(claim, await holdersOf(claim, limit, query))
+  }
+  let needsRead = txn.claims.some(({ by }, i) => txn.claims[i + MAX_ASSUMED_CLAIMS_PER_PUT]?.by === by)
+  return retryConflicts<TxnResponse>({ deadline, action: () => 'check the unique fields of a write' }, async () => {
+    if (needsRead) await forEachConcurrently(txn.claims, readHolders)
+    try {
+      return withoutGuards(request, await send(txn.build(known), deadline.limit(options)))
+    } catch (error) {
+      const reason = txn.explain(error)
+      if (reason !== 'outdated') throw reason ?? error
+      if (needsRead) return CONFLICT
+      needsRead = true
+      return RETRY_NOW
+    }
+  })
+}
+
+/** One more than the transaction can release. */
+function holdersToRead({ puts, deletions }: TxnWrites): number {
+  const deletesRanges = deletions.some(({ deletion }) => deletion.rangeEnd?.length > 0)
+  return deletesRanges ? MAX_PAGE_RECORDS : Math.min(MAX_PAGE_RECORDS, puts.length + deletions.length)
+}
+
+async function holdersOf(
+  claim: Claim,
+  limit: number,
+  query: (interval: EntryInterval, limit: number) => Promise<IndexResult>,
+): Promise<Holders> {
+  const { key } = claim.by.put
+  const { kvs, more, revision } = await query(entriesWith(claim.head), limit)
+  const keys = kvs.map((kv) => kv.key)
+  const isOwn =
+    keys.some((other) => equalBytes(other, key)) || (more && (await query(entryOfKey(claim, key), 1)).kvs.length > 0)
+  return isOwn ? { type: 'own' } : { type: 'others', keys, more, revision }
+}
+
+/** The response that the request would have had. */
+function withoutGuards(request: TxnRequest, response: TxnResponse): TxnResponse {
+  const operations = branchOf(request, response.succeeded).filter(({ type }) => type !== 'none')
+  const responses = response.responses.map((result, i): ResponseOp => {
+    const operation = operations[i]
+    if (result.type !== 'txn') return result
+    if (operation?.type === 'txn') return { type: 'txn', txn: withoutGuards(operation.txn, result.txn) }
+    return result.txn.responses[0] ?? result
+  })
+  return { ...response, responses }
+}

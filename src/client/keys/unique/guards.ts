@@ -1,0 +1,212 @@
+/**
+ * Wraps each constrained put of a transaction in a guard: a nested transaction that aborts the whole commit unless the put
+ * leaves its values unique. A guard stands where its put stood, so it counts only in a branch that runs.
+ *
+ * etcd's transactions have no abort. But a server rejects one, before any write, if a branch that runs reads a future
+ * revision. The error names that revision, which so tells the client why it was aborted.
+ */
+import { EMPTY, fromLatin1, latin1, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { RANGE_DEFAULTS, type Compare, type RequestOp, type TxnRequest } from '../../../protocol/etcd/index.ts'
+import type { EntryInterval } from '../../../protocol/wire/index.ts'
+import { INDEX_COMPARE, indexedKeys, parseIndexedRecord, successor } from '../../../protocol/wire/index.ts'
+import { contains, spanOf } from '../footprint.ts'
+import { neverHolds } from '../messages.ts'
+import {
+  checkClaimable,
+  constraintsOf,
+  fieldNamesOf,
+  headsOf,
+  keyInEntry,
+  violation,
+  type Constraint,
+} from './constraints.ts'
+import {
+  choose,
+  conditionsFor,
+  mapPuts,
+  type BranchPath,
+  type PlacedDeletion,
+  type PlacedPut,
+  type TxnWrites,
+} from './txn-writes.ts'
+
+/** One value that a put gives a unique field. */
+export type Claim = { readonly constraint: Constraint; readonly head: string; readonly by: PlacedPut }
+
+/** The stored records with a claim's value. With `more`, they are only the first. */
+export type Holders =
+  /** The put's own record has the value already, so any duplicates are not its doing. */
+  | { readonly type: 'own' }
+  | { readonly type: 'others'; readonly keys: readonly Uint8Array[]; readonly more: boolean; readonly revision: number }
+
+type Guard = { readonly compares: readonly Compare[]; readonly checks: readonly RequestOp[] }
+
+/** The revision that aborts a commit whose guards were built on outdated holders. Higher ones stand for duplicates. */
+const OUTDATED = 2 ** 52
+const ABORT_REVISION = /\b\d{16}\b/
+/** Each repeats the conditions of another branch. */
+const MAX_CONDITIONAL_RIVALS = 64
+
+export const entriesWith = (head: string): EntryInterval => ({ from: head, to: successor(head) })
+
+export function entryOfKey({ constraint, head }: Claim, key: Uint8Array): EntryInterval {
+  const entry = head + keyInEntry(constraint, key)
+  return { from: entry, to: `${entry}\0` }
+}
+
+export class GuardedTxn {
+  readonly claims: readonly Claim[]
+  readonly #request: TxnRequest
+  readonly #writes: TxnWrites
+  readonly #records = new Map<PlacedPut, object | undefined>()
+  readonly #putsByValue = new Map<string, ReadonlyMap<string, readonly PlacedPut[]>>()
+  readonly #claimsByPut = new Map<PlacedPut, readonly Claim[]>()
+  #writesByKey: ReadonlyMap<string, readonly (PlacedPut | PlacedDeletion)[]> | undefined
+  #rangeDeletions: readonly PlacedDeletion[] | undefined
+  /** What each abort of the last request means. */
+  #duplicates: { readonly claim: Claim; readonly otherKey: Uint8Array }[] = []
+
+  constructor(request: TxnRequest, writes: TxnWrites) {
+    this.#request = request
+    this.#writes = writes
+    for (const by of writes.puts) {
+      const claims = (constraintsOf(by.put) ?? []).flatMap((constraint) => {
+        checkClaimable(constraint, by.put, this.#recordOf(by))
+        return headsOf(constraint, this.#recordOf(by)).map((head) => ({ constraint, head, by }))
+      })
+      if (claims.length > 0) this.#claimsByPut.set(by, claims)
+    }
+    this.claims = [...this.#claimsByPut.values()].flat()
+  }
+
+  /** The request to send. A claim without known holders is guarded as if no other record had its value. */
+  build(known: ReadonlyMap<Claim, Holders>): TxnRequest {
+    this.#duplicates = []
+    let next = 0
+    return mapPuts(this.#request, (operation) => {
+      const placed = this.#writes.puts[next++] as PlacedPut
+      const guards = this.#claimsByPut.get(placed)?.map((claim) => this.#guard(claim, known.get(claim)))
+      if (guards === undefined) return operation
+      const compare = guards.flatMap(({ compares }) => compares)
+      const success = [operation, ...guards.flatMap(({ checks }) => checks)]
+      return { type: 'txn', txn: { compare, success, failure: [abort(placed, OUTDATED)] } }
+    })
+  }
+
+  /** Why a guard of the last request has aborted it. Undefined for any other error. */
+  explain(error: unknown): 'outdated' | SkeinError | undefined {
+    if (!(error instanceof SkeinError) || error.code !== 'future-revision') return undefined
+    // etcd names no revision. Reading the holders then says that it has no indexes.
+    if (!/\d/.test(error.message)) return 'outdated'
+    const revision = Number(ABORT_REVISION.exec(error.message)?.[0])
+    if (revision === OUTDATED) return 'outdated'
+    const found = this.#duplicates[revision - OUTDATED - 1]
+    return found && violation(found.claim.constraint, found.claim.by.put.key, found.otherKey)
+  }
+
+  #guard(claim: Claim, holders: Holders | undefined): Guard {
+    const [all, own] = [entriesWith(claim.head), entryOfKey(claim, claim.by.put.key)]
+    if (holders === undefined) {
+      const aroundOwn = [
+        { from: all.from, to: own.from },
+        { from: own.to, to: all.to },
+      ]
+      return { compares: aroundOwn.map((others) => hasEntries(claim, others, 0)), checks: this.#rivalChecks(claim) }
+    }
+    if (holders.type === 'own') return { compares: [hasEntries(claim, own, 1)], checks: [] }
+
+    const { keys, more, revision } = holders
+    const staying = keys.find((key) => this.#releasesOf(claim, key).length === 0) ?? (more ? keys[0] : undefined)
+    // Not by its revision: a holder that is edited all the time would outdate every attempt.
+    if (staying !== undefined) {
+      const compares = [hasEntries(claim, entryOfKey(claim, staying), 1), hasEntries(claim, own, 0)]
+      return { compares, checks: [this.#duplicate(claim, staying)] }
+    }
+    const unlessReleased = keys.flatMap((key) =>
+      choose(this.#releasesOf(claim, key), [], [this.#duplicate(claim, key)]),
+    )
+    const compares = [hasEntries(claim, all, keys.length, revision)]
+    return { compares, checks: [...unlessReleased, ...this.#rivalChecks(claim)] }
+  }
+
+  /** Aborts if a put of the same value to another key runs too. */
+  #rivalChecks(claim: Claim): readonly RequestOp[] {
+    if (this.#writes.puts.length === 1) return []
+    const key = latin1(claim.by.put.key)
+    const conditional: { readonly key: Uint8Array; readonly conditions: BranchPath }[] = []
+    for (const rival of this.#putsWith(claim)) {
+      const conditions = latin1(rival.put.key) === key ? undefined : conditionsFor(rival, claim.by)
+      if (conditions === undefined) continue
+      if (conditions.length === 0) return [this.#duplicate(claim, rival.put.key)]
+      if (conditional.push({ key: rival.put.key, conditions }) > MAX_CONDITIONAL_RIVALS)
+        refuse(
+          'invalid-request',
+          `over ${MAX_CONDITIONAL_RIVALS} branches of one commit put the same unique ${fieldNamesOf(claim.constraint)}`,
+        )
+    }
+    return [...groupBy(conditional, (rival) => [latin1(rival.key)])].flatMap(([name, puts]) =>
+      choose(
+        puts.map(({ conditions }) => conditions),
+        [this.#duplicate(claim, fromLatin1(name))],
+        [],
+      ),
+    )
+  }
+
+  /** For each write that takes the value from a holder, what decides whether it runs beside the claim's put. */
+  #releasesOf(claim: Claim, holder: Uint8Array): readonly BranchPath[] {
+    const { puts, deletions } = this.#writes
+    const key = latin1(holder)
+    this.#rangeDeletions ??= deletions.filter(({ deletion }) => (deletion.rangeEnd ?? EMPTY).length > 0)
+    this.#writesByKey ??= groupBy(
+      [...puts, ...deletions.filter(({ deletion }) => (deletion.rangeEnd ?? EMPTY).length === 0)],
+      (write) => [latin1('put' in write ? write.put.key : write.deletion.key)],
+    )
+    const keepsValue = (write: PlacedPut): boolean =>
+      write.put.ignoreValue || headsOf(claim.constraint, this.#recordOf(write)).includes(claim.head)
+    const releases = [
+      ...(this.#writesByKey.get(key) ?? []).filter((write) => !('put' in write && keepsValue(write))),
+      ...this.#rangeDeletions.filter(({ deletion }) => contains(spanOf(deletion), key)),
+    ]
+    return releases.map((write) => conditionsFor(write, claim.by)).filter((conditions) => conditions !== undefined)
+  }
+
+  /** Also those of other views, which have no guard of their own. */
+  #putsWith({ constraint, head }: Claim): readonly PlacedPut[] {
+    let byValue = this.#putsByValue.get(constraint.name)
+    if (byValue === undefined) {
+      const covered = this.#writes.puts.filter(({ put }) => latin1(put.key).startsWith(constraint.layout.prefix))
+      byValue = groupBy(covered, (put) => headsOf(constraint, this.#recordOf(put)))
+      this.#putsByValue.set(constraint.name, byValue)
+    }
+    return byValue.get(head) ?? []
+  }
+
+  #recordOf(placed: PlacedPut): object | undefined {
+    if (!this.#records.has(placed)) this.#records.set(placed, parseIndexedRecord(placed.put.value))
+    return this.#records.get(placed)
+  }
+
+  #duplicate(claim: Claim, otherKey: Uint8Array): RequestOp {
+    return abort(claim.by, OUTDATED + this.#duplicates.push({ claim, otherKey }))
+  }
+}
+
+const abort = ({ put: { key } }: PlacedPut, revision: number): RequestOp => ({
+  type: 'range',
+  range: { ...RANGE_DEFAULTS, key, revision },
+})
+
+/** It fails too while the index is not ready. */
+function hasEntries({ constraint }: Claim, { from, to }: EntryInterval, count: number, revision?: number): Compare {
+  const { definition } = constraint
+  const index = INDEX_COMPARE.encode({ definition, from, to, count, revision })
+  return { ...neverHolds(indexedKeys(definition.prefix)), index }
+}
+
+function groupBy<Item>(items: readonly Item[], keysOf: (item: Item) => readonly string[]): Map<string, Item[]> {
+  const groups = new Map<string, Item[]>()
+  for (const item of items)
+    for (const key of keysOf(item)) if (groups.get(key)?.push(item) === undefined) groups.set(key, [item])
+  return groups
+}
