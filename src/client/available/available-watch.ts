@@ -11,7 +11,7 @@ import type { AvailableWatchResponse, AvailableChange as WireChange } from '../.
 import { AVAILABLE_PATHS, AVAILABLE_WATCH_RESPONSE, AVAILABLE_WATCH } from '../../protocol/wire/index.ts'
 import { changeOf, type AvailableChange } from './available-change.ts'
 import { toOwnBytes, type Bytes } from '../bytes.ts'
-import { cancelled, createFailoverStream, type Signals, type StreamPool } from '../rpc/index.ts'
+import { cancelled, createFailoverStream, RENEW_AFTER_MS, type Signals, type StreamPool } from '../rpc/index.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
 
@@ -155,6 +155,11 @@ function openAvailableWatch<Shown>(
     wake()
   }
 
+  /** Without a token, a new stream would repeat all values. A paused one is silent by its own choice. */
+  const renewIfSilent = (): void => {
+    if (after.length > 0 && !isPaused) stream.renewAfter(RENEW_AFTER_MS)
+  }
+
   const slot = streamPool.take()
   const stream = createFailoverStream(slot.servers, {
     path: AVAILABLE_PATHS.watch,
@@ -170,7 +175,8 @@ function openAvailableWatch<Shown>(
       if (!response.ok) return stream.failOver()
       stream.expectResponse(undefined)
       stream.succeeded()
-      return take(response.value)
+      take(response.value)
+      return renewIfSilent()
     },
     // An established watch keeps retrying: after a failover all watches reconnect at once, and the remaining servers
     // may briefly reject some.
@@ -197,6 +203,7 @@ function openAvailableWatch<Shown>(
     if (isPaused && buffered.length < READ_AHEAD_CHANGES / 2 && bufferedBytes < READ_AHEAD_BYTES / 2) {
       isPaused = false
       stream.resume()
+      if (stream.isOpen && start === undefined) renewIfSilent()
     }
     return toChange(change)
   }

@@ -14,6 +14,8 @@ import { endsStreams, classifyFailure } from './classify-error.ts'
 
 /** Auth token refreshes before an auth error is final. Each change of users or roles can invalidate a fresh token. */
 export const MAX_NEW_TOKENS = 5
+/** The silence after which a stream without a way to ask for progress is opened anew. */
+export const RENEW_AFTER_MS = 15_000
 const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 
 type StreamConnection = Pick<ServerConnection, 'address' | 'stream'>
@@ -61,6 +63,11 @@ export interface FailoverStream {
   resume(): void
   /** Sets the response timeout, after which the stream fails over. Undefined clears it. */
   expectResponse(ms: number | undefined): void
+  /**
+   * Opens the stream anew on the same endpoint after this much silence, in place of a response timeout. An HTTP/2 proxy
+   * answers PINGs for a server that hangs, and sends only new streams elsewhere.
+   */
+  renewAfter(ms: number): void
   /** Resets the reconnect backoff. Call it after a successful response. */
   succeeded(): void
   /** Fails over to another server, because this one is silent or violates the protocol. */
@@ -134,17 +141,27 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
   const failOver = (): void => openAfterPause(state.serverIndex)
   const reopen = (): void => openAfterPause(undefined)
 
+  const openAnew = (): void => {
+    drop()
+    if (handlers.isWanted()) authorizeAndOpen(state.serverIndex)
+  }
+  const setTimer = (ms: number | undefined, onDue: () => void): void => {
+    if (state.stream === undefined) return
+    state.timer?.cancel()
+    state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, onDue)
+  }
+
   const reject = (cause: Failure): void => {
     state.newTokens = 0
     drop(cause)
   }
 
-  const authorizeAndOpen = (): void => {
+  const authorizeAndOpen = (serverIndex?: number): void => {
     state.isOpening = true
     const thisAttempt = ++state.attempt
     authorize((metadata) => {
       if (thisAttempt !== state.attempt) return
-      if (metadata instanceof Map) return openAt(choose(state.avoid), metadata, thisAttempt)
+      if (metadata instanceof Map) return openAt(serverIndex ?? choose(state.avoid), metadata, thisAttempt)
       const cause = metadata as Failure
       return endsStreams(cause) ? reject(cause) : failOver()
     })
@@ -201,11 +218,8 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     flushNow: () => state.stream?.flushNow?.(),
     pause: () => state.stream?.pause(),
     resume: () => state.stream?.resume(),
-    expectResponse(ms) {
-      if (state.stream === undefined) return
-      state.timer?.cancel()
-      state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, failOver)
-    },
+    expectResponse: (ms) => setTimer(ms, failOver),
+    renewAfter: (ms) => setTimer(ms, openAnew),
     succeeded() {
       state.failures = 0
       state.newTokens = 0

@@ -8,17 +8,21 @@
  * order. Source: etcd 3.4 `clientv3/watch.go`.
  */
 import { failure, type Failure, type FailureCode } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/world/index.ts'
 import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/index.ts'
 import { createWatchDecoder, WATCH_REQUEST } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { encodeShardRedirect, redirectFromCancelReason } from '../../protocol/wire/index.ts'
 import { createFailoverStream, MAX_NEW_TOKENS, type FailoverStream, type StreamServers } from './failover-stream.ts'
 import { classifyStatus } from './error-status.ts'
+import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 
 /** Timeout for opening the watch stream, and for the response to each request that creates a watch. */
 const CREATE_TIMEOUT_MS = 4_000
 /** The watch id in the response to a rejected `create`. */
 const NO_WATCH = -1
+/** After one such interval of silence the client requests progress, and after another it fails over. */
+const SILENCE_MS = 4_000
 
 /** The consumer's callbacks for one watch. */
 export interface Watcher {
@@ -74,6 +78,9 @@ type SharedStream = {
   /** Watches awaiting a `create` response, in request order. */
   creating: WatchState[]
   decode: ReturnType<typeof createWatchDecoder>
+  /** What has happened since the last check for silence. */
+  liveness: 'received' | 'silent' | 'probed'
+  silenceTimer: Timer | undefined
 }
 
 export function createWatchStreams(servers: StreamServers): WatchStreams {
@@ -91,13 +98,17 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
         shared.decode = createWatchDecoder()
         for (const watched of shared.all) if (watched.state === 'wanted') create(shared, watched)
         expectCreated(shared)
+        shared.liveness = 'received'
+        scheduleSilenceCheck(shared)
       },
       onMessage(message) {
+        shared.liveness = 'received'
         const response = shared.decode(message)
         if (response.ok) take(shared, response.value)
         else shared.stream.failOver()
       },
       onLost(rejection) {
+        shared.silenceTimer?.cancel()
         shared.byId.clear()
         shared.creating = []
         if (rejection !== undefined) return endAll(shared, (watcher) => watcher.onRejected(rejection))
@@ -112,6 +123,8 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
     byId: new Map(),
     creating: [],
     decode: createWatchDecoder(),
+    liveness: 'received',
+    silenceTimer: undefined,
   }
   return {
     add(watcher) {
@@ -143,6 +156,23 @@ function endAll({ all }: SharedStream, notify: (watcher: Watcher) => void): void
     watched.state = 'closed'
     notify(watched.watcher)
   }
+}
+
+/** An HTTP/2 proxy answers PINGs itself, so only a message on the stream shows that its server lives. */
+function scheduleSilenceCheck(shared: SharedStream): void {
+  const { stream, servers } = shared
+  const { clock } = servers.world
+  const dueMs = clock.monotonicMs() + SILENCE_MS
+  shared.silenceTimer = clock.setTimer(SILENCE_MS, () => {
+    // After a blocked event loop, the response may be unread.
+    const mayJudge = shared.byId.size > 0 && clock.monotonicMs() - dueMs < BLOCKED_AFTER_MS
+    if (mayJudge && shared.liveness === 'probed') return stream.failOver()
+    if (mayJudge && shared.liveness === 'silent') {
+      shared.liveness = 'probed'
+      stream.send(WATCH_REQUEST.encode({ type: 'progress' }))
+    } else shared.liveness = 'silent'
+    return scheduleSilenceCheck(shared)
+  })
 }
 
 function expectCreated({ stream, creating }: SharedStream): void {

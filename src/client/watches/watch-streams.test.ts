@@ -142,6 +142,7 @@ function obliging(first = 100): (stream: Served, request: WatchRequest) => void 
     const id = first + stream.asked.filter(({ type }) => type === 'create').length
     if (request.type === 'create') stream.answer({ created: true, watchId: id })
     if (request.type === 'cancel') stream.answer({ canceled: true, watchId: request.cancel.watchId })
+    if (request.type === 'progress') stream.answer({ watchId: -1 })
   }
 }
 
@@ -166,6 +167,25 @@ describe('multiplexed watch streams', () => {
       assert.equal(streams[0]?.isCancelled, true)
       await watch('again').started
       assert.equal(streams.length, 2)
+    })
+  })
+
+  test('a silent watch requests progress, and leaves a server that does not answer', async () => {
+    let isHung = false
+    const serve: Parameters<typeof play>[0] = (stream, request) =>
+      isHung && stream.server === 'a' ? undefined : obliging()(stream, request)
+    await play(serve, async ({ streams, watch, settle }) => {
+      await watch('k').started
+      for (let revision = 11; revision < 20; revision++) {
+        streams[0]?.answer({ watchId: 101, events: [put('k', revision)] })
+        await settle(3_000)
+      }
+      assert.equal(streams[0]?.asked.length, 1, 'a stream with events needs no request')
+      await settle(60_000)
+      assert.equal(streams.length, 1)
+      isHung = true
+      await settle(12_100)
+      assert.deepEqual([streams[1]?.server, creates(streams[1] as Served)], ['b', [20]])
     })
   })
 

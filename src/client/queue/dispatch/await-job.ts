@@ -1,7 +1,7 @@
 /** Long-polls a server until a queue may have a job. The server wakes one client per job. */
 import { SkeinError } from '../../../platform/base/index.ts'
 import { AWAIT_JOB_PATH, AWAIT_JOB_REQUEST } from '../../../protocol/wire/index.ts'
-import { CLOSED, createFailoverStream, type StreamServers, type Signals } from '../../rpc/index.ts'
+import { CLOSED, createFailoverStream, RENEW_AFTER_MS, type StreamServers, type Signals } from '../../rpc/index.ts'
 
 const OPEN_TIMEOUT_MS = 2_000
 
@@ -24,7 +24,10 @@ export function createJobWaits(servers: StreamServers, signals: Signals, closed:
         path: AWAIT_JOB_PATH,
         openTimeoutMs: () => OPEN_TIMEOUT_MS,
         isWanted: () => !isOver,
-        onOpen: () => stream.send(AWAIT_JOB_REQUEST.encode({ queue, spare })),
+        onOpen() {
+          stream.send(AWAIT_JOB_REQUEST.encode({ queue, spare }))
+          stream.renewAfter(RENEW_AFTER_MS)
+        },
         onMessage: () => end(resolve),
         onLost(refusal) {
           if (refusal !== undefined) end(() => reject(new SkeinError(refusal)))
