@@ -19,7 +19,7 @@ const PITFALLS = {
   ],
   unknownFieldsLost: [
     'value-incomplete',
-    'keepUnknownFields cannot keep some stored fields, as within a changed list: use z.looseObject or the like',
+    'keepUnknownFields cannot keep some stored fields, as those of an edited element of a list: use z.looseObject or the like',
   ],
   lostUpdate: [
     'lost-update',

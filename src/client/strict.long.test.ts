@@ -16,8 +16,9 @@ function strictClientOf({ simulation, cluster }: Scene): { client: Client; warni
   return { client: connectClient(world, { endpoints: cluster.endpoints, strict: true }), warnings }
 }
 
+const PERSON = z.object({ age: z.number(), pets: z.array(z.object({ name: z.string() })).optional() })
 const numbers = (client: Client) => client.with<number>({ prefix: 'n/' })
-const stripping = (client: Client) => client.with({ prefix: 'p/', codec: codecs.json(z.object({ age: z.number() })) })
+const stripping = (client: Client) => client.with({ prefix: 'p/', codec: codecs.json(PERSON) })
 
 const MISTAKES: readonly (readonly [MistakeCode, string, (client: Client) => unknown])[] = [
   ['unknown-option', 'a misspelt option', (client) => client.put('a', 'b', { tll: 5 } as never)],
@@ -50,7 +51,11 @@ const MISTAKES: readonly (readonly [MistakeCode, string, (client: Client) => unk
   ['prefix-overlap', 'a queue in a view', (client) => (client.with({ prefix: 'orders/' }), client.queue('orders'))],
   ['value-incomplete', 'a Map', (client) => client.with({ prefix: 'm/' }).put('a', new Map([[1, 2]]))],
   ['value-incomplete', 'a Map in a job', (client) => client.queue('q').push({ tags: new Set([1]) })],
-  ['value-incomplete', 'stripped fields', (client) => stripping(client).update('ann', () => ({ age: 2 }))],
+  [
+    'value-incomplete',
+    'a stripped list',
+    (client) => stripping(client).update('ann', () => ({ age: 2, pets: [{ name: 'Max' }] })),
+  ],
   ['ttl-removed', 'an update without keepTtl', (client) => numbers(client).update('leased', (n = 0) => n + 1)],
   [
     'operation-dropped',
@@ -88,7 +93,7 @@ clusterTest('strict refuses each mistake before its effect, and another client o
   await lenient.spaces.create('tags', { kind: 'available' })
   await lenient.spaces.createSharded('wide')
   await numbers(lenient).put('leased', 1, { ttlSeconds: 3_600 })
-  await lenient.with({ prefix: 'p/' }).put('ann', { age: 1, name: 'Ann' })
+  await lenient.with({ prefix: 'p/' }).put('ann', { age: 1, pets: [{ name: 'Rex', kind: 'dog' }] })
   const { client, warnings } = strictClientOf(scene)
   const state = async () => [
     ...(await Promise.all(
@@ -115,6 +120,37 @@ clusterTest('strict refuses each mistake before its effect, and another client o
       what,
     )
   }
+  client.close()
+})
+
+clusterTest('with strict, a write-back keeps the fields of a newer release unless told otherwise', async (scene) => {
+  const { client, warnings } = strictClientOf(scene)
+  const newer = client.with({ prefix: 'p/' })
+  for (const [older, kept] of [
+    [stripping(client), { city: 'Oslo' }],
+    [client.with({ keepUnknownFields: false }).with({ prefix: 'p/', codec: codecs.json(PERSON) }), {}],
+  ] as const)
+    for (const write of [
+      async () => older.update('ann', () => ({ age: 2 })),
+      async () => client.transact(async (tx) => tx.range(older).then(() => tx.do(older.op.put('ann', { age: 2 })))),
+    ]) {
+      await newer.put('ann', { age: 1, city: 'Oslo' })
+      await write()
+      assert.deepEqual((await newer.get('ann'))?.value, { age: 2, ...kept })
+    }
+  const [rex, tom] = [
+    { name: 'Rex', kind: 'dog' },
+    { name: 'Tom', kind: 'cat' },
+  ]
+  await newer.put('ann', { age: 1, pets: [rex, tom] })
+  for (const [change, expected] of [
+    [(pets) => [...pets.toReversed(), { name: 'Max' }], [tom, rex, { name: 'Max' }]],
+    [(pets) => pets.slice(1), [rex, { name: 'Max' }]],
+  ] as [(pets: { name: string }[]) => { name: string }[], object[]][]) {
+    await stripping(client).update('ann', (ann) => ({ age: 1, pets: change(ann?.pets ?? []) }))
+    assert.deepEqual((await newer.get('ann'))?.value, { age: 1, pets: expected })
+  }
+  assert.deepEqual(warnings, [])
   client.close()
 })
 

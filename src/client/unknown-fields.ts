@@ -45,8 +45,9 @@ export function dropsUnknownFields<T>(codec: Codec<T>, stored: Uint8Array, next:
 /** `known` is what the schema has made of `stored`. */
 function withUnknown(next: unknown, known: unknown, stored: unknown, onLoss: () => void): unknown {
   if (!lacksFields(known, stored)) return next
+  if (Array.isArray(next) && Array.isArray(known) && Array.isArray(stored) && known.length === stored.length)
+    return listWithUnknown(next, known, stored, onLoss)
   if (!isRecord(next) || !isRecord(known) || !isRecord(stored)) {
-    // The elements of a list can be matched only if the caller has left it alone.
     if (JSON.stringify(next) === JSON.stringify(known)) return stored
     onLoss()
     return next
@@ -57,6 +58,20 @@ function withUnknown(next: unknown, known: unknown, stored: unknown, onLoss: () 
     withUnknown(value, known[name], stored[name], onLoss),
   ])
   return Object.fromEntries([...unknown, ...given])
+}
+
+/** Only unchanged elements can be matched. A new one beside a missing one may be its edit, which would lose its fields. */
+function listWithUnknown(next: unknown[], known: unknown[], stored: unknown[], onLoss: () => void): unknown[] {
+  const positions = new Map<string, number[]>()
+  for (let at = known.length - 1; at >= 0; at--) {
+    const json = JSON.stringify(known[at])
+    if (!positions.has(json)) positions.set(json, [])
+    positions.get(json)?.push(at)
+  }
+  const matches = next.map((element) => positions.get(JSON.stringify(element))?.pop())
+  const isAnyLost = [...positions.values()].flat().some((at) => lacksFields(known[at], stored[at]))
+  if (isAnyLost && matches.includes(undefined)) onLoss()
+  return matches.map((at, i) => (at === undefined ? next[i] : stored[at]))
 }
 
 function attempt<T>(read: () => T): T | undefined {

@@ -13,7 +13,8 @@ export type ViewScope<T> = {
   readonly prefixes: readonly Bytes[]
   readonly naming: Naming
   readonly constraints: readonly Constraint[]
-  readonly keepsUnknownFields: boolean
+  /** Undefined leaves it to `strict`. */
+  readonly keepsUnknownFields: boolean | undefined
 }
 
 /** Returns the scope of a view inside `outer`. The codec defaults to that of `outer`, and without one to JSON. */
@@ -25,8 +26,9 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   const { codec = (outer?.codec ?? codecs.json()) as Codec<T>, prefix } = options
   const own = prefix === undefined ? [] : [typeof prefix === 'string' ? prefix : toOwnBytes('the prefix', prefix)]
   const prefixes = [...(outer?.prefixes ?? []), ...own]
-  const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields ?? false
-  if (typeof keepsUnknownFields !== 'boolean') refuse('invalid-request', 'keepUnknownFields must be true or false')
+  const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields
+  if (typeof (keepsUnknownFields ?? false) !== 'boolean')
+    refuse('invalid-request', 'keepUnknownFields must be true or false')
   const naming = createNaming(prefixes)
   const constraints = parseConstraints(options.unique, { prefix: naming.prefix, codec }, outer?.constraints ?? [])
   return { codec, prefixes, keepsUnknownFields, naming, constraints }

@@ -22,7 +22,7 @@ export type ViewOptions<T> = {
   readonly prefix?: Bytes
   /**
    * When `update` or `transact` writes back a value that it has read through this view, keeps the stored fields that the
-   * schema strips, such as those of a newer release. Default: false, or as in the enclosing view.
+   * schema strips, such as those of a newer release. Default: as in the enclosing view, and otherwise true with `strict`.
    */
   readonly keepUnknownFields?: boolean
   /**

@@ -8,13 +8,15 @@ export type WriteBack = (stored: Uint8Array, next: Uint8Array) => Uint8Array
 
 /** Undefined for a codec without a schema, which strips nothing. */
 export function writeBackOf<T>(
-  { codec, keepsUnknownFields }: { readonly codec: Codec<T>; readonly keepsUnknownFields: boolean },
+  { codec, keepsUnknownFields }: { readonly codec: Codec<T>; readonly keepsUnknownFields: boolean | undefined },
   warnOnce: WarnOnce,
   method: 'update' | 'transact',
 ): WriteBack | undefined {
-  if (!hasSchema(codec)) return undefined
+  const isStrict = warnOnce.isStrict === true
+  if (!hasSchema(codec) || (isStrict && keepsUnknownFields === false)) return undefined
   return (stored, next) => {
-    if (keepsUnknownFields) return keepUnknownFields(codec, stored, next, () => warnOnce('unknownFieldsLost'))
+    if (keepsUnknownFields ?? isStrict)
+      return keepUnknownFields(codec, stored, next, () => warnOnce('unknownFieldsLost'))
     if (dropsUnknownFields(codec, stored, next)) warnOnce(`${method}StripsFields`)
     return next
   }
