@@ -6,7 +6,8 @@ import { createRequire } from 'node:module'
 import { existingCallContext } from './call-context.ts'
 import { intercept } from './deferred-exit.ts'
 
-const wrappedPrototypes = new WeakSet<object>()
+/** Marks a wrapped prototype, also for other copies of the package. */
+const IS_WRAPPED: unique symbol = Symbol.for('skein.runsProcessorsAsJobs')
 
 /** Returns undefined if the application's bundle hides the package. Read it defensively: it may be any version. */
 export function requireBullmq(path: '' | '/dist/cjs/scripts'): unknown {
@@ -25,8 +26,8 @@ export function runProcessorsAsJobs(): void {
   const context = existingCallContext()
   if (context === undefined) return
   const prototype = (requireBullmq('') as { Worker?: { prototype: object } } | undefined)?.Worker?.prototype
-  if (prototype === undefined || wrappedPrototypes.has(prototype)) return
-  wrappedPrototypes.add(prototype)
+  if (prototype === undefined || IS_WRAPPED in prototype) return
+  Object.defineProperty(prototype, IS_WRAPPED, { value: true })
   intercept(prototype, 'callProcessJob', (proceed) => context.run({ type: 'job' }, proceed))
 }
 
