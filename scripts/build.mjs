@@ -123,6 +123,7 @@ function buildCommonJs(buildSync) {
   // Browsers lack Node.js built-ins, so CommonJS bundlers get separate browser builds.
   for (const [entry, outfile] of [
     ['edge-web.js', 'edge-web.cjs'],
+    ['live.js', 'live.cjs'],
     ['proof.js', 'proof-web.cjs'],
   ])
     buildSync({
@@ -143,7 +144,7 @@ function buildCommonJs(buildSync) {
 /** The ES modules of the `browser` condition. */
 async function buildForBrowsers(build) {
   await build({
-    entryPoints: ['edge-web.ts', 'proof.ts'].map((name) => join(root, 'src', name)),
+    entryPoints: ['edge-web.ts', 'live.ts', 'proof.ts'].map((name) => join(root, 'src', name)),
     outdir: join(dist, 'web'),
     bundle: true,
     splitting: true,

@@ -66,14 +66,16 @@ const VALIDATE: unique symbol = Symbol.for('skein.validate')
 const IS_JSON: unique symbol = Symbol.for('skein.isJson')
 const ENCODE_JSON: typeof encodeJson = Object.assign(encodeJson, { [IS_JSON]: true })
 
+const DECODES_BY: unique symbol = Symbol.for('skein.decodesBy')
+
 const NOT_IDEMPOTENT =
   'the schema has a transform that is not idempotent, so a value changes each time it is read and written back'
 const TRANSFORM_HINT = 'Apply the transform before the write, and give the codec a schema without it.'
 
 function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
-  if (schema === undefined) return { name: 'json', encode: ENCODE_JSON, decode: (raw) => decodeJson(raw) as T }
+  if (schema === undefined) return { name: 'json', encode: ENCODE_JSON, decode: decodeJson as Codec<T>['decode'] }
   const validate = validatorOf(schema)
-  const decode = (raw: Uint8Array): T => validate(decodeJson(raw))
+  const decode = Object.assign((raw: Uint8Array): T => validate(decodeJson(raw)), { [DECODES_BY]: schema })
   const encode = (value: T, warn?: Warn): Uint8Array => {
     const encoded = encodeJson(value, warn)
     // Validate what readers will get. A schema may accept the value, such as a Date, and reject its JSON.
@@ -84,6 +86,13 @@ function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
     return encoded
   }
   return { name: 'json', encode: Object.assign(encode, { [VALIDATE]: validate }), decode }
+}
+
+/** An object that two codecs share only if they decode alike. A class's method may depend on its instance. */
+export function decoderOf<T>(codec: Codec<T>): object {
+  if (!Object.hasOwn(codec, 'decode')) return codec
+  const decode = Reflect.get(codec, 'decode') as { readonly [DECODES_BY]?: object }
+  return decode[DECODES_BY] ?? decode
 }
 
 export const hasSchema = <T>(codec: Codec<T>): boolean => VALIDATE in codec.encode

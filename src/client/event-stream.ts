@@ -2,6 +2,7 @@
 import { handleRejection, refuse, unknownOption, utf8 } from '../platform/base/index.ts'
 import { isEndOfStream, type Clock, type Timer } from '../platform/world/index.ts'
 import { combineLatest } from './combine-latest.ts'
+import { HOLD_FOR_STREAM, type SharedFollowing } from './following-lifetime.ts'
 
 /** The options of `eventStream`. */
 export type EventStreamOptions<T> = {
@@ -11,7 +12,16 @@ export type EventStreamOptions<T> = {
   readonly map?: (value: T) => unknown
 }
 
-type StreamedValues = AsyncIterable<unknown> & { readonly close?: () => void; readonly [CLOCK]?: Clock | undefined }
+type StreamedValues = AsyncIterable<unknown> &
+  SharedFollowing & { readonly close?: () => void; readonly [CLOCK]?: Clock | undefined }
+
+/** The values of one response. `release` ends its own subscriptions. */
+type StreamSource = {
+  readonly iterator: AsyncIterator<unknown>
+  readonly clock: Clock | undefined
+  readonly toJson: (value: unknown) => string
+  readonly release: () => void
+}
 
 const CLOCK: unique symbol = Symbol.for('skein.clock')
 /** Proxies close idle connections, as Bun does after ten seconds, and only a write detects a browser that has vanished. */
@@ -25,12 +35,24 @@ const HEADERS = {
   'x-accel-buffering': 'no',
 } as const
 
+/** Not enumerable, so that a changed copy of the value does not inherit it. */
+const SHARED_JSON: unique symbol = Symbol.for('skein.sharedJson')
+type WithSharedJson = { readonly [SHARED_JSON]?: () => string }
+
+/** Lets all readers' copies of a value share one serialization. */
+export function withSharedJson<T extends object>(copy: T, original: T & WithSharedJson): T {
+  let json: string | undefined
+  const value = original[SHARED_JSON] ?? (() => (json ??= toJson(original)))
+  Object.defineProperty(original, SHARED_JSON, { value })
+  return Object.defineProperty(copy, SHARED_JSON, { value })
+}
+
 export const withHeartbeatClock = <T extends object>(source: T, clock: Clock): T =>
   Object.assign(source, { [CLOCK]: clock })
 
 /**
  * Returns a response for a browser's `EventSource`, with each value as one message in JSON. It reads only as fast as the
- * browser does, ends with its source, and closes the source when the request ends. It also takes an object of live queries.
+ * browser does, ends with its source, and unsubscribes when the request ends. It also takes an object of live queries.
  *
  * ```ts
  * const response = eventStream(users.index(['name']).where().follow({ limit: 50 }))
@@ -53,29 +75,27 @@ export function eventStream(values: object, options: EventStreamOptions<unknown>
   const source = sourceOf(values)
   const problem = unknownOption('eventStream', options, ['signal', 'map'])
   if (problem !== undefined) {
-    source.close?.()
+    source.release()
     refuse('invalid-request', problem)
   }
-  const { signal, map = (value) => value } = options
-  const iterator = source[Symbol.asyncIterator]()
+  const { signal, map } = options
   let output: ReadableStreamDefaultController<Uint8Array> | undefined
   let heartbeat: Timer | undefined
-  const unread = source[CLOCK]?.setTimer(FIRST_READ_MS, () => end())
+  const unread = source.clock?.setTimer(FIRST_READ_MS, () => end())
 
   const release = (): void => {
     output = undefined
     heartbeat?.cancel()
     unread?.cancel()
     signal?.removeEventListener('abort', end)
-    source.close?.()
-    handleRejection(iterator.return?.())
+    source.release()
   }
   const end = (): void => {
     output?.close()
     release()
   }
   const scheduleHeartbeat = (): void => {
-    heartbeat = source[CLOCK]?.setTimer(HEARTBEAT_MS, () => {
+    heartbeat = source.clock?.setTimer(HEARTBEAT_MS, () => {
       if (output?.desiredSize === 0) output.enqueue(utf8(':\n\n'))
       scheduleHeartbeat()
     })
@@ -84,9 +104,9 @@ export function eventStream(values: object, options: EventStreamOptions<unknown>
     unread?.cancel()
     scheduleHeartbeat()
     try {
-      const step = await iterator.next()
+      const step = await source.iterator.next()
       if (step.done === true) return end()
-      const data = toJson(await map(step.value))
+      const data = map === undefined ? source.toJson(step.value) : toJson(await map(step.value))
       output?.enqueue(utf8(`data: ${data}\n\n`))
     } catch (error) {
       // The browser reconnects, and so reaches the next process.
@@ -109,22 +129,36 @@ export function eventStream(values: object, options: EventStreamOptions<unknown>
 const isIterable = (values: unknown): values is StreamedValues =>
   typeof (values as Partial<StreamedValues> | undefined)?.[Symbol.asyncIterator] === 'function'
 
-function sourceOf(values: object): StreamedValues {
-  if (isIterable(values)) return values
-  const given = Object.values(values ?? {})
+function sourceOf(values: object): StreamSource {
+  const given: readonly unknown[] = isIterable(values) ? [values] : Object.values(values ?? {})
   const sources = given.filter(isIterable)
-  const close = (): void => sources.forEach((source) => source.close?.())
+  // Others may use a followed value. Anything else, such as a watch, has one reader.
+  const releases = sources.map((source) => source[HOLD_FOR_STREAM]?.() ?? (() => source.close?.()))
   if (sources.length === 0 || sources.length < given.length) {
-    close()
+    for (const release of releases) release()
     refuse('invalid-request', 'eventStream takes a live query, such as query.follow(), or an object of them')
   }
+  const iterator = isIterable(values)
+    ? values[Symbol.asyncIterator]()
+    : combineLatest(values as Readonly<Record<string, StreamedValues>>)
   return {
-    close,
-    [CLOCK]: sources.find((source) => source[CLOCK] !== undefined)?.[CLOCK],
-    [Symbol.asyncIterator]: () => combineLatest(values as Readonly<Record<string, StreamedValues>>),
+    iterator,
+    clock: sources.find((source) => source[CLOCK] !== undefined)?.[CLOCK],
+    toJson: isIterable(values) ? toSharedJson : membersToJson,
+    release() {
+      handleRejection(iterator.return?.())
+      for (const release of releases) release()
+    },
   }
 }
 
 /** `followAll` yields maps, and `follow` undefined for a missing key. */
 const toJson = (sent: unknown): string =>
   JSON.stringify(sent, (_key, value: unknown) => (value instanceof Map ? Object.fromEntries(value) : value)) ?? 'null'
+
+const toSharedJson = (sent: unknown): string => (sent as WithSharedJson | undefined)?.[SHARED_JSON]?.() ?? toJson(sent)
+
+function membersToJson(sent: unknown): string {
+  const members = Object.entries(sent as object).filter(([, value]) => value !== undefined)
+  return `{${members.map(([name, value]) => `${JSON.stringify(name)}:${toSharedJson(value)}`).join()}}`
+}

@@ -2,7 +2,7 @@
 
 /** A live local copy of a value, or of a map of values by key. */
 export interface Following<T> extends AsyncIterable<T> {
-  /** The latest known value, or map of values. Empty until `ready` resolves. */
+  /** The latest known value, or map of values. Empty until `ready` resolves. Reading it after `close` warns. */
   readonly current: T
   /** Resolves once `current` has the initial state. Rejects if that cannot be read. */
   readonly ready: Promise<void>

@@ -40,6 +40,7 @@ export { parseConditions } from './keys/indexes/branches.ts'
 export { gt, gte, lt, lte, oneOf, startsWith } from './keys/indexes/operators.ts'
 export { lower, withDefault } from './keys/indexes/field-options.ts'
 export { eventStream } from './event-stream.ts'
+export { TRACK_ACTIVITY, type SharedFollowing } from './following-lifetime.ts'
 export { describeExpirations, describeRule } from './lifecycle-text.ts'
 export type {
   AlarmMember,

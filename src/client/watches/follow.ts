@@ -2,6 +2,7 @@
 import { callback, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Bytes } from '../bytes.ts'
+import { Lifetime } from '../following-lifetime.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { checkTypes } from '../rpc/index.ts'
@@ -12,7 +13,7 @@ import type { Following, FollowOptions, View, ViewEvent } from './view-types.ts'
 type Update<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }
 
 export type FollowDependencies = {
-  readonly world: Pick<World, 'clock' | 'random'>
+  readonly world: Pick<World, 'clock' | 'random' | 'whenUnreachable'>
   readonly warn: Warn | undefined
 }
 
@@ -86,50 +87,83 @@ function follow<T, State>(
 ): Following<State> {
   checkTypes(options)
   const onError = callback(source.warn, 'the function onError', options.onError ?? (() => undefined))
-  const controller = new AbortController()
-  const { signal } = controller
+  /** Of the cache's updates, and of each iterator. */
+  const controllers = new Set<AbortController>()
   const latest = new Map<string, T>()
   // Copied on demand, or each write would cost as much as the whole range.
   let current: { readonly state: State } | undefined
+  let ready = Promise.resolve()
+  let isClosed = false
+  let hasFailed = false
 
+  const onFailure = (error: unknown): void => {
+    hasFailed = true
+    onError(error)
+  }
+
+  const abortAll = (): void => {
+    for (const controller of controllers) controller.abort()
+    controllers.clear()
+  }
+  const begin = (): AbortController => {
+    const controller = new AbortController()
+    if (isClosed) controller.abort()
+    else controllers.add(controller)
+    return controller
+  }
   /** Pauses whenever `values` is the state at a revision. */
-  async function* revisions(
-    values: Map<string, T>,
-    report: (error: unknown) => void,
-  ): AsyncGenerator<void, void, void> {
+  async function* revisions(values: Map<string, T>, signal: AbortSignal): AsyncGenerator<void, void, void> {
     for await (const update of updatesOf(source, signal)) {
+      if (signal.aborted) return
       for (const part of partsOf(update, values.size)) {
         if (values === latest) current = undefined
-        apply(values, part, report)
+        apply(values, part, values === latest ? onError : () => undefined)
         yield
       }
     }
   }
-  async function* states(): AsyncGenerator<State, void, void> {
+  async function* states(signal: AbortSignal): AsyncGenerator<State, void, void> {
     const values = new Map<string, T>()
-    for await (const _ of revisions(values, () => undefined)) yield stateOf(values)
+    for await (const _ of revisions(values, signal)) yield stateOf(values)
   }
   const followUpdates = async (all: AsyncIterator<void>): Promise<void> => {
     while ((await all.next()).done !== true) continue
   }
-  const ready = (async () => {
-    const all = revisions(latest, onError)
-    await all.next()
-    followUpdates(all).catch(onError)
-  })()
-  // Report a failure of the initial read to `onError`, which also avoids an unhandled rejection of `ready`.
-  ready.catch(onError)
-  const close = (): void => controller.abort()
-  return {
-    get current() {
-      current ??= { state: stateOf(latest) }
-      return current.state
+  const lifetime = new Lifetime<State>(
+    {
+      pausesWithLoops: false,
+      resume() {
+        const all = revisions(latest, begin().signal)
+        hasFailed = false
+        ready = all.next().then(() => void followUpdates(all).catch(onFailure))
+        // Report a failure of the initial read to `onError`, which also avoids an unhandled rejection of `ready`.
+        ready.catch(onFailure)
+      },
+      pause: abortAll,
+      hasFailed: () => hasFailed,
+      close() {
+        isClosed = true
+        abortAll()
+      },
+      current: () => (current ??= { state: stateOf(latest) }).state,
+      ready: () => ready,
+      iterate() {
+        const controller = begin()
+        const iterator = states(controller.signal)
+        return {
+          next: async () => iterator.next(),
+          async return() {
+            // A generator returns only after its pending `next`, which a quiet key would never settle.
+            controllers.delete(controller)
+            controller.abort()
+            return iterator.return()
+          },
+        }
+      },
     },
-    ready,
-    close,
-    [Symbol.asyncDispose]: async () => close(),
-    [Symbol.asyncIterator]: states,
-  }
+    source,
+  )
+  return lifetime.open()
 }
 
 /** Splits a batch between its revisions, unless a copy of the cache for each would block the event loop. */

@@ -50,6 +50,7 @@ export type WarningCode =
   | 'server-warning'
   | 'SKEIN_DEVICES'
   | 'snapshot-too-large'
+  | 'stale-current'
   | 'step-abandoned'
   | 'transform-repeats'
 
@@ -193,6 +194,10 @@ export const WARNINGS: Registry = {
   'snapshot-too-large': {
     meaning: 'A follower of this embedded server cannot catch up: its disk has no room for a Raft snapshot.',
     hint: 'Enlarge that follower’s disk, or delete data.',
+  },
+  'stale-current': {
+    meaning: 'The program has read `current` of a followed key or live query that is closed, has failed or has paused.',
+    hint: 'Await `ready` first, and keep it open for as long as you read it.',
   },
   'step-abandoned': {
     meaning: 'A step that has lost in `Promise.race` or `Promise.all` still has effects.',

@@ -114,6 +114,8 @@ export interface World {
   readonly normalizeStack?: (stack: string) => string
   /** Carries a value across `await`, as `AsyncLocalStorage` does. Undefined outside Node.js. */
   readonly asyncContext?: AsyncContext
+  /** Calls back once an object has been garbage-collected. Undefined in the simulator, whose runs must repeat. */
+  readonly whenUnreachable?: (target: object, callback: () => void) => void
   /** Reports that a coverage probe was hit. Undefined outside the lab. */
   readonly probe?: (name: ProbeName) => void
   /** Records OpenTelemetry spans of calls. Undefined if the application does not use OpenTelemetry. */

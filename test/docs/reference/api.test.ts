@@ -10,7 +10,7 @@ import { functionBehind } from './api.ts'
 import { apiMembersOf, docBefore, exportsOf, flatten, isType, reachableFrom, type Declaration } from './declarations.ts'
 
 /** `skein/lab` is left out: its low-level exports reach most of the server's internal types. */
-const ENTRY_POINTS = ['index', 'client', 'edge', 'edge-web', 'proof'].map((name) => `src/${name}.ts`)
+const ENTRY_POINTS = ['index', 'client', 'edge', 'edge-web', 'live', 'proof'].map((name) => `src/${name}.ts`)
 const PUBLIC = [...new Set(ENTRY_POINTS.flatMap((path) => [...reachableFrom(path)]))]
 
 type Doc = { readonly name: string; readonly text: string }
@@ -60,6 +60,7 @@ import type * as edge from 'skein/edge'
 import type { Codec } from 'skein'
 import { codecs, eventStream, serveDevices, sessionStore, Skein } from 'skein'
 import { openEdge } from 'skein/edge'
+import { readEventStream } from 'skein/live'
 import { openNotary, verifyProof } from 'skein/proof'
 import { z } from 'zod'
 declare const photos: ReturnType<skein.Client['bucket']>, createReadStream: (path: string) => AsyncIterable<Uint8Array>

@@ -8,7 +8,7 @@ import { SOURCES } from './source.ts'
 type Topic = {
   readonly file: string
   readonly title: string
-  readonly entry: 'index' | 'edge' | 'proof' | 'lab'
+  readonly entry: 'index' | 'edge' | 'live' | 'proof' | 'lab'
   /** The source files whose declarations belong here, unless an earlier topic has them. */
   readonly paths: RegExp
 }
@@ -44,6 +44,7 @@ const TOPICS: readonly Topic[] = [
   { file: 'administration', title: 'Buckets, users and members', entry: 'index', paths: /^src\/(?:client|protocol)/ },
   { file: 'server', title: 'The embedded server', entry: 'index', paths: /^/ },
   { file: 'edge', title: 'Offline clients', entry: 'edge', paths: /^/ },
+  { file: 'live', title: 'Live pages in a browser', entry: 'live', paths: /^/ },
   { file: 'proof', title: 'Merkle proofs', entry: 'proof', paths: /^/ },
   { file: 'lab', title: 'Simulation and history checking', entry: 'lab', paths: /^/ },
 ]

@@ -129,7 +129,13 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index-live-misses-departure',
     bug: 'a live query misses a record that leaves its page',
-    edits: [{ file: 'src/client/keys/indexes/live-queries.ts', text: '[kv, prevKv].map', replacement: '[kv].map' }],
+    edits: [
+      {
+        file: 'src/client/keys/indexes/live-queries.ts',
+        text: 'prevKv && parseIndexedRecord(prevKv.value)',
+        replacement: 'undefined',
+      },
+    ],
     test: LIVE,
   },
   {

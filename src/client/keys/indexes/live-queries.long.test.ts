@@ -1,9 +1,13 @@
 /** Live queries and their event streams, in a simulated cluster. */
 import assert from 'node:assert/strict'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { text } from '../../../platform/base/index.ts'
-import { eventStream, type Page } from '../../index.ts'
-import { clusterTest } from '../../simulated.testkit.ts'
-import { deskOf, fill, keysOf } from './tickets.testkit.ts'
+import { whenUnreachable } from '../../../platform/world/node/index.ts'
+import { httpGet, type HttpReply } from '../../../lab/http-get.ts'
+import { codecs, eventStream, type Client, type Entry, type Following, type Page } from '../../index.ts'
+import { clusterTest, type Scene } from '../../simulated.testkit.ts'
+import { deskOf, fill, keysOf, type Ticket } from './tickets.testkit.ts'
 
 function collect(pages: AsyncIterable<Page<unknown>>): { readonly seen: string[]; readonly ended: Promise<void> } {
   const seen: string[] = []
@@ -146,3 +150,139 @@ clusterTest('an event stream that is never read closes its source', async ({ sim
   )
   await reader.cancel()
 })
+
+function openTab(response: Response) {
+  const reader = (response.body as ReadableStream<Uint8Array>).getReader()
+  const next = async (): Promise<string | undefined> => {
+    const message = await reader.read().then(({ value }) => value && text(value))
+    return message === ':\n\n' ? next() : message?.slice('data: '.length).trim()
+  }
+  return { next, close: async () => reader.cancel() }
+}
+
+/** Each yields the number in the ticket `0`. */
+const SHARED_VALUES: Record<string, (client: Client) => [Following<never>, (value: never) => unknown]> = {
+  key: (client) => [deskOf(client).tickets.follow('0') as never, (ticket?: Ticket) => ticket?.n],
+  range: (client) => [deskOf(client).tickets.followAll() as never, (all: Map<string, Ticket>) => all.get('0')?.n],
+  query: (client) => [deskOf(client).open.follow() as never, (page: Page<Ticket>) => page.entries[0]?.value.n],
+}
+
+async function watcherCount({ simulation, cluster }: Scene): Promise<number> {
+  const { world } = simulation.process('metrics')
+  const [address = ''] = cluster.endpoints
+  const reply = await simulation.call<HttpReply | undefined>((done) => httpGet(world, address, '/metrics', done))
+  return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(reply?.body ?? '')?.[1])
+}
+
+clusterTest('a closed tab releases only its own subscription of a shared value', async (scene) => {
+  const { simulation, clients, warnings } = scene
+  const set = async (n: number) => deskOf(clients[1]).tickets.put('0', { status: 'open', n })
+  for (const [kind, follow] of Object.entries(SHARED_VALUES)) {
+    await set(1)
+    const [shared, map] = follow(clients[0])
+    await shared.ready
+    const [first, second] = [0, 1].map(() => openTab(eventStream({ shared }, { map: (all) => map(all.shared) })))
+    assert.deepEqual([await first?.next(), await second?.next()], ['1', '1'], kind)
+    await first?.close()
+    await set(2)
+    assert.equal(await second?.next(), '2', kind)
+    await second?.close()
+    await set(3).then(async () => simulation.sleep(100_000))
+    assert.equal(map(shared.current), 3, kind)
+    assert.equal(await watcherCount(scene), 1, kind)
+    assert.deepEqual(warnings, [])
+    shared.close()
+  }
+})
+
+clusterTest('a value that is only streamed pauses without tabs, and resumes for the next', async (scene) => {
+  const { simulation, clients, warnings } = scene
+  const set = async (n: number) => deskOf(clients[1]).tickets.put('0', { status: 'open', n })
+  for (const [kind, follow] of Object.entries(SHARED_VALUES)) {
+    const [shared, map] = follow(clients[0])
+    for (const n of [1, 2]) {
+      await set(n)
+      const tab = openTab(eventStream(shared, { map }))
+      assert.equal(await tab.next(), `${n}`, kind)
+      void tab.next()
+      await tab.close().then(async () => simulation.sleep(1_000))
+      assert.equal(await watcherCount(scene), 0, kind)
+    }
+    await set(3)
+    const before = warnings.length
+    void shared.current
+    await shared.ready
+    assert.equal(map(shared.current), 3, kind)
+    shared.close()
+    void shared.current
+    assert.match(warnings.slice(Math.min(before, warnings.length - 1)).join(), /^stale-current/)
+    assert.equal(await openTab(eventStream(shared)).next(), undefined, 'a closed value stays closed')
+  }
+})
+
+clusterTest(
+  'a value that a finished request has awaited is closed once it is unreachable',
+  async (scene) => {
+    setFlagsFromString('--expose-gc')
+    const collectGarbage = runInNewContext('gc') as () => void
+    const request = async (follow: (typeof SHARED_VALUES)[string]): Promise<void> => {
+      const [own] = follow(scene.clients[0])
+      await own.ready
+      const tab = openTab(eventStream(own))
+      await tab.next()
+      await tab.close()
+    }
+    for (const follow of Object.values(SHARED_VALUES)) await request(follow)
+    // V8 finalizes in a task of its own, some time after a collection.
+    for (let round = 0; round < 100 && (await watcherCount(scene)) > 0; round++) {
+      collectGarbage()
+      await scene.simulation.sleep(1_000)
+    }
+    assert.equal(await watcherCount(scene), 0)
+  },
+  {},
+  { whenUnreachable },
+)
+
+clusterTest('a live query pauses after its last loop, and its readers share one decoded result', async (scene) => {
+  const { simulation, clients, warnings } = scene
+  await fill(clients[0], 4)
+  let decoded = 0
+  const schema = { '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => (decoded++, { value }) } }
+  const follow = () =>
+    clients[0]
+      .with<Ticket>({ prefix: 't/', codec: codecs.json(schema as never) })
+      .index(['status', 'n'])
+      .where({ status: 'open' })
+      .follow()
+  const all = Array.from({ length: 50 }, follow)
+  await Promise.all(all.map(async ({ ready }) => ready))
+  decoded = 0
+  for (const { current } of all) {
+    const reversed = (current.entries as Entry<Ticket>[]).reverse()
+    assert.deepEqual([reversed[0]?.value.n, reversed[1]?.value.n], [2, 0], 'each reader has its own list')
+  }
+  assert.equal(decoded, 2)
+  for (const live of all) for await (const _ of live) break
+  await simulation.sleep(1_000)
+  assert.deepEqual([warnings.length, all[0]?.current.entries.length, warnings.length], [0, 2, 1])
+  await simulation.sleep(1_000)
+  assert.equal(await watcherCount(scene), 0, 'a read of current does not resume it')
+})
+
+clusterTest(
+  'a live count is not counted again after a change',
+  async ({ simulation, clients: [ann, bob], callsOf }) => {
+    await fill(ann, 20)
+    const { seen } = collect(deskOf(ann).open.follow({ limit: 1, count: true }))
+    await simulation.sleep(1_000)
+    const readsOf = async (key: string, ticket: Ticket): Promise<number> => {
+      const write = async () => deskOf(bob).tickets.put(key, ticket)
+      const calls = await callsOf(async () => write().then(async () => simulation.sleep(1_000)))
+      return calls.filter((name) => name.includes('QueryIndex')).length
+    }
+    assert.equal(await readsOf('10', { status: 'open', n: 11 }), 0, 'an edit beyond the page')
+    assert.equal(await readsOf('10', { status: 'closed', n: 11 }), 1, 'only the page')
+    assert.deepEqual(seen, ['0…10', '0…9'])
+  },
+)

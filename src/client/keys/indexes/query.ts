@@ -12,6 +12,7 @@ import { CALL_OPTIONS, checkOptionNames, PAGE_OPTIONS, returnedEntry, shapeOf, t
 import { cursorAt, intervalAfter, positionIn } from './cursors.ts'
 import type { IndexHost } from './declare-index.ts'
 import type { IndexResult } from './index-requests.ts'
+import { liveSpecOf } from './live-spec.ts'
 import {
   atOneRevision,
   countSelected,
@@ -95,11 +96,8 @@ export function createQuery<T>(host: IndexHost, indexed: IndexedView<T>, selecti
     },
     follow(options = {}) {
       begin('follow', options, [...PAGE_OPTIONS, 'onError', 'signal'])
-      if (only === undefined) refuse('unimplemented', 'a query with oneOf or filter cannot be followed yet')
-      const request = requestOf(options)
-      const read = { ...readOf(only, request), withIncomplete: false }
-      const send = async (given: BranchRead, limits: CallOptions) => readBranch(only, given, limits)
-      return subscribe(host.live, { plan: only.plan, read, send }, (result) => pageOf(only, request, result), options)
+      const spec = liveSpecOf(host.live, selection, { ...requestOf(options), codec, entry })
+      return subscribe(host.live, spec, options)
     },
   }
   return withQueryParts(query, { view, ...selection })

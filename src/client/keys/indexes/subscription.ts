@@ -1,98 +1,146 @@
 /** One caller's end of a live query. It holds only the newest page, so a slow reader costs no memory. */
-import { callback, equalBytes, handleRejection, messageOf } from '../../../platform/base/index.ts'
+import { callback, handleRejection, messageOf } from '../../../platform/base/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { withHeartbeatClock } from '../../event-stream.ts'
+import { withHeartbeatClock, withSharedJson } from '../../event-stream.ts'
+import { Lifetime, type FollowedSource } from '../../following-lifetime.ts'
 import type { Following, FollowOptions } from '../../following.ts'
-import type { IndexResult } from './index-requests.ts'
-import type { LiveQueries, LiveSpec } from './live-queries.ts'
+import type { LiveQueries } from './live-queries.ts'
+import { isSamePage, type LiveSpec } from './shared-query.ts'
 import type { Page } from './types.ts'
 
-type State = { readonly type: 'open' | 'closed' } | { readonly type: 'failed'; readonly error: unknown }
+type SubscriptionOptions = FollowOptions & Pick<CallOptions, 'signal'>
+
+type State =
+  | { readonly type: 'loading' | 'live'; readonly unsubscribe: () => void }
+  | { readonly type: 'paused' | 'closed' }
+  | { readonly type: 'failed'; readonly error: unknown }
 
 const NO_PAGE: Page<never> = { entries: [], next: undefined, revision: 0 }
 const DONE = { done: true, value: undefined } as const
 
-export function subscribe<T>(
-  live: LiveQueries,
-  spec: LiveSpec,
-  pageOf: (result: IndexResult) => Page<T>,
-  options: FollowOptions & Pick<CallOptions, 'signal'>,
-): Following<Page<T>> {
-  const { world, signals, closed, warn } = live.host
-  const report = options.onError && callback(warn, 'the function onError', options.onError)
-  const iterators = new Set<object>()
-  const waiters: (() => void)[] = []
-  const cleanups: (() => void)[] = []
-  let state: State = { type: 'open' }
-  let current: Page<T> = NO_PAGE
+const wakeAll = (waiters: (() => void)[]): void => waiters.splice(0).forEach((wake) => wake())
 
-  const changed = async (): Promise<void> => new Promise((resolve) => void waiters.push(resolve))
-  const notify = (): void => waiters.splice(0).forEach((wake) => wake())
-  const throwIfFailed = (): void => {
-    if (state.type === 'failed') throw state.error
+export function subscribe<T>(live: LiveQueries, spec: LiveSpec<T>, options: SubscriptionOptions): Following<Page<T>> {
+  return withHeartbeatClock(new Subscription(live, spec, options).lifetime.open(), live.host.world.clock)
+}
+
+class Subscription<T> implements FollowedSource<Page<T>> {
+  readonly lifetime: Lifetime<Page<T>>
+  readonly pausesWithLoops = true
+  readonly #live: LiveQueries
+  readonly #spec: LiveSpec<T>
+  readonly #signal: AbortSignal | undefined
+  readonly #report: ((error: unknown) => void) | undefined
+  /** Each with what wakes its pending calls of `next`. */
+  readonly #iterators = new Map<object, (() => void)[]>()
+  #settleReady = (): void => undefined
+  #state: State = { type: 'paused' }
+  #ready: Promise<void> = Promise.resolve()
+  /** As all subscribers share it, and with this one's own list, which a program may sort. */
+  #shared: Page<T> = NO_PAGE
+  #own: Page<T> | undefined
+  #pageCount = 0
+
+  constructor(live: LiveQueries, spec: LiveSpec<T>, { onError, signal }: SubscriptionOptions) {
+    this.lifetime = new Lifetime(this, live.host)
+    this.#live = live
+    this.#spec = spec
+    this.#signal = signal
+    this.#report = onError && callback(live.host.warn, 'the function onError', onError)
   }
-  const onError = (error: unknown): void => {
-    if (state.type !== 'open') return
-    state = { type: 'failed', error }
-    close()
-    // Later, or a listener that subscribes again would join the query that is failing, without end.
-    if (report !== undefined) void Promise.resolve(error).then(report)
-    else if (iterators.size === 0) warn?.('live-query-failed', `a live query has stopped: ${messageOf(error)}`)
+
+  resume(): void {
+    const { signals, closed } = this.#live.host
+    const close = (): void => this.lifetime.close()
+    this.#ready = new Promise<void>((resolve) => void (this.#settleReady = resolve)).then(() => this.#throwIfFailed())
+    handleRejection(this.#ready)
+    if (closed.aborted || this.#signal?.aborted === true) return close()
+    const subscriber = { onPage: (page: Page<T>) => this.#onPage(page), onError: (why: unknown) => this.#onError(why) }
+    const cleanups = [
+      signals.on(closed, close),
+      signals.on(this.#signal, close),
+      this.#live.add(this.#spec, subscriber),
+    ]
+    this.#state = { type: 'loading', unsubscribe: () => cleanups.forEach((cleanup) => cleanup()) }
   }
-  const onResult = (result: IndexResult): void => {
-    try {
-      const page = pageOf(result)
-      if (state.type !== 'open' || (current !== NO_PAGE && isSamePage(current, page))) return
-      current = page
-      notify()
-    } catch (error) {
-      onError(error)
+
+  pause(): void {
+    this.#end({ type: 'paused' })
+  }
+
+  close(): void {
+    if (this.#state.type !== 'failed') this.#end({ type: 'closed' })
+  }
+
+  current(): Page<T> {
+    this.#own ??= withSharedJson<Page<T>>({ ...this.#shared, entries: [...this.#shared.entries] }, this.#shared)
+    return this.#own
+  }
+
+  ready(): Promise<void> {
+    return this.#ready
+  }
+
+  iterate(): AsyncIterator<Page<T>> {
+    let yielded: { readonly page: Page<T>; readonly number: number } | undefined
+    const waiters: (() => void)[] = []
+    const changed = async (): Promise<void> => new Promise((resolve) => void waiters.push(resolve))
+    const isOpen = (): boolean => 'unsubscribe' in this.#state && this.#iterators.has(iterator)
+    const hasNews = (): boolean => {
+      if (this.#state.type !== 'live' || yielded?.number === this.#pageCount) return false
+      // Successive pages differ. Only a reader that has skipped one can meet its last again.
+      return yielded === undefined || yielded.number + 1 === this.#pageCount || !isSamePage(yielded.page, this.#shared)
     }
-  }
-  const iterate = (): AsyncIterator<Page<T>> => {
-    let yielded: Page<T> = NO_PAGE
-    const isOpen = (): boolean => state.type === 'open' && iterators.has(iterator)
-    const hasNews = (): boolean => current !== yielded && (yielded === NO_PAGE || !isSamePage(yielded, current))
     const iterator: AsyncIterator<Page<T>> = {
-      async next() {
+      next: async () => {
         while (isOpen() && !hasNews()) await changed()
-        throwIfFailed()
-        return isOpen() ? { done: false, value: (yielded = current) } : DONE
+        this.#throwIfFailed()
+        if (!isOpen()) return DONE
+        yielded = { page: this.#shared, number: this.#pageCount }
+        return { done: false, value: this.current() }
       },
-      async return() {
-        if (iterators.delete(iterator) && iterators.size === 0) close()
+      return: async () => {
+        this.#iterators.delete(iterator)
+        wakeAll(waiters)
         return DONE
       },
     }
-    iterators.add(iterator)
+    this.#iterators.set(iterator, waiters)
     return iterator
   }
-  // Through the method, which a hot reload's tracking replaces.
-  const close = (): void => following.close()
-  const following: Following<Page<T>> = {
-    get current() {
-      return current
-    },
-    ready: changed().then(throwIfFailed),
-    close() {
-      if (state.type === 'open') state = { type: 'closed' }
-      for (const cleanup of cleanups.splice(0)) cleanup()
-      notify()
-    },
-    [Symbol.asyncDispose]: async () => close(),
-    [Symbol.asyncIterator]: iterate,
-  }
-  handleRejection(following.ready)
-  if (closed.aborted || options.signal?.aborted === true) void Promise.resolve().then(close)
-  else
-    cleanups.push(signals.on(closed, close), signals.on(options.signal, close), live.add(spec, { onResult, onError }))
-  return withHeartbeatClock(following, world.clock)
-}
 
-function isSamePage<T>(a: Page<T>, b: Page<T>): boolean {
-  if (a.next !== b.next || a.count !== b.count || a.entries.length !== b.entries.length) return false
-  return a.entries.every(({ keyBytes, bytes }, i) => {
-    const other = b.entries[i]
-    return other !== undefined && equalBytes(keyBytes, other.keyBytes) && equalBytes(bytes, other.bytes)
-  })
+  #onPage(page: Page<T>): void {
+    if (!('unsubscribe' in this.#state)) return
+    this.#state = { ...this.#state, type: 'live' }
+    this.#shared = page
+    this.#own = undefined
+    this.#pageCount++
+    this.#notify()
+  }
+
+  #onError(error: unknown): void {
+    if (!('unsubscribe' in this.#state)) return
+    this.#end({ type: 'failed', error })
+    this.lifetime.close()
+    // Later, or a listener that subscribes again would join the query that is failing, without end.
+    if (this.#report !== undefined) void Promise.resolve(error).then(this.#report)
+    else if (this.#iterators.size === 0)
+      this.#live.host.warn?.('live-query-failed', `a live query has stopped: ${messageOf(error)}`)
+  }
+
+  #end(next: State): void {
+    const previous = this.#state
+    this.#state = next
+    if ('unsubscribe' in previous) previous.unsubscribe()
+    this.#notify()
+  }
+
+  #notify(): void {
+    this.#settleReady()
+    for (const waiters of this.#iterators.values()) wakeAll(waiters)
+  }
+
+  #throwIfFailed(): void {
+    if (this.#state.type === 'failed') throw this.#state.error
+  }
 }

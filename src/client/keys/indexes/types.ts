@@ -120,7 +120,7 @@ export interface Query<T> {
   scan(options?: Pick<PageOptions, 'reverse' | 'after'> & CallOptions): AsyncIterable<Entry<T>>
   /**
    * A live query: yields the page, and again whenever its keys, values or count change. A slow reader gets only the
-   * newest. Leaving its last loop closes it.
+   * newest. It pauses when its last loop leaves. Equal queries share their entries, so do not change their values.
    */
   follow(options?: PageOptions & FollowOptions & Pick<CallOptions, 'signal'>): Following<Page<T>>
 }

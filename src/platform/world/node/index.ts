@@ -15,6 +15,7 @@ import zlib from 'node:zlib'
 import type { InvariantViolation } from '../../base/index.ts'
 import type { Diagnostics, Tracing, World } from '../index.ts'
 import { asyncContext } from './async-context.ts'
+import { whenUnreachable } from './finalizers.ts'
 import { createClock } from './clock.ts'
 import { createCpu } from './cpu.ts'
 import { silentDiagnostics } from './diagnostics.ts'
@@ -36,6 +37,7 @@ import { zone } from './time-zones.ts'
 
 export { watchAddresses } from './address-changes.ts'
 export { asyncContext } from './async-context.ts'
+export { whenUnreachable } from './finalizers.ts'
 export { applicationMs, requireBullmq, runProcessorsAsJobs } from './bullmq-host.ts'
 export * from './host-process.ts'
 export { opensslCipher } from './ciphers.ts'
@@ -106,6 +108,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     cpu: createCpu(loopDelay),
     zone,
     asyncContext,
+    whenUnreachable,
     warn,
     fail: turns.fail,
     stop: turns.stop,

@@ -143,6 +143,15 @@ export function watchSleep(asleep: () => void, awake: () => void): () => void {
   return listenAll([[browser.document, 'freeze', asleep], ...resumeListeners(awake)])
 }
 
+/** Calls back when the page is hidden or shown, or comes online. Returns a function that stops watching. */
+export function watchVisibility(changed: () => void): () => void {
+  return listenAll([
+    [browser.document, 'visibilitychange', changed],
+    [browser, 'online', changed],
+    ...resumeListeners(changed),
+  ])
+}
+
 type Listener = readonly [PageEvents | undefined, string, (event: { readonly persisted?: boolean }) => void]
 
 /** The events that signal resuming from a freeze or from the back/forward cache. */

@@ -18,4 +18,5 @@ export {
   watchNetwork,
   watchSleep,
 } from './browser-page.ts'
+export { readEventStream, type LiveStatus, type ReadEventStreamOptions } from './read-event-stream.ts'
 export { fetchLines } from './requests.ts'

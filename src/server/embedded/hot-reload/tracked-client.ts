@@ -1,6 +1,7 @@
 /** A facade of the shared client that reports an evaluation's long-lived calls. Its other calls outlive the evaluation. */
 import { createSignals, withWorkerTracking, type Client, type Election, type JobQueue } from '../../../client/index.ts'
-import type { Bytes, HoldOptions, WaitOptions } from '../../../client/index.ts'
+import { TRACK_ACTIVITY, type Bytes, type HoldOptions, type SharedFollowing } from '../../../client/index.ts'
+import type { WaitOptions } from '../../../client/index.ts'
 import { text } from '../../../platform/base/index.ts'
 import { SHUTDOWN, type Evaluation } from './activities.ts'
 
@@ -8,7 +9,7 @@ const signals = createSignals()
 
 /** The methods of clients, spaces and views that return something to close, and those that return another view or a query. */
 const WATCHING: readonly string[] = ['watch', 'follow', 'followAll']
-const DERIVING: readonly string[] = ['with', 'map', 'partition', 'index', 'where']
+const DERIVING: readonly string[] = ['with', 'map', 'partition', 'index', 'where', 'filter']
 
 /** What `Skein.open` adds. */
 export type Tracking = Evaluation & {
@@ -152,21 +153,17 @@ function trackedWatches<T extends object>(target: T, evaluation: Tracking): T {
     Reflect.set(tracked, name, (...given: unknown[]) => {
       const result = Reflect.apply(method, target, given) as Stream
       if (DERIVING.includes(name)) return trackedWatches(result, evaluation)
-      trackStream(result, evaluation, name === 'watch' ? given : undefined)
+      trackStream(result, evaluation, (given.at(-1) as WaitOptions | undefined)?.signal)
       return result
     })
   }
   return tracked
 }
 
-type Stream = AsyncIterable<unknown> & AsyncDisposable & { close(): void }
+type Stream = AsyncIterable<unknown> & AsyncDisposable & SharedFollowing & { close(): void }
 
-/** Tracks a stream until it is closed. A watch also ends with its iterator, and with the signal in its arguments. */
-function trackStream(stream: Stream, evaluation: Tracking, watchArguments: readonly unknown[] | undefined): void {
-  const [close, iterate] = [stream.close.bind(stream), stream[Symbol.asyncIterator].bind(stream)]
-  const signal = (watchArguments?.at(-1) as WaitOptions | undefined)?.signal
-  if (signal?.aborted === true) return
-  let isClosedByOwner = false
+/** Tracks a watch until it is closed, which its iterator's end and its signal also do. Returns what ends the tracking. */
+function trackWatch(close: () => void, evaluation: Tracking, signal: AbortSignal | undefined): () => void {
   const remove = evaluation.addStream(() => {
     forget()
     close()
@@ -176,7 +173,16 @@ function trackStream(stream: Stream, evaluation: Tracking, watchArguments: reado
     remove()
     unsubscribe()
   }
-  const onIteratorEnded = watchArguments === undefined ? () => undefined : forget
+  return forget
+}
+
+function trackStream(stream: Stream, evaluation: Tracking, signal: AbortSignal | undefined): void {
+  const [close, iterate] = [stream.close.bind(stream), stream[Symbol.asyncIterator].bind(stream)]
+  if (signal?.aborted === true) return
+  let isClosedByOwner = false
+  // A followed value pauses and resumes, so it reports its activity itself.
+  stream[TRACK_ACTIVITY]?.(evaluation.addStream)
+  const forget = TRACK_ACTIVITY in stream ? () => undefined : trackWatch(close, evaluation, signal)
   stream.close = () => {
     isClosedByOwner = true
     forget()
@@ -190,17 +196,17 @@ function trackStream(stream: Stream, evaluation: Tracking, watchArguments: reado
       ...iterator,
       async next() {
         const step = await iterator.next().catch((error: unknown) => {
-          onIteratorEnded()
+          forget()
           throw error
         })
         if (step.done !== true) return step
-        onIteratorEnded()
+        forget()
         if (!isClosedByOwner && !hasReturned && signal?.aborted !== true) evaluation.onStreamEnded?.()
         return step
       },
       async return() {
         hasReturned = true
-        onIteratorEnded()
+        forget()
         return iterator.return?.() ?? { done: true, value: undefined }
       },
     }
