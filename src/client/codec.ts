@@ -61,6 +61,7 @@ const utf8Text: Codec<string> = {
 
 /** The property of a schema codec's `encode` that holds its validator. It takes a `Warn` as `encodeJson` does. */
 const VALIDATE: unique symbol = Symbol.for('skein.validate')
+const SCHEMA: unique symbol = Symbol.for('skein.schema')
 
 /** Marks `encodeJson`, which another copy of the package cannot recognise by its identity. */
 const IS_JSON: unique symbol = Symbol.for('skein.isJson')
@@ -85,7 +86,7 @@ function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
       warn('transform-repeats', `${NOT_IDEMPOTENT}. ${TRANSFORM_HINT}`)
     return encoded
   }
-  return { name: 'json', encode: Object.assign(encode, { [VALIDATE]: validate }), decode }
+  return { name: 'json', encode: Object.assign(encode, { [VALIDATE]: validate, [SCHEMA]: schema }), decode }
 }
 
 /** An object that two codecs share only if they decode alike. A class's method may depend on its instance. */
@@ -94,6 +95,9 @@ export function decoderOf<T>(codec: Codec<T>): object {
   const decode = Reflect.get(codec, 'decode') as { readonly [DECODES_BY]?: object }
   return decode[DECODES_BY] ?? decode
 }
+
+export const schemaOf = <T>(codec: Codec<T>): object | undefined =>
+  (codec as { readonly encode: { readonly [SCHEMA]?: object } }).encode[SCHEMA]
 
 export const hasSchema = <T>(codec: Codec<T>): boolean => VALIDATE in codec.encode
 

@@ -74,6 +74,7 @@ const STORE: Readonly<Record<NonNullable<ReturnType<typeof recordKindOf>>, strin
   holder: COPIED,
   index: COPIED,
   entry: DERIVED,
+  stamps: DERIVED,
 }
 
 const NOT_SAVED_OF_OBJECTS: Readonly<Record<string, string>> = {

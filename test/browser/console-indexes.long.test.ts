@@ -8,16 +8,16 @@ import { consoleStage, isSound, shows } from './console.testkit.ts'
 describe('the console’s page of indexes', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
 
-  test('it shows sizes and failures, and pages through a query', async () => {
+  test('it shows sizes and odd records, and pages through a query', async () => {
     const tickets = stage.client.with({ prefix: 'tickets/' })
     const ticketOf = (n: number) => ({ status: n % 20 === 0 ? 'open' : 'closed', n, by: { name: '<img src=x>' } })
     await stage.client.writeMany(Array.from({ length: 60 }, (_, n) => tickets.op.put(`${n}`, ticketOf(n))))
     await tickets.index(['status', 'n']).build()
-    await assert.rejects(tickets.index(['by']).build(), { code: 'index-unavailable' })
+    await tickets.index(['by']).build()
     const tab = await stage.opened('#indexes/default')
     const { page } = tab
     await shows(page, '60 entries')
-    await shows(page, 'the record "tickets/0" does not fit')
+    await shows(page, '60 odd records')
     await page.getByRole('link', { name: 'tickets/ by status, n' }).click()
     await page.getByRole('button', { name: 'Next page' }).click()
     await shows(page, 'tickets/59')

@@ -59,7 +59,17 @@ export function Indexes(): JSX.Element {
 
 function Row({ index }: { readonly index: IndexStatus }): JSX.Element {
   const { space, place } = usePage().route
-  const { prefix, fields, state, scannedKeys, failure, entries, sizeBytes } = index
+  const {
+    prefix,
+    fields,
+    state,
+    scannedKeys,
+    failure,
+    entries,
+    sizeBytes,
+    oddRecords = 0,
+    unreadableRecords = 0,
+  } = index
   const title = <bdi>{escapeText(`${prefix} by ${fields.join(', ')}`)}</bdi>
   const href = hrefOf({ view: 'indexes', space, place, item: utf8(nameOf(index)) })
   return (
@@ -73,6 +83,8 @@ function Row({ index }: { readonly index: IndexStatus }): JSX.Element {
       <td data-title="Size">
         {count(entries, 'entry', 'entries')}
         <small>{count(sizeBytes, 'byte', 'bytes')}</small>
+        {oddRecords > 0 && <small>{count(oddRecords, 'odd record', 'odd records')}</small>}
+        {unreadableRecords > 0 && <small>{count(unreadableRecords, 'unreadable record', 'unreadable records')}</small>}
       </td>
     </tr>
   )
@@ -82,7 +94,7 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
   const { fields } = index
   const required = fields.slice(0, fields.findIndex((field) => field.endsWith('[]')) + 1)
   const template = (names: readonly string[]): string =>
-    JSON.stringify(Object.fromEntries(names.map((name) => [name.replace('[]', ''), ''])))
+    JSON.stringify(Object.fromEntries(names.map((name) => [name.replaceAll(/^\[lower\]|\[.*$/gs, ''), ''])))
   const [typed, setTyped] = useState(required.length === 0 ? '' : template(required))
   const [conditions, setConditions] = useState(typed)
   return (

@@ -19,7 +19,7 @@ export function indexHandlers(requests: Requests): ReadonlyMap<string, UnaryHand
   const change: UnaryHandler = (bytes, call) => {
     const command = INDEX_COMMAND.decode(bytes)
     if (!command.ok) return rejectCall(call, command.error)
-    if (command.value.type === 'step')
+    if (command.value.type === 'step' || command.value.type === 'upgrade')
       return rejectCall(call, failure('invalid-request', 'only the leader proposes the steps of a build'))
     if (!isPlainDefinition(command.value.definition) && !requests.hasFeature('totalIndexes'))
       return withFeature(requests, 'totalIndexes', call, () => change(bytes, call))

@@ -27,7 +27,7 @@ import {
   SPACE_METADATA,
   type DescribeResponse,
 } from '../../protocol/wire/index.ts'
-import { isIndexDefinition } from '../../cluster/member/index.ts'
+import { indexFeatureOf } from '../../cluster/member/index.ts'
 import { rejectCall, withFeature } from './call.ts'
 
 /** A client may know only this server, so it gets the time on which the voters agree. */
@@ -124,12 +124,10 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
         failure('invalid-request', 'a restore cannot reserve an existing space: only a new space can be reserved'),
       )
     if (!requests.hasFeature('restores')) return withFeature(requests, 'restores', call, () => restore(bytes, call))
-    if (
-      entry.value.type === 'records' &&
-      !requests.hasFeature('indexes') &&
-      entry.value.records.some(isIndexDefinition)
-    )
-      return withFeature(requests, 'indexes', call, () => restore(bytes, call))
+    const features =
+      entry.value.type === 'records' ? entry.value.records.flatMap((one) => indexFeatureOf(one) ?? []) : []
+    const missing = features.find((feature) => !requests.hasFeature(feature))
+    if (missing !== undefined) return withFeature(requests, missing, call, () => restore(bytes, call))
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
     return requests.write(

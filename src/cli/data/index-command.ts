@@ -17,6 +17,8 @@ const COLUMNS: readonly Column[] = [
   { title: 'fields', leaveOut: 0 },
   { title: 'entries', right: true, leaveOut: 1 },
   { title: 'bytes', right: true, leaveOut: 1 },
+  { title: 'odd', right: true, leaveOut: 2 },
+  { title: 'unreadable', right: true, leaveOut: 2 },
   { title: 'state', leaveOut: 0 },
 ]
 
@@ -79,8 +81,9 @@ export const INDEX_COMMAND: Command = noun({
   ],
 })
 
-/** Messages and the console print a space after each comma. */
-const fieldsIn = (list: string): readonly string[] => list.split(/, */)
+/** Messages and the console print a space after each comma. A default in quotes may have commas of its own. */
+const fieldsIn = (list: string): readonly string[] =>
+  Array.from(`,${list}`.matchAll(/, *((?:\[default="(?:[^"\\]|\\.)*"\]|[^,])*)/g), ([, field = '']) => field)
 
 /** A query with a misspelt field must not create an index. */
 async function existingIndex(client: Client, [prefix = '', fields = '']: readonly string[]): Promise<Index<unknown>> {
@@ -101,7 +104,8 @@ async function list(client: Client, [prefix = '']: readonly string[], output: Ou
   if (output.json) return output.object({ indexes })
   if (indexes.length === 0) return output.print('no indexes')
   const rows = indexes.map((index) => {
-    const cells = [index.prefix, index.fields.join(), `${index.entries}`, `${index.sizeBytes}`, stateOf(index)]
+    const numbers = [index.entries, index.sizeBytes, index.oddRecords, index.unreadableRecords]
+    const cells = [index.prefix, index.fields.join(), ...numbers.map((number) => `${number ?? '-'}`), stateOf(index)]
     return { cells: cells.map((cell) => ({ text: inOneLine(cell) })) }
   })
   for (const line of table(output, COLUMNS, rows)) output.print(line)

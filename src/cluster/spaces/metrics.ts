@@ -1,7 +1,7 @@
 /** Per-space metrics of the local replicas, including `default`, labelled with the space name. */
 import { Metrics, type Metric } from '../../platform/base/index.ts'
 import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
-import { shardedSpaceNameOf, shardNameOf, type ReplicaLagView } from '../../protocol/wire/index.ts'
+import { shardedSpaceNameOf, shardNameOf, type IndexRecord, type ReplicaLagView } from '../../protocol/wire/index.ts'
 import { quotaOf, quotaOptionOf, type ServerOptions } from '../member/index.ts'
 
 export type MeasuredSpace = { readonly name: string; readonly replica: Replica }
@@ -45,8 +45,27 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
   gauge('skein_space_watchers', 'Open watches of the space on this server.', ({ stats }) => stats.watches.watchers)
   counter('skein_space_puts_total', 'Keys written in the space.', ({ stats }) => stats.watches.puts)
   counter('skein_space_deletes_total', 'Keys deleted in the space.', ({ stats }) => stats.watches.deletes)
+  addIndexes(metrics, spaces)
   for (const { labels, status, stats } of measured) if (status.role === 'leader') addQueues(metrics, labels, stats)
   return metrics.list
+}
+
+/** Sums over a space's indexes: a label for each would publish its prefix, which may name a tenant. */
+function addIndexes(metrics: Metrics, spaces: readonly MeasuredSpace[]): void {
+  const gauge = (name: string, help: string, valueOf: (index: IndexRecord) => number): void => {
+    for (const { name: space, replica } of spaces) {
+      const values = replica.store.indexes().map(valueOf)
+      const sum = values.reduce((total, value) => total + value, 0)
+      if (values.length > 0) metrics.gauge(name, help, sum, { space })
+    }
+  }
+  gauge('skein_space_indexes_failed', 'Secondary indexes that have failed. Absent without indexes.', ({ phase }) =>
+    phase.type === 'failed' ? 1 : 0,
+  )
+  const oddHelp = 'Records with an overlong, composite or oversized indexed field, once for each index.'
+  gauge('skein_space_index_odd_records', oddHelp, ({ totals }) => totals?.oddCount ?? 0)
+  const unreadableHelp = 'Values under an index’s prefix that are no JSON objects, once for each index.'
+  gauge('skein_space_index_unreadable_records', unreadableHelp, ({ totals }) => totals?.unreadableCount ?? 0)
 }
 
 /** A follower may lag, so only a shard's leader reports its intents. */

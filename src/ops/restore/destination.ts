@@ -1,6 +1,6 @@
 /** Finds out what a cluster has where a backup is to go, for the planner (`plan.ts`). It changes nothing. */
 import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
-import { LEVELS, SkeinError, text, type Failure } from '../../platform/base/index.ts'
+import { LEVELS, SkeinError, text, type Failure, type GatedFeature } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { isShardedKey, MARKER_KEY } from '../backup/formats/index.ts'
@@ -54,8 +54,8 @@ async function levelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLeve
   }
 }
 
-export const supportsIndexes = async (cluster: Cluster): Promise<boolean> =>
-  !(await isBelow(cluster, LEVELS.indexes, await anyStatus(cluster)))
+export const supportsFeature = async (cluster: Cluster, feature: GatedFeature): Promise<boolean> =>
+  !(await isBelow(cluster, LEVELS[feature], await anyStatus(cluster)))
 
 /** Asks every server if the first says so, because it may lag. */
 async function isBelow(cluster: Cluster, needed: number, first: StatusResponse): Promise<boolean> {

@@ -1,7 +1,7 @@
 /** Restores a strong space by sending it the raw records of a backup, which preserves revisions and history. */
-import { compareBytes, SkeinError, spaceId } from '../../platform/base/index.ts'
+import { compareBytes, SkeinError, spaceId, type GatedFeature } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { isIndexDefinition, recordToRestore, withLastTimestamp } from '../../replication/replica/index.ts'
+import { indexFeatureOf, recordToRestore, withLastTimestamp } from '../../replication/replica/index.ts'
 import {
   MAX_RESTORE_RECORDS,
   RESTORE_GAP_MESSAGE,
@@ -50,7 +50,7 @@ export async function probeRestore(space: Client, { summary }: SpaceBackup): Pro
 
 type Completion = {
   /** Older servers reject the definition of an index. Without it, the first query creates the index. */
-  readonly keepsIndexes: () => Promise<boolean>
+  readonly hasFeature: (feature: GatedFeature) => Promise<boolean>
   readonly begun: RestoreProgress
   readonly bumpRevision: number
   readonly onProgress: OnProgress | undefined
@@ -64,7 +64,7 @@ export async function completeRestore(
   world: World,
   space: Client,
   file: SpaceBackup,
-  { begun, bumpRevision, onProgress, keepsIndexes }: Completion,
+  { begun, bumpRevision, onProgress, hasFeature }: Completion,
 ): Promise<number> {
   const { summary } = file
   const backup = summary.sha256
@@ -79,13 +79,14 @@ export async function completeRestore(
     records = []
     sizeBytes = 0
   }
-  let withIndexes: Promise<boolean> | undefined
+  const features: Partial<Record<GatedFeature, boolean>> = {}
   const dated = withLastTimestamp(spaceId(summary.space), summary.revision)
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
     for (const pair of pairs.flatMap(dated)) {
       const record = recordToRestore(spaceId(summary.space), pair, begun.cluster !== undefined)
       if (record === undefined || compareBytes(record.key, begun.last) <= 0) continue
-      if (isIndexDefinition(record) && !(await (withIndexes ??= keepsIndexes()))) continue
+      const feature = indexFeatureOf(record)
+      if (feature !== undefined && !(features[feature] ??= await hasFeature(feature))) continue
       const recordBytes = record.key.length + record.value.length
       if (records.length === MAX_RESTORE_RECORDS || sizeBytes + recordBytes > BATCH_BYTES) await flush()
       records.push(record)

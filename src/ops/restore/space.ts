@@ -14,7 +14,7 @@ import {
 import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { replaceAutoSettings } from './auto-settings.ts'
-import { observeSpace, type Cluster, supportsIndexes } from './destination.ts'
+import { observeSpace, type Cluster, supportsFeature } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
@@ -200,7 +200,7 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
       begun,
       bumpRevision,
       onProgress,
-      keepsIndexes: async () => supportsIndexes(restore),
+      hasFeature: async (feature) => supportsFeature(restore, feature),
     })
   }
   await reportStrong(restore, revision)

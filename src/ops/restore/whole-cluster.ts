@@ -35,7 +35,7 @@ import { previewSpace, reportQueues, requestOf, type SpaceRestore } from './spac
 import type { PlannedSpace, Restore, RestorePlan, SpacesRestore } from './spaces.ts'
 import { firstRefusal, planSpaces, tryRestoreSpace, withSpace } from './spaces.ts'
 import { hasAuthEnabled } from './users.ts'
-import { supportsIndexes } from './destination.ts'
+import { supportsFeature } from './destination.ts'
 
 /** Returns the status of the most up-to-date server. Rejects unless the cluster is empty or a restore has begun in it. */
 export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world'>): Promise<StatusResponse> {
@@ -301,7 +301,7 @@ async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, ste
     begun,
     bumpRevision: cluster.bumpRevision,
     onProgress,
-    keepsIndexes: async () => supportsIndexes(whole),
+    hasFeature: async (feature) => supportsFeature(whole, feature),
   })
   const users = file.users.filter(({ type }) => type === 'user').length
   if (output.json)

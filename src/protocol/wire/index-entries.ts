@@ -5,6 +5,9 @@
  *   marker: 0x00, the position of a field that the record lacks, then that key
  *
  * Both are strings in Latin-1, so string order is byte order. Markers sort before every query's interval.
+ *
+ * The encoding is total: every JSON object has entries, with whole values. Only the store knows how it keeps those that
+ * are too long or too many: see storage/mvcc/indexes/stored-entries.ts.
  */
 import { fromLatin1, invariant, latin1, strictText, text, utf8 } from '../../platform/base/index.ts'
 import { indexedValue, parseField, type FieldPath } from './index-fields.ts'
@@ -15,22 +18,41 @@ export type IndexDefinition = { readonly prefix: Uint8Array; readonly fields: re
 export type IndexLayout = { readonly prefix: string; readonly paths: readonly FieldPath[] }
 /** The entries from `from` up to, but without, `to`. */
 export type EntryInterval = { readonly from: string; readonly to: string }
-/** Why a record cannot be indexed. */
-export type UnfitRecord = { readonly reason: string }
+
+/** A record has the entry `head + element + tail` for each element. Without an array, its one element is empty. */
+export type EncodedRecord = {
+  readonly markers: readonly string[]
+  readonly head: string
+  readonly elements: readonly string[]
+  /** The fields after the array, and the key. */
+  readonly tail: string
+  /** Whether the store keeps one entry in place of them all, and queries read the record. */
+  readonly isOversized: boolean
+  /** Why the record is odd, if it is. Before the feature `totalIndexes`, it fails the index with this reason. */
+  readonly oddity: string | undefined
+}
 
 export const MAX_ENTRY_BYTES = 1_900
 /** The start of an entry's engine key, and LMDB's node. */
 const ENTRY_OVERHEAD_BYTES = 20
 const MAX_FIELDS = 8
 const MAX_PREFIX_BYTES = 900
+/** A record beyond these is odd. */
 const MAX_ELEMENTS = 256
 const MAX_BYTES_PER_RECORD = 32_768
+/** An array beyond these is oversized. They bound what one write adds to an index. */
+const MAX_STORED = { elements: 2_000, bytes: 262_144 } as const
 
-const MARKER = '\x00'
+export const MARKER = '\x00'
 const NULL = '\x01'
 const BOOLEAN = '\x02'
 const NUMBER = '\x03'
 const STRING = '\x04'
+/** An object or an array where a scalar belongs. They are all equal, and no condition matches them. */
+const COMPOSITE = '\x05'
+/** Sorts after every string in Latin-1. */
+const TOP = '\u0100'
+const NO_ARRAY: readonly string[] = ['']
 export const STRING_END = '\x00\x01'
 export const ALL_ENTRIES: EntryInterval = { from: NULL, to: '\xff' }
 
@@ -120,72 +142,143 @@ export function markersOf(position: number): EntryInterval {
   return { from: MARKER + String.fromCharCode(position), to: MARKER + String.fromCharCode(position + 1) }
 }
 
-/** The entries and markers of a record, without duplicates. `key` is the whole key in Latin-1. */
-export function entriesOfRecord(
-  { prefix, paths }: IndexLayout,
-  key: string,
-  record: object | undefined,
-): readonly string[] | UnfitRecord {
-  if (record === undefined) return []
+/** `key` is the whole key in Latin-1. */
+export function encodeRecord({ prefix, paths }: IndexLayout, key: string, record: object): EncodedRecord {
   const ownKey = key.slice(prefix.length)
-  const entries: string[] = []
+  const markers: string[] = []
   let head = ''
-  let elements: readonly string[] | undefined
+  let elements = NO_ARRAY
   let tail = ''
+  let oddity: string | undefined
   for (const [position, path] of paths.entries()) {
     const value = indexedValue(record, path)
-    if (value === undefined) entries.push(markersOf(position).from + ownKey)
+    if (value === undefined) markers.push(markersOf(position).from + ownKey)
     if (path.isArray) {
-      elements = encodeElements(value ?? [])
-      if (elements === undefined) return { reason: `${path.name} is not an array of at most ${MAX_ELEMENTS} scalars` }
+      // A lone value stands for an array of one.
+      const items: readonly unknown[] = Array.isArray(value)
+        ? value
+        : value === undefined || value === null
+          ? []
+          : [value]
+      elements = [...new Set(items.map((item) => encodeField(item) ?? COMPOSITE))]
+      if (!Array.isArray(value ?? []) || items.length > MAX_ELEMENTS || elements.includes(COMPOSITE))
+        oddity ??= `${path.name} is not an array of at most ${MAX_ELEMENTS} scalars`
       continue
     }
-    const encoded = encodeField(value)
-    if (encoded === undefined) return { reason: `${path.name} is an object or an array` }
-    if (elements === undefined) head += encoded
+    const encoded = encodeField(value) ?? COMPOSITE
+    if (encoded === COMPOSITE) oddity ??= `${path.name} is an object or an array`
+    if (elements === NO_ARRAY) head += encoded
     else tail += encoded
   }
+  tail += ownKey
+
   let sizeBytes = 0
-  for (const element of elements ?? ['']) {
-    const entry = head + element + tail + ownKey
-    if (entry.length > MAX_ENTRY_BYTES) return { reason: `its key and indexed fields exceed ${MAX_ENTRY_BYTES} bytes` }
-    sizeBytes += entry.length
-    entries.push(entry)
+  for (const element of elements) {
+    const entryBytes = head.length + element.length + tail.length
+    if (entryBytes > MAX_ENTRY_BYTES) oddity ??= `its key and indexed fields exceed ${MAX_ENTRY_BYTES} bytes`
+    sizeBytes += entryBytes
   }
-  return sizeBytes > MAX_BYTES_PER_RECORD ? { reason: `its entries exceed ${MAX_BYTES_PER_RECORD} bytes` } : entries
+  if (sizeBytes > MAX_BYTES_PER_RECORD) oddity ??= `its entries exceed ${MAX_BYTES_PER_RECORD} bytes`
+  const isOversized = elements.length > MAX_STORED.elements || (elements.length > 1 && sizeBytes > MAX_STORED.bytes)
+  return { markers, head, elements, tail, isOversized, oddity }
 }
 
-/** Estimates what a record's entries take in the engine, for the quota. */
-export function sizeOfEntries(indexes: readonly IndexLayout[], keyBytes: Uint8Array, value: Uint8Array): number {
-  if (indexes.length === 0) return 0
+/**
+ * The markers and entries of a record, without duplicates. Those of an oversized array can be far larger than the
+ * record, so prefer `entriesWithin` for an interval.
+ */
+export function entriesOfRecord(layout: IndexLayout, key: string, record: object | undefined): readonly string[] {
+  return record === undefined ? [] : entriesOfEncoded(encodeRecord(layout, key, record))
+}
+
+export function entriesOfEncoded({ markers, head, elements, tail }: EncodedRecord): readonly string[] {
+  const entries = [...markers]
+  for (const element of elements) entries.push(head + element + tail)
+  return entries
+}
+
+/**
+ * A record's markers and entries in an interval, in time proportional to the record. A query fixes the array's element,
+ * so it has at most one. An oversized array never gives more, whatever the interval.
+ */
+export function entriesWithin(
+  layout: IndexLayout,
+  key: string,
+  record: object | undefined,
+  interval: EntryInterval,
+): readonly string[] {
+  return record === undefined ? [] : encodedWithin(encodeRecord(layout, key, record), interval)
+}
+
+export function encodedWithin(
+  { markers, head, elements, tail, isOversized }: EncodedRecord,
+  interval: EntryInterval,
+): readonly string[] {
+  const entries = markers.filter((marker) => hasEntry(interval, marker))
+  const afterHead = suffixesOf(interval, head)
+  for (const element of elements) {
+    if (!hasEntry(suffixesOf(afterHead, element), tail)) continue
+    entries.push(head + element + tail)
+    if (isOversized) break
+  }
+  return entries
+}
+
+/** The strings that are in the interval once they follow `start`. */
+function suffixesOf({ from, to }: EntryInterval, start: string): EntryInterval {
+  const rest = (bound: string): string =>
+    bound.startsWith(start) ? bound.slice(start.length) : bound < start ? '' : TOP
+  return { from: rest(from), to: rest(to) }
+}
+
+export type EntriesCost = { readonly count: number; readonly sizeBytes: number }
+
+/** How many entries the engine keeps for a record, at most, and an estimate of their size. It parses the record once. */
+export function costOfEntries(indexes: readonly IndexLayout[], keyBytes: Uint8Array, value: Uint8Array): EntriesCost {
+  const cost = { count: 0, sizeBytes: 0 }
+  if (indexes.length === 0) return cost
   const key = latin1(keyBytes)
   const covering = indexes.filter(({ prefix }) => key.startsWith(prefix))
   const record = covering.length === 0 ? undefined : parseIndexedRecord(value)
-  let sizeBytes = 0
-  for (const index of covering) {
-    const entries = entriesOfRecord(index, key, record)
-    if (!('reason' in entries)) for (const entry of entries) sizeBytes += ENTRY_OVERHEAD_BYTES + entry.length
+  if (record === undefined) return cost
+  const add = (entryBytes: number): void => {
+    cost.count++
+    cost.sizeBytes += ENTRY_OVERHEAD_BYTES + (entryBytes > MAX_ENTRY_BYTES ? MAX_ENTRY_BYTES + key.length : entryBytes)
   }
-  return sizeBytes
+  for (const index of covering) {
+    const { markers, head, elements, tail, isOversized } = encodeRecord(index, key, record)
+    for (const marker of markers) add(marker.length)
+    if (isOversized) add(head.length + key.length)
+    else for (const element of elements) add(head.length + element.length + tail.length)
+  }
+  return cost
 }
 
-function encodeElements(array: unknown): readonly string[] | undefined {
-  if (!Array.isArray(array) || array.length > MAX_ELEMENTS) return undefined
-  const elements = array.map(encodeField)
-  return elements.every((element) => element !== undefined) ? [...new Set(elements)] : undefined
+/** Estimates what a record's entries take in the engine, for the quota. */
+export const sizeOfEntries = (indexes: readonly IndexLayout[], keyBytes: Uint8Array, value: Uint8Array): number =>
+  costOfEntries(indexes, keyBytes, value).sizeBytes
+
+/** Where the field that begins at `at` ends. Undefined if a bound stops before that. */
+export function endOfField(entry: string, at: number): number | undefined {
+  const tag = entry[at]
+  if (tag === STRING) {
+    const terminator = entry.indexOf(STRING_END, at)
+    return terminator < 0 ? undefined : terminator + STRING_END.length
+  }
+  const end = at + (tag === NUMBER ? 9 : tag === BOOLEAN ? 2 : 1)
+  return end > entry.length ? undefined : end
+}
+
+/** The first `count` fields of an entry or a bound, or all of a bound that has fewer. */
+export function leadingFields(entry: string, count: number): string {
+  let at = 0
+  for (let left = count; left > 0; left--) at = endOfField(entry, at) ?? entry.length
+  return entry.slice(0, at)
 }
 
 /** The whole key of an entry's or a marker's record, in Latin-1. */
 export function keyOfEntry({ prefix, paths }: IndexLayout, entry: string): string {
-  if (entry.startsWith(MARKER)) return prefix + entry.slice(2)
-  let at = 0
-  for (let left = paths.length; left > 0; left--) {
-    const tag = entry[at]
-    if (tag === STRING) at = entry.indexOf(STRING_END, at) + STRING_END.length
-    else if (tag === NUMBER) at += 9
-    else at += tag === BOOLEAN ? 2 : 1
-  }
-  return prefix + entry.slice(at)
+  return prefix + entry.slice(entry.startsWith(MARKER) ? 2 : leadingFields(entry, paths.length).length)
 }
 
 export const hasEntry = ({ from, to }: EntryInterval, entry: string): boolean => entry >= from && entry < to

@@ -1,7 +1,7 @@
 /** Samples of the frozen formats of secondary indexes. */
 import fc from 'fast-check'
 import { groupId, logIndex } from '../../platform/base/index.ts'
-import type { IndexCommand, IndexCompare, IndexRecord } from './index-service.ts'
+import type { IndexCommand, IndexCompare, IndexCountGuard, IndexRecord } from './index-service.ts'
 import type { PeerFrame } from './peer-types.ts'
 
 const INDEX = { prefix: Uint8Array.of(116, 47), fields: ['tags[]', 'total.cents'] }
@@ -12,6 +12,12 @@ export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand>> = {
   build: { type: 'build', definition: INDEX },
   drop: { type: 'drop', definition: INDEX },
   step: { type: 'step', definition: INDEX, hasRoom: true },
+  upgrade: { type: 'upgrade', definition: INDEX },
+  withOptions: { type: 'create', definition: { ...INDEX, fields: ['[lower]email', 'plan[default="free"]'] } },
+}
+
+export const INDEX_COUNT_GUARDS: Readonly<Record<string, IndexCountGuard>> = {
+  all: { definition: INDEX, from: '\x01', to: '\xff', count: 20_000, revision: 7 },
 }
 
 export const INDEX_COMPARES: Readonly<Record<string, IndexCompare>> = {
@@ -23,6 +29,11 @@ export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
   ready: { ...INDEX_SIZES, phase: { type: 'ready' } },
   failed: { ...INDEX_SIZES, phase: { type: 'failed', key: 't/3', reason: 'too long' } },
   dropped: { ...INDEX_SIZES, phase: { type: 'dropped' } },
+  upgraded: {
+    ...INDEX_SIZES,
+    phase: { type: 'ready' },
+    totals: { oddCount: 1, unreadableCount: 2, uncountedFrom: 't/3', stampedAfter: 7 },
+  },
 }
 
 export const arbitraryIndexHash: fc.Arbitrary<PeerFrame> = fc.record({

@@ -26,6 +26,7 @@ import {
   text,
   u32,
   type Codec,
+  type Fields,
   type Format,
 } from './codec.ts'
 import { checkIndexDefinition, type EntryInterval, type IndexDefinition } from './index-entries.ts'
@@ -49,6 +50,17 @@ export type IndexPhase =
   | { readonly type: 'failed'; readonly key: string; readonly reason: string }
   | { readonly type: 'dropped' }
 
+/** What an index has once it accepts every record. */
+export type IndexTotals = {
+  readonly oddCount: number
+  /** The values under its prefix that are no JSON objects, and so have no entries. */
+  readonly unreadableCount: number
+  /** After an upgrade, the two counts lack this key and the later ones. */
+  readonly uncountedFrom: string | undefined
+  /** Its change stamps have every write after this revision. */
+  readonly stampedAfter: number
+}
+
 export type IndexRecord = {
   readonly id: number
   readonly definition: IndexDefinition
@@ -57,6 +69,8 @@ export type IndexRecord = {
   readonly hasGarbage: boolean
   readonly entryCount: number
   readonly sizeBytes: number
+  /** Absent until the command `upgrade`. Until then, an odd record fails the index, as it does in 0.10.0. */
+  readonly totals?: IndexTotals | undefined
 }
 
 export type IndexCommand =
@@ -65,8 +79,10 @@ export type IndexCommand =
   /** Also restarts a failed or dropped index. */
   | { readonly type: 'build'; readonly definition: IndexDefinition }
   | { readonly type: 'drop'; readonly definition: IndexDefinition }
-  /** The leader's: removes some garbage, or else indexes some keys. Without room, the build fails. */
+  /** The leader's: removes some garbage, or else indexes or counts some keys. Without room, the build fails. */
   | { readonly type: 'step'; readonly definition: IndexDefinition; readonly hasRoom: boolean }
+  /** The leader's, with the feature `totalIndexes`: the index accepts every record from now on. It restarts a failed one. */
+  | { readonly type: 'upgrade'; readonly definition: IndexDefinition }
 
 /** Holds if the interval has `count` entries, and none of their records is newer than `revision`. */
 export type IndexCompare = EntryInterval & {
@@ -74,6 +90,12 @@ export type IndexCompare = EntryInterval & {
   readonly count: number
   readonly revision: number | undefined
 }
+
+/**
+ * Holds if no record has entered or left the interval after `revision`, or else if it has `count` entries and they are few
+ * enough to be counted. Only an upgraded index knows it.
+ */
+export type IndexCountGuard = IndexCompare & { readonly revision: number }
 
 const latin1Text: Codec<string> = {
   put: (writer, value) => bytes.put(writer, fromLatin1(value)),
@@ -87,23 +109,42 @@ const definition = checked(
   'malformed definition',
 )
 
-export const INDEX_RECORD: Format<IndexRecord> = format(
+const RECORD_FIELDS: Fields<Omit<IndexRecord, 'totals'>> = {
+  id: u32,
+  definition,
+  phase: oneOf<IndexPhase>('phase', {
+    building: [1, { nextKey: latin1Text, scannedKeys: count }],
+    ready: [2, {}],
+    failed: [3, { key: latin1Text, reason: text() }],
+    dropped: [4, {}],
+  }),
+  hasGarbage: flag,
+  entryCount: count,
+  sizeBytes: count,
+}
+const FIRST_RECORD = format('an index', 1, record<Omit<IndexRecord, 'totals'>>(RECORD_FIELDS))
+const UPGRADED_VERSION = 2
+const UPGRADED_RECORD = format(
   'an index',
-  1,
-  record<IndexRecord>({
-    id: u32,
-    definition,
-    phase: oneOf<IndexPhase>('phase', {
-      building: [1, { nextKey: latin1Text, scannedKeys: count }],
-      ready: [2, {}],
-      failed: [3, { key: latin1Text, reason: text() }],
-      dropped: [4, {}],
+  UPGRADED_VERSION,
+  record<Omit<IndexRecord, 'totals'> & { readonly totals: IndexTotals }>({
+    ...RECORD_FIELDS,
+    totals: record<IndexTotals>({
+      oddCount: count,
+      unreadableCount: count,
+      uncountedFrom: optional(latin1Text),
+      stampedAfter: count,
     }),
-    hasGarbage: flag,
-    entryCount: count,
-    sizeBytes: count,
   }),
 )
+
+export const INDEX_RECORD: Format<IndexRecord> = {
+  encode: (index) =>
+    index.totals === undefined
+      ? FIRST_RECORD.encode(index)
+      : UPGRADED_RECORD.encode({ ...index, totals: index.totals }),
+  decode: (encoded) => (encoded[0] === UPGRADED_VERSION ? UPGRADED_RECORD : FIRST_RECORD).decode(encoded),
+}
 
 export const INDEX_COMMAND: Format<IndexCommand> = format(
   'a change of an index',
@@ -113,6 +154,7 @@ export const INDEX_COMMAND: Format<IndexCommand> = format(
     build: [2, { definition }],
     drop: [3, { definition }],
     step: [4, { definition, hasRoom: flag }],
+    upgrade: [5, { definition }],
   }),
 )
 
@@ -120,6 +162,13 @@ export const INDEX_COMPARE: Format<IndexCompare> = format(
   'a compare of an index',
   1,
   record<IndexCompare>({ definition, from: latin1Text, to: latin1Text, count, revision: optional(count) }),
+)
+
+/** It takes the place of an `INDEX_COMPARE`, as that format's second version. */
+export const INDEX_COUNT_GUARD: Format<IndexCountGuard> = format(
+  'a guard of a count',
+  2,
+  record<IndexCountGuard>({ definition, from: latin1Text, to: latin1Text, count, revision: count }),
 )
 
 /** A listing has only `prefix`. */
@@ -162,6 +211,8 @@ export type IndexResponse = {
   readonly isReady: boolean
   /** The `INDEX_RECORD`s of a listing, or that of a query's index if it is not ready. */
   readonly indexes: readonly Uint8Array[]
+  /** Whether a query's index is upgraded: it accepts every record, and knows `INDEX_COUNT_GUARD`. */
+  readonly isTotal: boolean
 }
 
 export const INDEX_RESPONSE: MessageCodec<IndexResponse> = message('IndexResponse', {
@@ -172,4 +223,5 @@ export const INDEX_RESPONSE: MessageCodec<IndexResponse> = message('IndexRespons
   incomplete: repeatedField(5, KEY_VALUE),
   isReady: boolField(6),
   indexes: repeatedField(7, BYTES),
+  isTotal: boolField(8),
 })

@@ -19,7 +19,8 @@
  *     user:     main u64                                        -> the same
  *     holder:   lease id u64                                    -> name of the client holding the lease
  *     index:    id u32                                          -> a secondary index, see protocol/wire/index-service.ts
- *     entry:    index id u32, see protocol/wire/index-entries.ts -> (nothing)
+ *     entry:    index id u32, see indexes/stored-entries.ts     -> nothing, or the user key
+ *     stamps:   index id u32, page u8                           -> see indexes/change-stamps.ts
  *
  * The newest version's record key has no revision, so a read or write of one key takes one lookup. Superseded versions
  * follow, newest first, because their revisions are inverted. 0x00 in a user key is escaped as 0x00 0xff; with the
@@ -46,6 +47,7 @@ const KIND = {
   holder: 12,
   index: 13,
   entry: 14,
+  stamps: 15,
 } as const
 const KIND_NAMES: ReadonlyMap<number | undefined, keyof typeof KIND> = new Map(
   (Object.keys(KIND) as (keyof typeof KIND)[]).map((kind) => [KIND[kind], kind]),
@@ -317,8 +319,8 @@ export function readyKey(space: SpaceId, queue: number, list: number, restBytes:
   return record
 }
 
-/** Record key of a secondary index, or the start of those of its entries. */
-export function indexKey(space: SpaceId, kind: 'index' | 'entry', id: number): Uint8Array {
+/** Record key of a secondary index, or the start of those of its entries or change stamps. */
+export function indexKey(space: SpaceId, kind: 'index' | 'entry' | 'stamps', id: number): Uint8Array {
   const record = head(space, KIND[kind], HEAD_BYTES + 4)
   writeU32(record, HEAD_BYTES, id)
   return record

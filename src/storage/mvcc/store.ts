@@ -148,6 +148,8 @@ export interface MvccStore {
   indexChangeCount(): number
   /** Estimates what a put would add to them. */
   sizeOfEntries(key: Uint8Array, value: Uint8Array): number
+  /** How many entries a put would have in them, at most. */
+  countOfEntries(key: Uint8Array, value: Uint8Array): number
   /** Compares them with the keys, and describes the first mismatch. */
   checkIndexes(): Work<string | undefined>
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
@@ -274,7 +276,8 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     indexes: () => state.indexes.all(),
     findIndex: (definition) => state.indexes.find(definition),
     indexChangeCount: () => state.indexes.changeCount,
-    sizeOfEntries: (key, value) => state.indexes.sizeOfEntries(key, value),
+    sizeOfEntries: (key, value) => state.indexes.costOfEntries(key, value).sizeBytes,
+    countOfEntries: (key, value) => state.indexes.costOfEntries(key, value).count,
     checkIndexes: () => checkIndexes(state.indexes),
     read(request) {
       if ('indexCall' in request) return new IndexCursor(state.indexes, state, request)

@@ -9,7 +9,7 @@ import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { Compare, DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
 import { collectCandidates, type Lookup } from './creation-index.ts'
-import { indexCompareHolds } from './indexes/index-compare.ts'
+import { indexCompareHolds, type ComparedEntries } from './indexes/index-compare.ts'
 import { newestKey, revisionKey, revisionValue, supersededKey } from './key-layout.ts'
 import { MAX_RESPONSE_BYTES } from './limits.ts'
 import { pointResponse, createCollector, type RangeCollector } from './range.ts'
@@ -59,7 +59,7 @@ export class Write {
   /** Whether the marker that lets recovery roll back this write after a crash has been stored in the engine. */
   #isMarked = false
   #pairs = 0
-  #comparedEntries = 0
+  #compared: ComparedEntries | undefined
   #responseBytes = 0
   /** Builds the response of the range operation in progress. */
   #collector: RangeCollector | undefined
@@ -145,8 +145,8 @@ export class Write {
 
   /** Call before the first change. Undefined if the compare names no index. */
   compareIndex(compare: Compare): Work<Result<boolean> | undefined> {
-    const addCompared = (count: number): number => (this.#comparedEntries += count)
-    const comparing = { revision: this.#before, isLogged: this.#isLogged, slice: this.#slice, addCompared }
+    const compared = (this.#compared ??= { read: 0, counted: 0 })
+    const comparing = { revision: this.#before, isLogged: this.#isLogged, slice: this.#slice, compared }
     return indexCompareHolds(this.#parts.indexes, compare, comparing)
   }
 

@@ -5,9 +5,10 @@ import type { EntryInterval, FieldPath, IndexDefinition, IndexLayout } from '../
 import {
   ALL_ENTRIES,
   encodeField,
-  entriesOfRecord,
+  encodedWithin,
+  encodeRecord,
+  entriesWithin,
   foldField,
-  hasEntry,
   MAX_PAGE_RECORDS,
   parseIndexedRecord,
   STRING_END,
@@ -99,16 +100,16 @@ export function matchingEntry(
   { layout, interval }: QueryPlan,
   kv: Pick<KeyValue, 'key' | 'value'>,
 ): string | undefined {
-  const entries = entriesOfRecord(layout, latin1(kv.key), parseIndexedRecord(kv.value))
-  return 'reason' in entries ? undefined : entries.find((entry) => hasEntry(interval, entry))
+  return entriesWithin(layout, latin1(kv.key), parseIndexedRecord(kv.value), interval)[0]
 }
 
 /** The record's entry without the fixed fields, if one of a query's branches matches it. */
 export function positionAmong(plans: readonly QueryPlan[], kv: Pick<KeyValue, 'key' | 'value'>): string | undefined {
-  const entries = plans[0] && entriesOfRecord(plans[0].layout, latin1(kv.key), parseIndexedRecord(kv.value))
-  if (entries === undefined || 'reason' in entries) return undefined
+  const record = parseIndexedRecord(kv.value)
+  if (plans[0] === undefined || record === undefined) return undefined
+  const encoded = encodeRecord(plans[0].layout, latin1(kv.key), record)
   for (const { head, interval } of plans) {
-    const entry = entries.find((one) => hasEntry(interval, one))
+    const [entry] = encodedWithin(encoded, interval)
     if (entry !== undefined) return entry.slice(head.length)
   }
   return undefined

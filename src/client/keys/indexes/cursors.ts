@@ -11,7 +11,8 @@ import { crc32c, fromLatin1, refuse, utf8 } from '../../../platform/base/index.t
 import { entriesAfter, nameOfIndex, type EntryInterval } from '../../../protocol/wire/index.ts'
 import type { QueryPlan } from './conditions.ts'
 
-const MAX_CURSOR_LENGTH = 2_600
+/** A cursor has its record's whole values, so it can be as long as a record in base64. */
+const MAX_CURSOR_LENGTH = 4 * 1_048_576
 const CURSOR = /^1[\w-]*$/
 const AFTER = '\x00'
 const BEFORE = '\xff'

@@ -1,6 +1,7 @@
 /** The requests of indexes. A query creates its index if that is missing, and waits for the build. */
 import { EMPTY, failure, fromLatin1, jitteredBackoffMs, SkeinError, text } from '../../../platform/base/index.ts'
-import { RANGE_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import type { RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
+import { RANGE_DEFAULTS, RANGE_REQUEST, RANGE_RESPONSE } from '../../../protocol/etcd/index.ts'
 import type {
   EntryInterval,
   IndexDefinition,
@@ -16,6 +17,7 @@ import {
   INDEX_REQUEST,
   INDEX_RESPONSE,
   indexedKeys,
+  isPlainDefinition,
   layoutOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { toBytes } from '../../bytes.ts'
@@ -27,7 +29,8 @@ import type { PageShape } from './conditions.ts'
 import type { IndexCalls, IndexStatus } from './types.ts'
 
 export type IndexRead = PageShape & EntryInterval & { readonly withIncomplete: boolean; readonly revision: number }
-export type IndexResult = IndexResponse & { readonly revision: number }
+/** `definition` is that of the index that has answered, which a transaction's compare must name. */
+export type IndexResult = IndexResponse & { readonly revision: number; readonly definition: IndexDefinition }
 
 const POLL = { firstMs: 5, longestMs: 250 } as const
 const NOTHING: IndexRead = {
@@ -54,20 +57,10 @@ export class IndexRequests {
 
   async query(definition: IndexDefinition, read: IndexRead, options: CallOptions | undefined): Promise<IndexResult> {
     const deadline = new Deadline(this.#host, options)
-    const range = { ...RANGE_DEFAULTS, ...indexedKeys(definition.prefix) }
-    await this.#deferredWrites.before({ type: 'range', range }, options)
-    const message = encodeRequest(definition, read)
     for (let attempt = 0; ; attempt++) {
-      let response: IndexResponse
-      try {
-        response = await this.#send(INDEX_PATHS.query, message, deadline.limits())
-      } catch (error) {
-        const isOvertaken = error instanceof SkeinError && error.code === 'compacted' && read.revision === 0
-        if (isOvertaken && !deadline.isNear()) continue
-        throw error
-      }
-      if (response.isReady) return { ...response, revision: response.header?.revision ?? 0 }
-      const [index] = recordsIn(response)
+      const result = await this.#queryOnce(definition, read, deadline)
+      if (result.isReady) return result
+      const [index] = recordsIn(result)
       if (index === undefined) await this.#create(definition, deadline.limits())
       else if (index.phase.type !== 'building') throw unavailable(index)
       if (deadline.isNear()) throw stillBuilding(definition, index)
@@ -75,17 +68,45 @@ export class IndexRequests {
     }
   }
 
-  async build(definition: IndexDefinition, options: CallOptions): Promise<void> {
+  /** Neither creates the index nor waits for it. */
+  async queryIfReady(
+    definition: IndexDefinition,
+    read: IndexRead,
+    options?: CallOptions,
+  ): Promise<IndexResult | undefined> {
+    const result = await this.#queryOnce(definition, read, new Deadline(this.#host, options))
+    return result.isReady ? result : undefined
+  }
+
+  /** Creates the index if it is missing. Resolves with whether it is being built. */
+  async prepare(definition: IndexDefinition, options: CallOptions | undefined): Promise<boolean> {
+    const deadline = new Deadline(this.#host, options)
+    const result = await this.#queryOnce(definition, NOTHING, deadline)
+    if (result.isReady) return false
+    const [index] = recordsIn(result)
+    if (index === undefined) await this.#create(definition, deadline.limits())
+    return index === undefined || index.phase.type === 'building'
+  }
+
+  /** Reads records by key. */
+  async range(keys: Partial<RangeRequest>, options: CallOptions | undefined): Promise<RangeResponse> {
+    const message = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, ...keys })
+    return this.#call(
+      { path: '/etcdserverpb.KV/Range', message, writes: false, decode: RANGE_RESPONSE.decode },
+      options,
+    )
+  }
+
+  async build(definition: IndexDefinition, options: CallOptions): Promise<IndexResponse> {
     const deadline = options.timeoutMs === undefined ? undefined : new Deadline(this.#host, options)
     const limits = (): CallOptions => deadline?.limits() ?? options
     // Read first: for an existing index, read permission is enough.
     const found = await this.#send(INDEX_PATHS.query, encodeRequest(definition, NOTHING), limits())
-    if (found.isReady) return
+    if (found.isReady) return found
     if (recordsIn(found)[0]?.phase.type !== 'building') await this.change('build', definition, limits())
     for (let attempt = 0; ; attempt++) {
       try {
-        await this.query(definition, NOTHING, limits())
-        return
+        return await this.query(definition, NOTHING, limits())
       } catch (error) {
         if (deadline !== undefined || !mayRetry('idempotent', error)) throw error
       }
@@ -94,7 +115,15 @@ export class IndexRequests {
   }
 
   async change(type: 'create' | 'build' | 'drop', definition: IndexDefinition, options?: CallOptions): Promise<void> {
-    await this.#send(INDEX_PATHS.change, INDEX_COMMAND.encode({ type, definition }), options)
+    try {
+      await this.#send(INDEX_PATHS.change, INDEX_COMMAND.encode({ type, definition }), options)
+    } catch (error) {
+      // A server of 0.10.0 cannot decode the definition.
+      const isTooNew = error instanceof SkeinError && ['unimplemented', 'protocol-error'].includes(error.code)
+      if (!isTooNew || isPlainDefinition(definition)) throw error
+      const message = `${describeIndex(definition)} needs Skein 0.11.0 on every server, and a finished upgrade`
+      throw new SkeinError(failure('unimplemented', message), { cause: error })
+    }
   }
 
   readonly list: IndexCalls['indexes'] = async ({ prefix = '', ...options } = {}) =>
@@ -127,6 +156,21 @@ export class IndexRequests {
       },
     )
     return this.#isSupported
+  }
+
+  async #queryOnce(definition: IndexDefinition, read: IndexRead, deadline: Deadline): Promise<IndexResult> {
+    const range = { ...RANGE_DEFAULTS, ...indexedKeys(definition.prefix) }
+    await this.#deferredWrites.before({ type: 'range', range }, deadline.limits())
+    const message = encodeRequest(definition, read)
+    for (;;) {
+      try {
+        const response = await this.#send(INDEX_PATHS.query, message, deadline.limits())
+        return { ...response, revision: response.header?.revision ?? 0, definition }
+      } catch (error) {
+        const isOvertaken = error instanceof SkeinError && error.code === 'compacted' && read.revision === 0
+        if (!isOvertaken || deadline.isNear()) throw error
+      }
+    }
   }
 
   async #listRecords(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexRecord[]> {
@@ -177,8 +221,10 @@ function recordsIn({ indexes }: IndexResponse): readonly IndexRecord[] {
   })
 }
 
-function statusOf({ definition: { prefix, fields }, phase, entryCount, sizeBytes }: IndexRecord): IndexStatus {
-  const status = { prefix: text(prefix), fields, state: phase.type, entries: entryCount, sizeBytes }
+function statusOf({ definition: { prefix, fields }, phase, entryCount, sizeBytes, totals }: IndexRecord): IndexStatus {
+  const isCounted = phase.type === 'ready' && totals !== undefined && totals.uncountedFrom === undefined
+  const counts = isCounted && { oddRecords: totals.oddCount, unreadableRecords: totals.unreadableCount }
+  const status = { prefix: text(prefix), fields, state: phase.type, entries: entryCount, sizeBytes, ...counts }
   if (phase.type === 'building') return { ...status, scannedKeys: phase.scannedKeys }
   if (phase.type !== 'failed') return status
   const record = phase.key === '' ? '' : `the record ${JSON.stringify(text(fromLatin1(phase.key)))} does not fit: `

@@ -1,8 +1,7 @@
 /** Indexes through the calls that applications use, in a simulated cluster. */
 import assert from 'node:assert/strict'
-import { z } from 'zod'
 import { enableAuth, ROOT } from '../../../lab/scenarios/mixed/users.ts'
-import { codecs, connectClient, gt, gte, startsWith, type Client, type Query, type Tx } from '../../index.ts'
+import { connectClient, gt, gte, httpGetText, startsWith, type Page, type Query, type Tx } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { deskOf, fill, keysOf, type Ticket } from './tickets.testkit.ts'
 
@@ -80,49 +79,93 @@ clusterTest(
   },
 )
 
+clusterTest('a dropped index rejects, and only build restarts it', async ({ simulation, clients: [ann, bob] }) => {
+  await fill(ann, 4)
+  const { byStatus, open } = deskOf(ann)
+  await byStatus.build()
+  await byStatus.drop()
+  await assert.rejects(deskOf(bob).open.page(), /was dropped/)
+  await simulation.sleep(1_000)
+  assert.deepEqual(await ann.indexes(), [
+    { prefix: 't/', fields: ['status', 'n'], state: 'dropped', entries: 0, sizeBytes: 0 },
+  ])
+  await bob.delete('t/0')
+  await byStatus.build()
+  assert.equal(keysOf(await open.page()), '2')
+})
+
 clusterTest(
-  'a record that does not fit fails the index, and only build restarts it',
-  async ({ simulation, clients: [ann, bob] }) => {
-    await fill(ann, 4)
-    const { tickets, byStatus, open } = deskOf(ann)
-    await byStatus.build()
-    await assert.rejects(tickets.put('long', { status: 'x'.repeat(2_000) as never, n: 1 }), /does not fit/)
-    await bob.put('t/bad', '{"status":{}}')
-    const failed = { code: 'index-unavailable', message: /"t\/bad" does not fit: status/ }
-    await assert.rejects(open.page(), failed)
-    await assert.rejects(byStatus.build(), failed)
-    await bob.delete('t/bad')
-    await bob.delete('t/0')
-    await assert.rejects(open.page(), failed)
-    await byStatus.build()
-    assert.equal(keysOf(await open.page()), '2')
-    await byStatus.drop()
-    await assert.rejects(deskOf(bob).open.page(), /was dropped/)
+  'odd records are found, paged, followed and counted',
+  async ({ simulation, cluster, clients: [ann, bob] }) => {
+    const mails = ann.with<{ subject: unknown; to?: unknown }>({ prefix: 'm/' })
+    const bySubject = mails.index(['subject'])
+    const all = bySubject.where()
+    const live = mails.index(['to[]', 'subject']).where({ to: 4_000 }).follow()
+    await live.ready
+    const long = '件'.repeat(2_000)
+    const crowd = Array.from({ length: 5_000 }, (_, n) => n)
+    await mails.put('1', { subject: `${long}b`, to: crowd })
+    await mails.put('2', { subject: { text: 'a' }, to: 4_000 })
+    await mails.put('3', { subject: `${long}a`, to: [{}, 4_000] })
+    await mails.put('4', { subject: 'short' })
+    await bob.put('m/5', 'no JSON')
+    for (const reverse of [false, true]) {
+      const keys: string[] = []
+      for (let after: string | undefined = ''; after !== undefined;) {
+        const page: Page<unknown> = await all.page({ limit: 1, after, reverse })
+        keys.push(keysOf(page))
+        after = page.next
+      }
+      assert.equal((reverse ? keys.toReversed() : keys).join(), '4,3,1,2')
+    }
+    assert.equal(keysOf(await bySubject.where({ subject: `${long}b` }).page()), '1')
+    assert.equal(await bySubject.where({ subject: gt(`${long}a`) }).count(), 1)
     await simulation.sleep(1_000)
-    assert.deepEqual(await ann.indexes(), [
-      { prefix: 't/', fields: ['status', 'n'], state: 'dropped', entries: 0, sizeBytes: 0 },
-    ])
+    assert.equal(keysOf(live.current), '3,1,2')
+    live.close()
+
+    let runs = 0
+    await ann.transact(async (tx) => {
+      const [first] = await tx.range(bySubject.where({ subject: startsWith(long) }), { limit: 1 })
+      if (runs++ < 2) await mails.put(`rival${runs}`, { subject: runs === 1 ? `${long}0` : `${long}c` })
+      tx.do(ann.with({}).op.put('first', first?.key))
+    })
+    assert.deepEqual(
+      [
+        runs,
+        await ann
+          .with({})
+          .get('first')
+          .then((entry) => entry?.value),
+      ],
+      [2, 'rival1'],
+    )
+    const status = (await ann.indexes()).find(({ fields }) => fields.length === 1)
+    assert.deepEqual([status?.oddRecords, status?.unreadableRecords], [5, 1])
+    const request = {
+      address: cluster.servers[0]?.address ?? assert.fail(),
+      path: '/metrics',
+      timeoutMs: 5_000,
+      maxBytes: 1e6,
+    }
+    const metrics = JSON.stringify(await httpGetText(simulation.process('scraper').world, request))
+    assert.match(metrics, /skein_space_index_odd_records\{space=\\"default\\"\} 8\\n/)
+    assert.match(metrics, /skein_space_index_unreadable_records\{space=\\"default\\"\} 2\\n/)
   },
 )
 
-clusterTest('a schema’s default or transform cannot hide a record', async ({ clients: [ann] }) => {
-  await ann.put('u/old', '{"email":"a"}')
-  const schema = z.object({
-    email: z.string().toLowerCase(),
-    plan: z.string().default('free'),
-    team: z.string().optional(),
+clusterTest('a transaction guards a count of any size', async ({ clients: [ann, bob] }) => {
+  await fill(ann, 10_100)
+  const { byStatus } = deskOf(ann)
+  const other = deskOf(bob).tickets
+  await byStatus.build()
+  const counts: number[] = []
+  await ann.transact(async (tx) => {
+    counts.push(await tx.count(byStatus.where()))
+    await (counts.length === 1 ? other.delete('1') : other.put('2', { status: 'closed', n: -1 }))
+    tx.do(ann.with({}).op.put('total', counts.at(-1)))
   })
-  const users = ann.with({ prefix: 'u/', codec: codecs.json(schema) })
-  const free = users.index(['plan', 'team', 'email']).where({ plan: 'free' })
-  await assert.rejects(free.count(), /would miss records such as "u\/old"/)
-  await assert.rejects(
-    ann.transact(async (tx) => tx.count(free)),
-    /would miss/,
-  )
-  await assert.rejects(users.put('new', { email: 'Ann', plan: 'free' }), /changes email/)
-  assert.throws(() => users.op.put('new', { email: 'ann' } as never), /changes plan/)
-  await users.update('old', (user) => user)
-  assert.equal(await free.count(), 1)
+  assert.deepEqual(counts, [10_100, 10_099])
 })
 
 clusterTest('a transaction sees its own writes, and no phantoms', async ({ clients: [ann, bob] }) => {
@@ -335,46 +378,13 @@ clusterTest('of two events that queries find, the earlier wins', async ({ client
   await worker.stop()
 })
 
-clusterTest(
-  'a client checks every stored record against its schema, once',
-  async ({ clients: [ann, bob], callsOf }) => {
-    const schema = z.object({
-      email: z.string().toLowerCase(),
-      tags: z.array(z.number()),
-      team: z.object({ plan: z.string().default('free') }).optional(),
-    })
-    const raw = ann.with({ prefix: 'u/' })
-    const usersOf = (client: Client) => client.with({ prefix: 'u/', codec: codecs.json(schema) })
-    await ann.writeMany(Array.from({ length: 400 }, (_, n) => raw.op.put(`${n}`, { email: `${n}`, tags: [1, 2, 3] })))
-    await raw.put('team', { email: 'team', tags: [], team: {} })
-    await raw.put('upper', { email: 'Zoe', tags: [3] })
-    const users = usersOf(bob)
-    // The first records without a plan have no team, and so no default.
-    const free = users.index(['team.plan']).where({ 'team.plan': 'free' })
-    await assert.rejects(free.count(), /would miss records such as "u\/team"/)
-    await users.update('team', (user) => user)
-    assert.equal(await free.count(), 1)
-
-    // Its entry is the last of 1,201.
-    const byEmail = users.index(['tags[]', 'email'])
-    const zoe = byEmail.where({ tags: 3, email: 'zoe' })
-    const changed = /"u\/upper", whose email the schema changes/
-    await assert.rejects(usersOf(ann).index(['tags[]', 'email']).build(), changed)
-    for (let queries = 0; queries < 3; queries++) await zoe.count()
-    for (let queries = 0; queries < 2; queries++) await assert.rejects(zoe.count(), changed)
-    await users.update('upper', (user) => user)
-    assert.equal(await zoe.count(), 1)
-    assert.equal((await callsOf(async () => users.index(['tags[]', 'email']).where({ tags: 1 }).first())).length, 1)
-  },
-)
-
 clusterTest('the limit of compared entries applies to each commit, even among others', async ({ clients: [ann] }) => {
   await fill(ann, 5_200)
   const { tickets, byStatus, open } = deskOf(ann)
   const queries = [open, byStatus.where({ status: 'closed' }), byStatus.where()]
   await byStatus.build()
   const counting = (key: string, counted: readonly Query<Ticket>[]) => async (tx: Tx) =>
-    tx.do(ann.with({}).op.put(key, await Promise.all(counted.map(async (query) => tx.count(query)))))
+    tx.do(ann.with({}).op.put(key, await Promise.all(counted.map(async (query) => (await tx.range(query)).length))))
   await assert.rejects(ann.transact(counting('all', queries)), {
     ...INVALID,
     message: /10000 records together, not 10400/,

@@ -51,7 +51,7 @@ clusterTest(
 )
 
 clusterTest(
-  'a live count survives failovers and compactions, and ends with a failed index',
+  'a live count survives failovers and compactions, and ends with a dropped index',
   async ({ simulation, cluster, clients: [ann, bob] }) => {
     await fill(ann, 20)
     const { seen, ended } = collect(deskOf(ann).open.follow({ limit: 1, count: true }))
@@ -63,7 +63,11 @@ clusterTest(
       await simulation.sleep(40_000)
       assert.equal(seen.at(-1), `0…${9 - i}`)
     }
-    await Promise.all([assert.rejects(ended, { code: 'index-unavailable' }), bob.put('t/bad', '{"n":[]}')])
+    const dropAndWrite = async (): Promise<void> => {
+      await deskOf(bob).byStatus.drop()
+      await bob.delete('t/0')
+    }
+    await Promise.all([assert.rejects(ended, { code: 'index-unavailable' }), dropAndWrite()])
   },
   {},
   {},

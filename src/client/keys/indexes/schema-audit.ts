@@ -1,23 +1,36 @@
 /**
  * Checks stored records against a view's schema, since servers index the stored JSON: a record whose indexed field the
- * schema defaults or transforms would be missing from its query. Each client walks an index once, a part with each
- * query, so that no query's cost grows with the records. It begins with the markers, which name the likeliest records.
+ * schema transforms would be missing from its query. Each client reads the records once, most with its first query, and
+ * remembers the misleading ones. Only a query that would miss one of them rejects.
  */
-import { latin1, refuse } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import {
-  ALL_ENTRIES,
-  entriesOfRecord,
+  encodeField,
+  endOfField,
+  entriesThrough,
+  hasEntry,
+  indexedKeys,
+  leadingFields,
+  markersOf,
   MAX_PAGE_RECORDS,
   nameOfIndex,
-  parseIndexedRecord,
+  successor,
 } from '../../../protocol/wire/index.ts'
 import { hasSchema, type Codec } from '../../codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { IndexRequests } from './index-requests.ts'
-import { checkStored, type Declared } from './record-checks.ts'
+import { forEachConcurrently } from '../ordered-merge.ts'
+import { returnedEntry, type QueryPlan } from './conditions.ts'
+import type { IndexRead, IndexRequests, IndexResult } from './index-requests.ts'
+import { asMisleading, missedRecord, type Declared, type MisleadingRecord } from './record-checks.ts'
 
-const ENTRIES_PER_LATER_QUERY = 100
+const RECORDS = { ofFirstQuery: 10_000, ofLaterQuery: 100 } as const
+/** The audit pauses while it remembers as many. */
+const MAX_MISLEADING = 10_000
+/** Pages begin small, because records may be large. */
+const PAGE = { firstRecords: 32, bytes: 4 * 1_048_576 } as const
+const REREAD_RECORDS = 64
 
 /** The audits of one client. */
 export class SchemaAudits {
@@ -34,7 +47,8 @@ export class SchemaAudits {
     if (!hasSchema(codec)) return undefined
     const audits = this.#audits.get(codec) ?? new Map<string, SchemaAudit>()
     const name = nameOfIndex(index.definition)
-    const audit = audits.get(name) ?? new SchemaAudit(this.#requests, index, (kvs) => checkStored(index, codec, kvs))
+    const inspect = (kv: KeyValue): MisleadingRecord | undefined => asMisleading(index.layout, codec, kv)
+    const audit = audits.get(name) ?? new SchemaAudit(this.#requests, index, inspect)
     this.#audits.set(codec, audits.set(name, audit))
     return audit
   }
@@ -43,46 +57,122 @@ export class SchemaAudits {
 export class SchemaAudit {
   readonly #requests: IndexRequests
   readonly #index: Declared
-  readonly #check: (records: readonly KeyValue[]) => void
-  /** The first entry that has not passed. Undefined once all have. */
-  #from: string | undefined = ''
-  /** Resolves with whether the part that is being read has passed. */
+  readonly #inspect: (kv: KeyValue) => MisleadingRecord | undefined
+  /** By key. */
+  readonly #misleading = new Map<string, MisleadingRecord>()
+  /** The first key that it has not read. Undefined once it has read all. */
+  #nextKey: Uint8Array | undefined
+  #readCount = 0
+  #pageRecords: number = PAGE.firstRecords
+  /** Resolves with whether the part that is being read has succeeded. */
   #running: Promise<boolean> | undefined
 
-  constructor(requests: IndexRequests, index: Declared, check: (records: readonly KeyValue[]) => void) {
+  constructor(requests: IndexRequests, index: Declared, inspect: (kv: KeyValue) => MisleadingRecord | undefined) {
     this.#requests = requests
     this.#index = index
-    this.#check = check
+    this.#inspect = inspect
+    this.#nextKey = indexedKeys(index.definition.prefix).key
   }
 
-  /** Checks the next part. It rejects for as long as that has a misleading record. */
-  async advance(limits: CallOptions | undefined, limit: number = ENTRIES_PER_LATER_QUERY): Promise<void> {
-    if (this.#running !== undefined && (await this.#running)) return
-    if (this.#from === undefined) return
-    const checking = this.#checkFrom(this.#from, this.#from === '' ? MAX_PAGE_RECORDS : limit, limits)
-    this.#running = checking.then(
+  /** Reads the next part of the records, and rejects if the result misses one. */
+  async check(plan: QueryPlan, read: IndexRead, result: IndexResult, limits: CallOptions | undefined): Promise<void> {
+    await this.#advance(Math.max(RECORDS.ofFirstQuery - this.#readCount, RECORDS.ofLaterQuery), limits)
+    const samples = result.incomplete.flatMap((kv) => this.#inspect(kv) ?? [])
+    if (this.#misleading.size === 0 && samples.length === 0) return
+    const windows = windowsOf(plan, read, result)
+    const isMissed = ({ storedEntries, outputEntries }: MisleadingRecord): boolean =>
+      windows.some((window) => hasAny(window, outputEntries) && !hasAny(window, storedEntries))
+    await this.#rejectAny(isMissed, limits)
+    // An older release may still write records without a field, which the audit has passed.
+    for (const { path } of samples) {
+      const lacking = lackingNear(
+        plan,
+        this.#index.layout.paths.findIndex(({ name }) => name === path.name),
+      )
+      const shape = { limit: MAX_PAGE_RECORDS, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
+      const { kvs } = await this.#requests.query(result.definition, { ...shape, ...lacking }, limits)
+      this.#reject(kvs.flatMap((kv) => this.#inspect(kv) ?? []).find(isMissed))
+    }
+  }
+
+  /** Reads all remaining records, and rejects if any is misleading. */
+  async complete(limits: CallOptions): Promise<void> {
+    await this.#rejectAny(() => true, limits)
+    while (this.#nextKey !== undefined) {
+      await this.#advance(MAX_PAGE_RECORDS, limits)
+      await this.#rejectAny(() => true, limits)
+    }
+  }
+
+  /** Reads the suspects again first: they may have been rewritten. */
+  async #rejectAny(isSuspect: (record: MisleadingRecord) => boolean, limits: CallOptions | undefined): Promise<void> {
+    const suspects = [...this.#misleading.values()].filter(isSuspect)
+    for (let at = 0, count = 1; at < suspects.length; at += count, count = REREAD_RECORDS) {
+      const some = suspects.slice(at, at + count)
+      await forEachConcurrently(some, async ({ key }) => {
+        const { kvs } = await this.#requests.range({ key }, limits)
+        this.#misleading.delete(latin1(key))
+        this.#remember(kvs)
+      })
+      this.#reject(some.flatMap(({ key }) => this.#misleading.get(latin1(key)) ?? []).find(isSuspect))
+    }
+  }
+
+  #reject(record: MisleadingRecord | undefined): void {
+    if (record !== undefined) throw missedRecord(this.#index, record.key, record.path, record.isMissing)
+  }
+
+  #remember(kvs: readonly KeyValue[]): void {
+    for (const kv of kvs) {
+      const record = this.#inspect(kv)
+      if (record !== undefined) this.#misleading.set(latin1(kv.key), record)
+    }
+  }
+
+  /** Concurrent queries share one part. */
+  async #advance(count: number, limits: CallOptions | undefined): Promise<void> {
+    while (this.#running !== undefined) if (await this.#running) return
+    if (this.#nextKey === undefined) return
+    const reading = this.#readRecords(count, limits).finally(() => (this.#running = undefined))
+    this.#running = reading.then(
       () => true,
       () => false,
     )
-    await checking.finally(() => (this.#running = undefined))
+    await reading
   }
 
-  async complete(limits: CallOptions): Promise<void> {
-    while (this.#from !== undefined) await this.advance(limits, MAX_PAGE_RECORDS)
-  }
-
-  async #checkFrom(from: string, limit: number, limits: CallOptions | undefined): Promise<void> {
-    const { definition, layout } = this.#index
-    const shape = { limit, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
-    const { kvs, more } = await this.#requests.query(definition, { ...shape, from, to: ALL_ENTRIES.to }, limits)
-    this.#check(kvs)
-    // A record is returned once for each of its entries.
-    let next = from
-    for (const { key, value } of kvs) {
-      const entries = entriesOfRecord(layout, latin1(key), parseIndexedRecord(value))
-      const entry = 'reason' in entries ? undefined : entries.toSorted().find((candidate) => candidate >= next)
-      next = `${entry ?? refuse('data-corrupt', 'an index has returned a record out of order')}\0`
+  async #readRecords(count: number, limits: CallOptions | undefined): Promise<void> {
+    const { rangeEnd } = indexedKeys(this.#index.definition.prefix)
+    for (let left = count; left > 0 && this.#nextKey !== undefined && this.#misleading.size < MAX_MISLEADING;) {
+      const limit = Math.min(left, this.#pageRecords)
+      const { kvs, more } = await this.#requests.range({ key: this.#nextKey, rangeEnd, limit }, limits)
+      this.#remember(kvs)
+      const last = more ? kvs.at(-1) : undefined
+      this.#nextKey = last && fromLatin1(`${latin1(last.key)}\0`)
+      this.#readCount += kvs.length
+      left -= kvs.length
+      const largestBytes = Math.max(1, ...kvs.map(({ value }) => value.length))
+      this.#pageRecords = Math.min(Math.ceil(PAGE.bytes / largestBytes), MAX_PAGE_RECORDS)
     }
-    if (this.#from === from) this.#from = more ? next : undefined
   }
+}
+
+const hasAny = (window: EntryInterval, entries: readonly string[]): boolean =>
+  entries.some((entry) => hasEntry(window, entry))
+
+/** The entries that a result has counted, and those that its page spans. */
+function windowsOf(plan: QueryPlan, read: IndexRead, { kvs, more }: IndexResult): readonly EntryInterval[] {
+  const counted = read.withCount ? [read] : []
+  if (read.limit === 0) return counted
+  const last = more ? kvs.at(-1) : undefined
+  return [...counted, last === undefined ? read : entriesThrough(read, returnedEntry(plan, last), read.reverse)]
+}
+
+/** Where the records without the field at `position` are, as near to the query as its fixed fields allow. */
+function lackingNear({ head, layout }: QueryPlan, position: number): EntryInterval {
+  const before = leadingFields(head, position)
+  const fixesEarlierFields = position === 0 || endOfField(head, leadingFields(head, position - 1).length) !== undefined
+  if (!fixesEarlierFields || layout.paths[position]?.isArray === true) return markersOf(position)
+  const from = before + (encodeField(null) ?? '')
+  return { from, to: successor(from) }
 }

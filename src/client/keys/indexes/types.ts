@@ -139,7 +139,7 @@ export interface Index<T, Fields extends readonly string[] = readonly string[]> 
 export type IndexStatus = {
   /** The prefix of its view. */
   readonly prefix: string
-  /** Its fields, as declared. */
+  /** Its fields, with `lower` and defaults, such as `[lower]email` or `plan[default="free"]`. */
   readonly fields: readonly string[]
   /** Only a ready index answers queries. */
   readonly state: 'building' | 'ready' | 'failed' | 'dropped'
@@ -147,6 +147,13 @@ export type IndexStatus = {
   readonly entries: number
   /** The size of the entries, without the engine's overhead. */
   readonly sizeBytes: number
+  /**
+   * The records with a value that is too long for an entry, an object or array in a scalar field, or more than 256
+   * elements. They match, but cost more to query. Absent until the index is ready and has counted them.
+   */
+  readonly oddRecords?: number
+  /** The values under the prefix that are no JSON objects, and so match no query. */
+  readonly unreadableRecords?: number
   /** How many keys a running build has read. */
   readonly scannedKeys?: number
   /** Why it has failed. */

@@ -73,5 +73,5 @@ function firstEntryIn(
   record: object | undefined,
 ): string | undefined {
   const entries = entriesOfRecord(layout, latin1(key), record)
-  return 'reason' in entries ? undefined : entries.filter((entry) => entry >= from).toSorted()[0]
+  return entries.filter((entry) => entry >= from).toSorted()[0]
 }

@@ -1,14 +1,16 @@
 /**
- * The leader builds indexes and removes the entries of dropped ones, one bounded log command at a time. The progress is
+ * The leader builds and upgrades indexes, and removes the entries of dropped ones, one bounded log command at a time. The progress is
  * replicated state, so the next leader resumes.
  */
 import { LEVELS, ok } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
-import { INDEX_COMMAND, type IndexRecord } from '../../../protocol/wire/index.ts'
-import { needsSteps, type Replica } from '../../../replication/replica/index.ts'
+import { INDEX_COMMAND, type IndexCommand, type IndexRecord } from '../../../protocol/wire/index.ts'
+import { needsSteps, needsUpgrade, type Replica } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
 
 const POLL_MS = 250
+/** An upgrade may stay unfinished for weeks. */
+const LEVEL_POLL_MS = 1_000
 const BACKOFF = { firstMs: 100, longestMs: 2_000 } as const
 
 export type IndexBuilder = {
@@ -27,7 +29,7 @@ export function startIndexBuilder(
   let stepCount = 0
 
   const unfinished = (): readonly IndexRecord[] => {
-    const indexes = replica.store.indexes().filter(needsSteps)
+    const indexes = replica.store.indexes().filter((index) => needsSteps(index) || needsUpgrade(index))
     return indexes.length > 0 && replica.status().role === 'leader' ? indexes : []
   }
 
@@ -38,19 +40,26 @@ export function startIndexBuilder(
 
   const step = (ended: StepDone): void => {
     const indexes = unfinished()
-    // Round-robin, so that a small index does not wait for a large one.
-    const index = indexes[stepCount++ % indexes.length]
-    if (index === undefined) return stop()
+    if (indexes.length === 0) return stop()
     if (levels.current < LEVELS.indexes || replica.refusalOfClients() !== undefined) return ended(ok(), POLL_MS)
-    return checkRoom((hasRoom) => {
-      const bytes = INDEX_COMMAND.encode({ type: 'step', definition: index.definition, hasRoom })
+    const propose = (command: IndexCommand): void => {
+      const bytes = INDEX_COMMAND.encode(command)
       const deadlineMs = clock.monotonicMs() + settings.requestTimeoutMs
       replica.propose({ kind: 'index', bytes, session: undefined, deadlineMs }, (result) => ended(result, 0))
-    })
+    }
+    // Before any step, so that no odd record fails a new index.
+    const outdated = levels.current >= LEVELS.totalIndexes ? indexes.find(needsUpgrade) : undefined
+    if (outdated !== undefined) return propose({ type: 'upgrade', definition: outdated.definition })
+    const unbuilt = indexes.filter(needsSteps)
+    // Round-robin, so that a small index does not wait for a large one.
+    const index = unbuilt[stepCount++ % unbuilt.length]
+    if (index === undefined) return ended(ok(), LEVEL_POLL_MS)
+    return checkRoom((hasRoom) => propose({ type: 'step', definition: index.definition, hasRoom }))
   }
 
   const start = (): void => {
-    if (task === undefined && unfinished().length > 0)
+    if (task !== undefined) task.wake()
+    else if (unfinished().length > 0)
       task = tasks.begin({ name: 'build-indexes', everyMs: UNTIL_WOKEN, firstDelayMs: 0, backoff: BACKOFF, step })
   }
 

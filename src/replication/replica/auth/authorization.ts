@@ -41,7 +41,7 @@ export function authorizeWrite(
     case 'leaseRevoke':
       return withPrincipal(state, user, (principal) => authorizeLease(principal, operation.request.id, 'write'))
     case 'index': {
-      if (operation.request.type === 'step') return undefined
+      if (operation.request.type === 'step' || operation.request.type === 'upgrade') return undefined
       const keys = indexedKeys(operation.request.definition.prefix)
       return withPrincipal(
         state,

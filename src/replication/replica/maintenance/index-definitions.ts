@@ -15,7 +15,9 @@ export function sampleDefinitions(
   appliedIndex: LogIndex,
   checksum: World['checksum'],
 ): DefinitionsSample {
-  const described = store.indexes().map(({ id, definition, phase }) => `${id} ${nameOfIndex(definition)} ${phase.type}`)
+  const described = store.indexes().map(({ id, definition, phase, totals }) => {
+    return `${id} ${nameOfIndex(definition)} ${phase.type}${totals === undefined ? '' : ' upgraded'}`
+  })
   return { appliedIndex, hash: checksum(utf8(described.join())), store, changeCount: store.indexChangeCount() }
 }
 

@@ -46,6 +46,8 @@ import {
   type RestoreEntry,
   type RestoreProgress,
   type RestoreRecord,
+  INDEX_RECORD,
+  isPlainDefinition,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
 import { kindOfRecord, readU64, recordKey } from '../metadata-records.ts'
@@ -112,11 +114,14 @@ export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false
   return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
 }
 
-/** Whether a result of `recordToRestore` defines a secondary index, which needs their feature level. */
-export function isIndexDefinition({ key, value }: BackupPair): boolean {
+/** The feature that a result of `recordToRestore` needs, if it defines a secondary index. */
+export function indexFeatureOf({ key, value }: BackupPair): 'indexes' | 'totalIndexes' | undefined {
   const anySpace = spaceId(0)
   const pair = { key: concatBytes([spaceInterval(anySpace).start, key]), value }
-  return recordKindOf((laterRecord(anySpace, pair) ?? pair).key) === 'index'
+  if (recordKindOf((laterRecord(anySpace, pair) ?? pair).key) !== 'index') return undefined
+  const index = INDEX_RECORD.decode(value)
+  const isNewer = index.ok && (index.value.totals !== undefined || !isPlainDefinition(index.value.definition))
+  return isNewer ? 'totalIndexes' : 'indexes'
 }
 
 function isAuthKey(key: Uint8Array): boolean {

@@ -2,7 +2,7 @@
  * The secondary indexes of a space, and their maintenance under every write.
  *
  * Invariant: an index has exactly the entries of the newest versions of the keys that it covers, even in the middle of a
- * write. Entries have no history. Maintenance never rejects a write: a record that does not fit fails the index.
+ * write. Entries have no history. Maintenance never rejects a write. Until an index is upgraded, an odd record fails it.
  */
 import { EMPTY, fromLatin1, invariant, latin1, type SpaceId } from '../../../platform/base/index.ts'
 import type {
@@ -11,19 +11,22 @@ import type {
   IndexLayout,
   IndexPhase,
   IndexRecord,
+  IndexTotals,
 } from '../../../protocol/wire/index.ts'
 import {
-  entriesOfRecord,
+  costOfEntries,
   INDEX_RECORD,
+  isPlainDefinition,
+  keyOfEntry,
   layoutOfIndex,
   nameOfIndex,
-  parseIndexedRecord,
-  sizeOfEntries,
+  type EntriesCost,
 } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { indexKey, kindInterval } from '../key-layout.ts'
 import type { Slice } from '../time-slice.ts'
-import { isTombstone, storedValue } from '../version-encoding.ts'
+import { ChangeStamps } from './change-stamps.ts'
+import { contributionOf, difference, isIndirect, parseVersion, type Contribution } from './stored-entries.ts'
 
 export type FieldIndex = { -readonly [Name in keyof IndexRecord]: IndexRecord[Name] } & IndexLayout & {
     /** The start of its entries' engine keys, in Latin-1. */
@@ -42,27 +45,37 @@ export const UNBUILT: IndexPhase = { type: 'building', nextKey: '', scannedKeys:
 export const ENTRIES_AND_MARKERS: EntryInterval = { from: '', to: '\xff' }
 export const PARSED_BYTES_PER_STEP = 128
 const STEPS_PER_ENTRY = 2
+const NO_COST: EntriesCost = { count: 0, sizeBytes: 0 }
 
-export const needsSteps = ({ phase, hasGarbage }: IndexRecord): boolean => hasGarbage || phase.type === 'building'
+export const NO_TOTALS: IndexTotals = { oddCount: 0, unreadableCount: 0, uncountedFrom: undefined, stampedAfter: 0 }
+
+export const needsSteps = ({ phase, hasGarbage, totals }: IndexRecord): boolean =>
+  hasGarbage || phase.type === 'building' || totals?.uncountedFrom !== undefined
+
+export const needsUpgrade = ({ phase, totals }: IndexRecord): boolean =>
+  totals === undefined && phase.type !== 'dropped'
 
 export function covers({ prefix, phase }: FieldIndex, key: string): boolean {
   return key.startsWith(prefix) && (phase.type === 'ready' || (phase.type === 'building' && key < phase.nextKey))
 }
 
-export function recordIn(stored: Uint8Array | undefined): object | undefined {
-  return stored === undefined || isTombstone(stored) ? undefined : parseIndexedRecord(storedValue(stored))
-}
+export const isCounted = ({ totals }: FieldIndex, key: string): boolean =>
+  totals !== undefined && (totals.uncountedFrom === undefined || key < totals.uncountedFrom)
 
-/** A record that does not fit has no entries. */
-export function entriesOrNone(index: IndexLayout, key: string, record: object | undefined): readonly string[] {
-  const entries = entriesOfRecord(index, key, record)
-  return 'reason' in entries ? [] : entries
+/** Adds to the numbers of odd and unreadable records. */
+export function addToTotals(index: FieldIndex, odd: number, unreadable: number): void {
+  const { totals } = index
+  if (totals === undefined) return
+  // A corrupt index must still be saved.
+  const oddCount = Math.max(0, totals.oddCount + odd)
+  index.totals = { ...totals, oddCount, unreadableCount: Math.max(0, totals.unreadableCount + unreadable) }
 }
 
 export class FieldIndexes {
   readonly reader: EngineReader
   readonly space: SpaceId
   readonly host: IndexHost
+  readonly stamps: ChangeStamps
   /** How often an index has been added, removed or changed its phase, since the store was opened. */
   changeCount = 0
   /** In the order of their ids. */
@@ -75,6 +88,7 @@ export class FieldIndexes {
     this.reader = reader
     this.space = space
     this.host = host
+    this.stamps = new ChangeStamps(reader, space)
     const { start, end } = kindInterval(space, 'index', 'index')
     const cursor = reader.scan(start, end)
     while (cursor.next()) {
@@ -94,15 +108,18 @@ export class FieldIndexes {
   }
 
   /** Estimates what the entries of a put would add. */
-  sizeOfEntries(key: Uint8Array, value: Uint8Array): number {
-    if (this.#byName.size === 0) return 0
+  costOfEntries(key: Uint8Array, value: Uint8Array): EntriesCost {
+    if (this.#byName.size === 0) return NO_COST
     const maintained = this.all().filter(({ phase }) => phase.type === 'ready' || phase.type === 'building')
-    return sizeOfEntries(maintained, key, value)
+    return costOfEntries(maintained, key, value)
   }
 
   add(writer: EngineWriter, definition: IndexDefinition, phase: IndexPhase): void {
     const id = (this.all().at(-1)?.id ?? 0) + 1
-    this.setPhase(writer, this.#load({ id, definition, phase, hasGarbage: false, entryCount: 0, sizeBytes: 0 }), phase)
+    // A plain definition may also reach replicas of 0.10.0, so it waits for the leader's `upgrade`.
+    const totals = isPlainDefinition(definition) ? undefined : NO_TOTALS
+    const record = { id, definition, phase, hasGarbage: false, entryCount: 0, sizeBytes: 0, totals }
+    this.setPhase(writer, this.#load(record), phase)
   }
 
   remove(writer: EngineWriter, index: FieldIndex): void {
@@ -111,15 +128,21 @@ export class FieldIndexes {
     this.#byName.delete(nameOfIndex(index.definition))
     this.#unsaved.delete(index)
     writer.remove(indexKey(this.space, 'index', index.id))
+    this.stamps.remove(writer, index.id)
   }
 
   setPhase(writer: EngineWriter, index: FieldIndex, phase: IndexPhase): void {
     this.changeCount++
+    if (phase.type === 'ready' && index.phase.type !== 'ready')
+      index.totals &&= { ...index.totals, stampedAfter: this.host.revision() }
     index.phase = phase
-    if (phase.type === 'failed' || phase.type === 'dropped') index.hasGarbage ||= index.entryCount > 0
+    if (phase.type === 'failed' || phase.type === 'dropped') {
+      index.hasGarbage ||= index.entryCount > 0
+      index.totals &&= NO_TOTALS
+    }
     this.#unsaved.add(index)
     this.save(writer)
-    if (needsSteps(index)) this.host.onWork?.()
+    if (needsSteps(index) || needsUpgrade(index)) this.host.onWork?.()
   }
 
   /** Call whenever a key's newest version changes. Returns the bytes added. */
@@ -128,28 +151,40 @@ export class FieldIndexes {
     const key = latin1(keyBytes)
     const covering = this.all().filter((index) => covers(index, key))
     if (covering.length === 0) return 0
-    const [oldRecord, newRecord] = [recordIn(before), recordIn(after)]
+    const [oldVersion, newVersion] = [parseVersion(before), parseVersion(after)]
     slice.left -= Math.floor(((before?.length ?? 0) + (after?.length ?? 0)) / PARSED_BYTES_PER_STEP)
     let addedBytes = 0
     for (const index of covering) {
-      const derived = entriesOfRecord(index, key, newRecord)
-      if ('reason' in derived && !this.#failures.has(index))
-        this.#failures.set(index, { type: 'failed', key, reason: derived.reason })
-      const obsolete = new Set(entriesOrNone(index, key, oldRecord))
-      for (const entry of 'reason' in derived ? [] : derived)
-        if (!obsolete.delete(entry)) addedBytes += this.putEntry(slice, index, entry)
-      for (const entry of obsolete) this.removeEntry(slice, index, entry)
+      const [old, now] = [contributionOf(index, key, oldVersion), contributionOf(index, key, newVersion)]
+      const { removed, added } = difference(old.stored, now.stored)
+      for (const entry of added) addedBytes += this.putEntry(slice, index, entry, key)
+      for (const entry of removed) this.removeEntry(slice, index, entry)
+      if (index.totals !== undefined) this.#account(index, key, old, now)
+      else if (now.oddity !== undefined && !this.#failures.has(index))
+        this.#failures.set(index, { type: 'failed', key, reason: now.oddity })
     }
     return addedBytes
   }
 
+  #account(index: FieldIndex, key: string, old: Contribution, now: Contribution): void {
+    if (index.phase.type === 'ready') this.stamps.onChange(index, old.encoded, now.encoded)
+    const odd = Number(now.oddity !== undefined) - Number(old.oddity !== undefined)
+    const unreadable = Number(now.isUnreadable) - Number(old.isUnreadable)
+    if ((odd === 0 && unreadable === 0) || !isCounted(index, key)) return
+    addToTotals(index, odd, unreadable)
+    this.#unsaved.add(index)
+  }
+
+  /** Call before the store's revision advances. */
   onWriteCompleted(writer: EngineWriter): void {
+    this.stamps.commit(writer, this.host.revision() + 1)
     if (this.#failures.size === 0) return
     for (const [index, phase] of this.#failures) this.setPhase(writer, index, phase)
     this.#failures.clear()
   }
 
   onRolledBack(writer: EngineWriter): void {
+    this.stamps.abort()
     this.#failures.clear()
     this.save(writer)
   }
@@ -162,14 +197,15 @@ export class FieldIndexes {
   }
 
   /** Returns the bytes added. */
-  putEntry(slice: Slice, index: FieldIndex, entry: string): number {
+  putEntry(slice: Slice, index: FieldIndex, entry: string, key: string): number {
     const record = fromLatin1(index.head + entry)
-    slice.writer.put(record, EMPTY)
+    const value = isIndirect(entry) ? fromLatin1(key) : EMPTY
+    slice.writer.put(record, value)
     slice.left -= STEPS_PER_ENTRY
     index.entryCount++
     index.sizeBytes += record.length
     this.#unsaved.add(index)
-    return record.length
+    return record.length + value.length
   }
 
   removeEntry(slice: Slice, index: FieldIndex, entry: string): void {
@@ -192,11 +228,18 @@ export class FieldIndexes {
     return entries
   }
 
+  /** The whole key of a stored entry's record. */
+  keyOf(index: FieldIndex, entry: string): string {
+    return isIndirect(entry)
+      ? latin1(this.reader.get(fromLatin1(index.head + entry)) ?? EMPTY)
+      : keyOfEntry(index, entry)
+  }
+
   #load(record: IndexRecord): FieldIndex {
     // The prefix may be a view into a log segment.
     const definition = { ...record.definition, prefix: new Uint8Array(record.definition.prefix) }
     const head = latin1(indexKey(this.space, 'entry', record.id))
-    const index = { ...record, definition, ...layoutOfIndex(definition), head }
+    const index = { ...record, totals: record.totals, definition, ...layoutOfIndex(definition), head }
     this.#byName.set(nameOfIndex(definition), index)
     return index
   }

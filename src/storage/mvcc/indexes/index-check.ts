@@ -3,19 +3,18 @@
  * at every instant, so each time slice can look at the newest state.
  */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
-import { describeIndex, entriesAfter, indexedKeys, keyOfEntry } from '../../../protocol/wire/index.ts'
+import { describeIndex, entriesAfter, indexedKeys } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
 import { storedKey } from '../version-encoding.ts'
 import { liveVersion, versionInterval, visitLive } from '../versions.ts'
 import {
   covers,
   ENTRIES_AND_MARKERS,
-  entriesOrNone,
   PARSED_BYTES_PER_STEP,
-  recordIn,
   type FieldIndex,
   type FieldIndexes,
 } from './field-indexes.ts'
+import { contributionOf, parseVersion } from './stored-entries.ts'
 
 const STEPS = 500
 const ENTRIES_PER_SLICE = 100
@@ -39,7 +38,7 @@ function* lacksEntry({ reader, space }: FieldIndexes, index: FieldIndex): Work<b
   const check = (stored: Uint8Array): boolean => {
     const key = latin1(storedKey(stored))
     if (!covers(index, key)) return false
-    const entries = entriesOrNone(index, key, recordIn(stored))
+    const entries = contributionOf(index, key, parseVersion(stored)).stored
     steps.left -= entries.length + stored.length / PARSED_BYTES_PER_STEP
     isLacking = entries.some((entry) => reader.get(fromLatin1(index.head + entry)) === undefined)
     return !isLacking
@@ -60,9 +59,9 @@ function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean>
     if (entries.length === 0) break
     let stepsLeft = STEPS
     for (const entry of entries) {
-      const key = keyOfEntry(index, entry)
+      const key = indexes.keyOf(index, entry)
       const stored = liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST)
-      if (!covers(index, key) || !entriesOrNone(index, key, recordIn(stored)).includes(entry)) return true
+      if (!covers(index, key) || !contributionOf(index, key, parseVersion(stored)).stored.includes(entry)) return true
       rest = entriesAfter(rest, entry, false)
       stepsLeft -= (stored?.length ?? 0) / PARSED_BYTES_PER_STEP
       if (stepsLeft <= 0) break

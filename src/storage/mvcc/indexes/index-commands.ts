@@ -1,22 +1,26 @@
 /**
- * Creates, builds and drops indexes. The log orders these commands among all writes, so a build is online and needs no
+ * Creates, builds, upgrades and drops indexes. The log orders these commands among all writes, so a build is online and needs no
  * cooperation from writers. The limits decide the replicated state, and must never change.
  */
 import { err, failure, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { IndexCommand, IndexDefinition, IndexPhase } from '../../../protocol/wire/index.ts'
-import { describeIndex, entriesOfRecord, INDEX_RECORD, indexedKeys } from '../../../protocol/wire/index.ts'
+import { describeIndex, INDEX_RECORD, indexedKeys, isPlainDefinition } from '../../../protocol/wire/index.ts'
 import type { EngineWriter } from '../../engine/index.ts'
 import type { Slice, Work } from '../time-slice.ts'
 import { storedKey } from '../version-encoding.ts'
 import { versionInterval, visitLive, type VersionSource } from '../versions.ts'
 import {
+  addToTotals,
   ENTRIES_AND_MARKERS,
+  isCounted,
+  needsUpgrade,
+  NO_TOTALS,
   PARSED_BYTES_PER_STEP,
-  recordIn,
   UNBUILT,
   type FieldIndex,
   type FieldIndexes,
 } from './field-indexes.ts'
+import { contributionOf, parseVersion, type Contribution } from './stored-entries.ts'
 
 const MAX_INDEXES = 64
 /** A dropped index is remembered, or the next query of an old release would create it again. */
@@ -41,9 +45,13 @@ export function* applyIndexCommand(store: IndexedStore, command: IndexCommand, s
       return ok()
     case 'step':
       if (index?.hasGarbage === true) removeGarbage(indexes, index, slice())
+      else if (index !== undefined && phase?.type === 'ready') yield* countStep(store, index, slice)
       else if (index === undefined || phase?.type !== 'building') return ok()
       else if (command.hasRoom) yield* buildStep(store, index, phase, slice)
       else indexes.setPhase(slice().writer, index, NO_ROOM)
+      return ok()
+    case 'upgrade':
+      if (index !== undefined && needsUpgrade(index)) upgrade(store, index, slice().writer)
       return ok()
     default:
       return command satisfies never
@@ -76,53 +84,91 @@ function removeGarbage(indexes: FieldIndexes, index: FieldIndex, slice: Slice): 
   indexes.setPhase(slice.writer, index, index.phase)
 }
 
-/** It writes only in its last time slice, so a crash leaves nothing to roll back. */
-function* buildStep(
-  store: IndexedStore,
-  index: FieldIndex,
-  { nextKey, scannedKeys }: Extract<IndexPhase, { type: 'building' }>,
-  slice: () => Slice,
-): Work<void> {
-  const { indexes } = store
-  const entries: string[] = []
-  let next: IndexPhase = { type: 'ready' }
-  let keyCount = 0
+/** A maintained index has no odd record, so its entries stay as they are. Its unreadable records are yet to be counted. */
+function upgrade({ indexes, revision }: IndexedStore, index: FieldIndex, writer: EngineWriter): void {
+  const phase = index.phase.type === 'failed' ? UNBUILT : index.phase
+  const isEmpty = phase.type === 'building' && phase.nextKey === ''
+  index.totals = { ...NO_TOTALS, uncountedFrom: isEmpty ? undefined : '', stampedAfter: revision }
+  indexes.setPhase(writer, index, phase)
+}
+
+type Step = {
+  readonly records: readonly { readonly key: string; readonly contribution: Contribution }[]
+  /** Where the next step begins. Undefined after the last key. */
+  readonly nextKey: string | undefined
+}
+
+/** Reads the keys of one step. Its callers write only in their last time slice, so a crash leaves nothing to roll back. */
+function* readStep(store: IndexedStore, index: FieldIndex, fromKey: string, slice: () => Slice): Work<Step> {
+  const records: Step['records'][number][] = []
+  let nextKey: string | undefined
+  let entryCount = 0
   let sizeBytes = 0
   // Only live keys count towards a step: replicas remove old versions at different times.
   const collect = (stored: Uint8Array): boolean => {
     const key = latin1(storedKey(stored))
-    if (keyCount === STEP.keys || entries.length >= STEP.entries || sizeBytes >= STEP.bytes) {
-      next = { type: 'building', nextKey: key, scannedKeys: scannedKeys + keyCount }
+    if (records.length === STEP.keys || entryCount >= STEP.entries || sizeBytes >= STEP.bytes) {
+      nextKey = key
       return false
     }
-    const derived = entriesOfRecord(index, key, recordIn(stored))
-    if ('reason' in derived) {
-      next = { type: 'failed', key, reason: derived.reason }
-      return false
-    }
-    entries.push(...derived)
-    keyCount++
+    const contribution = contributionOf(index, key, parseVersion(stored))
+    records.push({ key, contribution })
+    entryCount += contribution.stored.length
     sizeBytes += stored.length
     slice().left -= Math.ceil(stored.length / PARSED_BYTES_PER_STEP)
     return true
   }
   const { key: firstKey, rangeEnd } = indexedKeys(index.definition.prefix)
-  const { start, end } = versionInterval(indexes.space, nextKey === '' ? firstKey : fromLatin1(nextKey), rangeEnd)
+  const { start, end } = versionInterval(store.indexes.space, fromKey === '' ? firstKey : fromLatin1(fromKey), rangeEnd)
   let rest = visitLive(store, { start, end }, store.revision, slice(), collect)
   while (rest !== undefined) {
     yield
     rest = visitLive(store, { start: rest, end }, store.revision, slice(), collect)
   }
-  for (const entry of entries) store.addedBytes += indexes.putEntry(slice(), index, entry)
-  indexes.setPhase(slice().writer, index, next)
+  return { records, nextKey }
 }
 
-/** An index's record as a backup has it: without entries, and so to be built again. */
+function* buildStep(
+  store: IndexedStore,
+  index: FieldIndex,
+  phase: Extract<IndexPhase, { type: 'building' }>,
+  slice: () => Slice,
+): Work<void> {
+  const { indexes } = store
+  const { records, nextKey } = yield* readStep(store, index, phase.nextKey, slice)
+  for (const { key, contribution } of records) {
+    const { stored, oddity } = contribution
+    if (oddity !== undefined && index.totals === undefined)
+      return indexes.setPhase(slice().writer, index, { type: 'failed', key, reason: oddity })
+    for (const entry of stored) store.addedBytes += indexes.putEntry(slice(), index, entry, key)
+    if (isCounted(index, key)) count(index, contribution)
+  }
+  const scannedKeys = phase.scannedKeys + records.length
+  const next: IndexPhase = nextKey === undefined ? { type: 'ready' } : { type: 'building', nextKey, scannedKeys }
+  return indexes.setPhase(slice().writer, index, next)
+}
+
+/** Counts the odd and unreadable records of an index that was built before its upgrade. It answers meanwhile. */
+function* countStep(store: IndexedStore, index: FieldIndex, slice: () => Slice): Work<void> {
+  const fromKey = index.totals?.uncountedFrom
+  if (fromKey === undefined) return
+  const { records, nextKey } = yield* readStep(store, index, fromKey, slice)
+  for (const { contribution } of records) count(index, contribution)
+  index.totals &&= { ...index.totals, uncountedFrom: nextKey }
+  store.indexes.setPhase(slice().writer, index, index.phase)
+}
+
+function count(index: FieldIndex, { oddity, isUnreadable }: Contribution): void {
+  if (oddity !== undefined || isUnreadable) addToTotals(index, Number(oddity !== undefined), Number(isUnreadable))
+}
+
+/** An index's record as a backup has it: without entries, and so to be built again. 0.10.0 can restore a plain one. */
 export function unbuiltIndexRecord(stored: Uint8Array): Uint8Array {
   const record = INDEX_RECORD.decode(stored)
   if (!record.ok) return stored
   const phase = record.value.phase.type === 'dropped' ? record.value.phase : UNBUILT
-  return INDEX_RECORD.encode({ ...record.value, phase, hasGarbage: false, entryCount: 0, sizeBytes: 0 })
+  const totals = isPlainDefinition(record.value.definition) ? undefined : NO_TOTALS
+  return INDEX_RECORD.encode({ ...record.value, phase, hasGarbage: false, entryCount: 0, sizeBytes: 0, totals })
 }
 
 /** A restore loads keys without `follow`, so the indexes that were built over the empty store start again. */

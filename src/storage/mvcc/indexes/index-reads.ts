@@ -30,7 +30,21 @@ const MAX_PAGE_BYTES = 4 * 1_048_576
 const MIN_CHUNK = 8
 /** Counting an entry is this much cheaper than reading a record. */
 const COUNTED_PER_STEP = 4
-const NO_RESULT: IndexResponse = { kvs: [], more: false, count: 0, incomplete: [], isReady: false, indexes: [] }
+const NO_RESULT: IndexResponse = {
+  kvs: [],
+  more: false,
+  count: 0,
+  incomplete: [],
+  isReady: false,
+  indexes: [],
+  isTotal: false,
+}
+
+/**
+ * A client of 0.10.0 with a schema walks the whole index, from before the markers, where no query begins. An odd record
+ * would make all its queries reject, so it gets nothing to audit.
+ */
+const isOlderAudit = ({ knowsTotal, from, to }: IndexRead): boolean => !knowsTotal && from.length === 0 && to.length > 0
 
 export class IndexCursor implements RangeCursor {
   readonly #indexes: FieldIndexes
@@ -69,7 +83,8 @@ export class IndexCursor implements RangeCursor {
   }
 
   #describe(indexes: readonly FieldIndex[]): IndexReadResult {
-    const body = INDEX_RESPONSE.encode({ ...NO_RESULT, indexes: indexes.map((index) => INDEX_RECORD.encode(index)) })
+    const records = this.#request.knowsTotal ? indexes : indexes.map((index) => ({ ...index, totals: undefined }))
+    const body = INDEX_RESPONSE.encode({ ...NO_RESULT, indexes: records.map((index) => INDEX_RECORD.encode(index)) })
     return ok({ body, revision: this.#store.revision })
   }
 
@@ -78,6 +93,8 @@ export class IndexCursor implements RangeCursor {
     const index = this.#progress?.index ?? this.#indexes.find(request)
     if (index?.phase.type !== 'ready') return this.#describe(index === undefined ? [] : [index])
     if (!this.#indexes.host.isWhole()) return undefined
+    if (isOlderAudit(request) && (index.totals?.oddCount ?? 0) > 0)
+      return ok({ body: INDEX_RESPONSE.encode({ ...NO_RESULT, isReady: true }), revision: store.revision })
     const progress = (this.#progress ??= this.#begin(index))
     const { scan, revision } = progress
     if (revision > store.revision) return err(revisionInFuture(revision, store.revision))
@@ -92,10 +109,8 @@ export class IndexCursor implements RangeCursor {
 
     const page = this.#body.finish(this.#isPageFull, request.withCount ? this.#count : 0)
     const incomplete = request.withIncomplete ? this.#incomplete(progress) : []
-    return ok({
-      body: concatBytes([page, INDEX_RESPONSE.encode({ ...NO_RESULT, isReady: true, incomplete })]),
-      revision,
-    })
+    const rest = INDEX_RESPONSE.encode({ ...NO_RESULT, isReady: true, isTotal: index.totals !== undefined, incomplete })
+    return ok({ body: concatBytes([page, rest]), revision })
   }
 
   #begin(index: FieldIndex): Progress {

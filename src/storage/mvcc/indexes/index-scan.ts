@@ -1,35 +1,64 @@
 /**
- * Reads an interval of an index at one revision, in chunks, while writes continue. Entries have no history, so the scan
- * ignores those of the keys that have changed since, and derives their old entries from their versions.
+ * Reads an interval of an index at one revision, in chunks, while writes continue. It returns whole entries, in their order.
+ *
+ * Most come straight from the engine. For some keys the scan ignores the stored entries, and derives them from the record:
+ * for a key that has changed since the revision, because entries have no history, and for one with an indirect entry.
+ * Derived entries wait until the scan has passed their place.
  */
 import { concatBytes, err, failure, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
   entriesAfter,
-  entriesOfRecord,
+  entriesThrough,
+  entriesWithin,
   hasEntry,
   keyOfEntry,
   MAX_ENTRY_BYTES,
+  successor,
 } from '../../../protocol/wire/index.ts'
 import { revisionKey } from '../key-layout.ts'
 import { liveVersion } from '../versions.ts'
-import { recordIn, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
+import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
+import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
 const MAX_CHANGED_KEYS = 50_000
 /** More than a chunk of entries, so that a scan catches up with the writers. */
 const CATCH_UP = { changes: 1_024, bytes: 1_048_576 } as const
+const OVERFLOW_CHUNK = 64
+const MAX_WAITING_BYTES = 16 * 1_048_576
+
+/** A scan has one pass, unless its waiting entries outgrow their memory: then a pass leaves the farther ones to the next. */
+type Pass = {
+  /** The entries that it has yet to return. */
+  window: EntryInterval
+  /** The stored entries and overflow entries that it has yet to read. */
+  stored: EntryInterval
+  overflow: EntryInterval
+  readonly derivedKeys: Set<string>
+  /** The entries of those keys in the window. */
+  waiting: string[]
+  waitingBytes: number
+  changedKeyCount: number
+  nextChange: Uint8Array | undefined
+}
+
+const isEmpty = ({ from, to }: EntryInterval): boolean => from >= to
+const sizeOf = (entries: readonly string[]): number => entries.reduce((sum, { length }) => sum + length, 0)
+const intersection = (a: EntryInterval, b: EntryInterval): EntryInterval => ({
+  from: a.from > b.from ? a.from : b.from,
+  to: a.to < b.to ? a.to : b.to,
+})
 
 export class IndexScan {
+  /** The size of the records that the last call of `next` has read. */
+  parsedBytes = 0
   readonly #indexes: FieldIndexes
   readonly #index: FieldIndex
+  readonly #interval: EntryInterval
   readonly #revision: number
   readonly #reverse: boolean
-  readonly #changedKeys = new Set<string>()
-  #rest: EntryInterval
-  /** The entries in `#rest` that the changed keys had at the revision. */
-  #rewound: string[] = []
-  #nextChange: Uint8Array | undefined
+  #pass: Pass
 
   constructor(
     indexes: FieldIndexes,
@@ -40,63 +69,168 @@ export class IndexScan {
   ) {
     this.#indexes = indexes
     this.#index = index
+    this.#interval = { from, to }
     this.#revision = revision
     this.#reverse = reverse
-    // The engine limits its keys. No entry sorts between a longer bound and this much of it.
-    const fitted = (bound: string): string => bound.slice(0, MAX_ENTRY_BYTES + 1)
-    this.#rest = { from: fitted(from), to: fitted(to) }
+    this.#pass = this.#beginPass(this.#interval)
   }
 
   isDone(): boolean {
-    return this.#rest.from >= this.#rest.to
+    return isEmpty(this.#pass.window)
   }
 
   /** The next entries, about `limit` or none. The index must be ready, and no write may be partly applied. */
   next(limit: number): Result<readonly string[]> {
+    this.parsedBytes = 0
     const caughtUp = this.#catchUp()
     if (!caughtUp.ok) return caughtUp
-    if (!caughtUp.value) return ok([])
-    const current = this.#indexes.readEntries(this.#index, this.#rest, limit, this.#reverse)
-    const last = current[limit - 1]
-    this.#rest = last === undefined ? { from: '', to: '' } : entriesAfter(this.#rest, last, this.#reverse)
-    if (this.#changedKeys.size === 0) return ok(current)
-    const unchanged = current.filter((entry) => !this.#changedKeys.has(keyOfEntry(this.#index, entry)))
-    const passed = this.#rewound.filter((entry) => !hasEntry(this.#rest, entry))
-    this.#rewound = this.#rewound.filter((entry) => hasEntry(this.#rest, entry))
-    const ascending = [...unchanged, ...passed].toSorted()
-    return ok(this.#reverse ? ascending.toReversed() : ascending)
+    if (!caughtUp.value || !this.#readOverflow()) return ok([])
+    const pass = this.#pass
+    const { direct, last } = this.#readStored(limit)
+    const { window } = pass
+    const rest = isEmpty(pass.stored) || last === undefined ? NO_ENTRIES : this.#restAfter(window, last)
+    // Still among cut entries with the same first bytes, whose order is unknown until the last of them.
+    if (!isEmpty(window) && rest.from === window.from && rest.to === window.to) return ok([])
+    const entries = this.#merge(direct, rest)
+    if (!isEmpty(rest)) pass.window = rest
+    else if (this.#reverse) this.#pass = this.#beginPass({ from: this.#interval.from, to: window.from })
+    else this.#pass = this.#beginPass({ from: window.to, to: this.#interval.to })
+    return ok(entries)
   }
 
   /** The stored version of an entry's record. Undefined only if the index is corrupt. */
   versionOf(entry: string): Uint8Array | undefined {
-    const { reader, space } = this.#indexes
-    return liveVersion(reader, space, fromLatin1(keyOfEntry(this.#index, entry)), this.#revision)
+    return this.#versionOfKey(keyOfEntry(this.#index, entry))
+  }
+
+  #versionOfKey(key: string): Uint8Array | undefined {
+    return liveVersion(this.#indexes.reader, this.#indexes.space, fromLatin1(key), this.#revision)
+  }
+
+  #beginPass(window: EntryInterval): Pass {
+    return {
+      window,
+      stored: storedInterval(window),
+      overflow: overflowInterval(this.#index, window),
+      derivedKeys: new Set(),
+      waiting: [],
+      waitingBytes: 0,
+      changedKeyCount: 0,
+      nextChange: undefined,
+    }
   }
 
   /** Returns whether it has seen all changes. */
   #catchUp(): Result<boolean> {
     const { reader, space, host } = this.#indexes
     if (this.#revision === host.revision()) return ok(true)
-    const start = this.#nextChange ?? revisionKey(space, this.#revision + 1, 0)
+    const pass = this.#pass
+    const start = pass.nextChange ?? revisionKey(space, this.#revision + 1, 0)
     const cursor = reader.scan(start, revisionKey(space, host.revision() + 1, 0))
     try {
-      for (let changes = 0, sizeBytes = 0; changes < CATCH_UP.changes && sizeBytes < CATCH_UP.bytes; changes++) {
+      for (let changes = 0; changes < CATCH_UP.changes && this.parsedBytes < CATCH_UP.bytes; changes++) {
         if (!cursor.next()) return ok(true)
-        this.#nextChange = concatBytes([cursor.key, Uint8Array.of(0)])
-        const keyBytes = cursor.value.subarray(1)
-        const key = latin1(keyBytes)
-        if (!key.startsWith(this.#index.prefix) || this.#changedKeys.has(key)) continue
-        this.#changedKeys.add(key)
-        const stored = liveVersion(reader, space, keyBytes, this.#revision)
-        const entries = entriesOfRecord(this.#index, key, recordIn(stored))
-        if ('reason' in entries || this.#changedKeys.size > MAX_CHANGED_KEYS) return this.#tooOld()
-        this.#rewound.push(...entries.filter((entry) => hasEntry(this.#rest, entry)))
-        sizeBytes += stored?.length ?? 0
+        pass.nextChange = concatBytes([cursor.key, Uint8Array.of(0)])
+        const key = latin1(cursor.value.subarray(1))
+        if (!key.startsWith(this.#index.prefix) || pass.derivedKeys.has(key)) continue
+        if (++pass.changedKeyCount > MAX_CHANGED_KEYS) return this.#tooOld()
+        this.#derive(key)
       }
       return ok(false)
     } finally {
       cursor.close()
     }
+  }
+
+  /** An oversized array may have an entry anywhere in the window. Returns whether all have been read. */
+  #readOverflow(): boolean {
+    const pass = this.#pass
+    const { totals } = this.#index
+    const mayHaveOdd = totals !== undefined && (totals.oddCount > 0 || totals.uncountedFrom !== undefined)
+    const entries = mayHaveOdd ? this.#indexes.readEntries(this.#index, pass.overflow, OVERFLOW_CHUNK) : []
+    for (const entry of entries) {
+      this.#derive(this.#indexes.keyOf(this.#index, entry))
+      pass.overflow = entriesAfter(pass.overflow, entry, false)
+      if (this.parsedBytes >= CATCH_UP.bytes) return false
+    }
+    if (entries.length < OVERFLOW_CHUNK) pass.overflow = NO_ENTRIES
+    return isEmpty(pass.overflow)
+  }
+
+  /** Reads a chunk, and derives its indirect entries. `last` is the last stored entry that it has handled. */
+  #readStored(limit: number): { readonly direct: readonly string[]; readonly last: string | undefined } {
+    const pass = this.#pass
+    const entries = this.#indexes.readEntries(this.#index, pass.stored, limit, this.#reverse)
+    const direct: string[] = []
+    let handled = 0
+    for (const entry of entries) {
+      handled++
+      if (!isIndirect(entry)) {
+        direct.push(entry)
+        continue
+      }
+      this.#derive(this.#indexes.keyOf(this.#index, entry))
+      if (this.parsedBytes >= CATCH_UP.bytes) break
+    }
+    const last = entries[handled - 1]
+    const isExhausted = last === undefined || (handled === entries.length && handled < limit)
+    pass.stored = isExhausted ? NO_ENTRIES : entriesAfter(pass.stored, last, this.#reverse)
+    return { direct, last }
+  }
+
+  /** The part of the window for which the engine may have more, after the stored entry `last`. */
+  #restAfter(window: EntryInterval, last: string): EntryInterval {
+    if (!isIndirect(last)) return entriesAfter(window, last, this.#reverse)
+    const start = last.slice(0, MAX_ENTRY_BYTES)
+    return entriesAfter(window, this.#reverse ? successor(start) : start, this.#reverse)
+  }
+
+  /** Returns the direct entries that count, and the waiting ones before `rest`. */
+  #merge(direct: readonly string[], rest: EntryInterval): readonly string[] {
+    const pass = this.#pass
+    const { window, derivedKeys } = pass
+    const isExact = window.from.length <= MAX_ENTRY_BYTES && window.to.length <= MAX_ENTRY_BYTES
+    if (derivedKeys.size === 0 && isExact) return direct
+    const kept = direct.filter((entry) => hasEntry(window, entry) && !derivedKeys.has(keyOfEntry(this.#index, entry)))
+    const passed = pass.waiting.filter((entry) => !hasEntry(rest, entry))
+    pass.waiting = pass.waiting.filter((entry) => hasEntry(rest, entry))
+    pass.waitingBytes -= sizeOf(passed)
+    return this.#inOrder([...kept, ...passed])
+  }
+
+  #derive(key: string): void {
+    const pass = this.#pass
+    if (pass.derivedKeys.has(key)) return
+    pass.derivedKeys.add(key)
+    const stored = this.#versionOfKey(key)
+    this.parsedBytes += stored?.length ?? 0
+    for (const entry of entriesWithin(this.#index, key, parseVersion(stored)?.record, this.#interval)) {
+      if (!hasEntry(pass.window, entry)) continue
+      pass.waiting.push(entry)
+      pass.waitingBytes += entry.length
+    }
+    if (pass.waitingBytes > MAX_WAITING_BYTES) this.#shortenPass()
+  }
+
+  /** Keeps the nearer half of the waiting entries, and ends the pass with the last of them. */
+  #shortenPass(): void {
+    const pass = this.#pass
+    const ordered = this.#inOrder(pass.waiting)
+    pass.waiting = []
+    pass.waitingBytes = 0
+    for (const entry of ordered) {
+      pass.waiting.push(entry)
+      pass.waitingBytes += entry.length
+      if (pass.waitingBytes < MAX_WAITING_BYTES / 2) continue
+      pass.window = entriesThrough(pass.window, entry, this.#reverse)
+      pass.stored = intersection(pass.stored, storedInterval(pass.window))
+      return
+    }
+  }
+
+  #inOrder(entries: readonly string[]): readonly string[] {
+    const ascending = entries.toSorted()
+    return this.#reverse ? ascending.toReversed() : ascending
   }
 
   #tooOld(): Result<never> {

@@ -1,19 +1,16 @@
-/** Indexes against a plain model, under sliced writes, rollbacks, crashes, compactions and rebuilds. */
+/** An index that is not upgraded against a plain model, under sliced writes, rollbacks, crashes, compactions and rebuilds. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { deleteOp, putOp, txnRequest } from '../../../../test/support/mvcc-requests.ts'
-import { createOrderedEngine } from '../../../../test/support/ordered-engine.ts'
+import { deleteOp, putOp } from '../../../../test/support/mvcc-requests.ts'
 import { drawsOf } from '../../../lab/sim/keyed-random.ts'
-import { compareBytes, EMPTY, fromLatin1, spaceId, text, utf8 } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, text, utf8 } from '../../../platform/base/index.ts'
 import { variable } from '../../../platform/world/node/index.ts'
-import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import { encodeField, INDEX_RESPONSE, indexedKeys, successor } from '../../../protocol/wire/index.ts'
-import { kindInterval, needsSteps, openStore, type MvccOperation, type RangeCursor } from '../index.ts'
+import { encodeField, INDEX_RESPONSE, successor, type EntryInterval } from '../../../protocol/wire/index.ts'
+import { IndexedReplica } from './replica.testkit.ts'
 
 type Scalar = string | number | boolean | null | undefined
 type Item = { readonly tags: readonly string[]; readonly rank: Scalar }
 
-const SPACE = spaceId(1)
 const definition = { prefix: utf8('i/'), fields: ['tags[]', 'rank'] }
 const TAGS = ['a', 'a\0', 'b']
 /** In the documented order. */
@@ -39,60 +36,9 @@ const RANKS: readonly Scalar[] = [
 ]
 const KEYS = 700
 
-class Replica {
-  readonly engine = createOrderedEngine()
-  store = openStore(this.engine, SPACE)
-
-  /** `between` runs after each time slice, and returns whether the server crashes there. */
-  apply(operation: MvccOperation, between: () => boolean = () => false): boolean {
-    const { writer } = this.engine
-    for (;;) {
-      const result = this.store.applySlice(operation, { writer, left: operation.type === 'index' ? 400 : 60 })
-      this.store.saveCount(writer)
-      if (result !== undefined) return result.ok
-      if (!between()) continue
-      do {
-        this.store = openStore(this.engine, SPACE)
-        this.store.takeBackLeftovers({ writer, left: 30 })
-      } while (this.store.hasLeftovers())
-    }
-  }
-
-  write(operations: readonly RequestOp[], between?: () => boolean): boolean {
-    return this.apply({ type: 'txn', request: txnRequest([], operations) }, between)
-  }
-
-  change(type: 'build' | 'drop' | 'step', between?: () => boolean): void {
-    this.apply({ type: 'index', request: { type, definition, hasRoom: true } }, between)
-  }
-
-  query(tag: string, shape: { limit: number; reverse: boolean; revision: number; withCount: boolean }): RangeCursor {
-    const head = encodeField(tag) as string
-    const interval = { from: fromLatin1(head), to: fromLatin1(successor(head)) }
-    return this.store.read({
-      indexCall: 'query',
-      ...definition,
-      ...indexedKeys(definition.prefix),
-      ...interval,
-      ...shape,
-      withIncomplete: false,
-      knowsTotal: true,
-    })
-  }
-
-  entries(): readonly Uint8Array[] {
-    const { start, end } = kindInterval(SPACE, 'entry', 'entry')
-    const [cursor, found] = [this.engine.scan(start, end), [] as Uint8Array[]]
-    while (cursor.next()) found.push(cursor.key)
-    return found
-  }
-
-  problem(): string | undefined {
-    for (const work = this.store.checkIndexes(); ;) {
-      const step = work.next()
-      if (step.done === true) return step.value
-    }
-  }
+function intervalOf(tag: string): EntryInterval {
+  const head = encodeField(tag) as string
+  return { from: head, to: successor(head) }
 }
 
 function matchesOf(items: ReadonlyMap<string, Item>, tag: string): readonly string[] {
@@ -107,7 +53,7 @@ function run(seed: number, reached: Record<'crashes' | 'rollbacks' | 'rewound' |
   const draws = drawsOf(seed, 'indexes', 'model')
   let drawn = 0
   const below = (count: number): number => Math.floor(draws.fraction(drawn++) * count)
-  const replica = new Replica()
+  const replica = new IndexedReplica(definition)
   const history = new Map<number, ReadonlyMap<string, Item>>([[1, new Map()]])
   /** Each returns whether it is over. */
   let readers: (() => boolean)[] = []
@@ -136,7 +82,7 @@ function run(seed: number, reached: Record<'crashes' | 'rollbacks' | 'rewound' |
     const tag = TAGS[below(3)] as string
     const revision = Math.max(1, replica.store.revision - below(4))
     const shape = { limit: below(150), reverse: below(2) === 0, revision, withCount: below(2) === 0 }
-    const cursor = replica.query(tag, shape)
+    const cursor = replica.query(intervalOf(tag), shape)
     readers.push(() => {
       if (!cursor.step(1 + below(40))) return false
       const result = cursor.result()
@@ -189,11 +135,10 @@ test('queries agree with a plain model', () => {
   assert.ok(Math.min(...Object.values(reached)) > 0, JSON.stringify(reached))
 })
 
-function builtOver(count: number): Replica {
-  const replica = new Replica()
+function builtOver(count: number): IndexedReplica {
+  const replica = new IndexedReplica(definition)
   replica.write(Array.from({ length: count }, (_, rank) => putOp(`i/${rank}`, JSON.stringify({ tags: ['a'], rank }))))
-  replica.change('build')
-  while (replica.store.indexes().some(needsSteps)) replica.change('step')
+  replica.settle('build')
   return replica
 }
 
@@ -211,6 +156,6 @@ test('a page costs one lookup per record, whatever the number of records and the
   replica.write(Array.from({ length: 1_500 }, (_, rank) => deleteOp(`i/${rank}`)))
   assert.equal(replica.entries().length, 500)
   const [gets, scans] = [t.mock.method(replica.engine, 'get'), t.mock.method(replica.engine, 'scan')]
-  assert.ok(replica.query('a', { limit: 50, reverse: false, revision: 0, withCount: false }).step(51))
+  assert.ok(replica.query(intervalOf('a'), { limit: 50, reverse: false, revision: 0, withCount: false }).step(51))
   assert.deepEqual([gets.mock.callCount(), scans.mock.callCount()], [50, 1])
 })

@@ -1,0 +1,168 @@
+/**
+ * Replicated counters that guard a count of any size in constant time. A query's head is the values of its fixed fields.
+ * Heads are hashed into buckets, and each bucket has two stamps: the last revision at which a record entered or left one
+ * of its heads, and the last at which an entry changed under one. A collision is a needless conflict, never a missed one.
+ *
+ * The hash and the sizes decide the outcome of commits, and so are frozen.
+ */
+import { concatBytes, readU53, writeU53, type SpaceId } from '../../../platform/base/index.ts'
+import type { EncodedRecord, EntryInterval, IndexLayout } from '../../../protocol/wire/index.ts'
+import { ALL_ENTRIES, endOfField, leadingFields, successor } from '../../../protocol/wire/index.ts'
+import type { EngineReader, EngineWriter } from '../../engine/index.ts'
+import { indexKey } from '../key-layout.ts'
+import { difference, OVERFLOW } from './stored-entries.ts'
+
+type StampedIndex = IndexLayout & { readonly id: number }
+/** One engine record. */
+type StampPage = { readonly key: Uint8Array; readonly bytes: Uint8Array }
+
+const BUCKETS = 1_024
+const MEMBERS = 0
+const ENTRIES = 1
+const STAMP_BYTES = 8
+const STAMPS_PER_INDEX = 2 * BUCKETS
+const STAMPS_PER_PAGE = 64
+const PAGES_PER_INDEX = STAMPS_PER_INDEX / STAMPS_PER_PAGE
+const FNV = { offset: 0x811c_9dc5, prime: 0x0100_0193 } as const
+/** For an entry without a counterpart, which changes even the members of the empty head. */
+const NOTHING_SHARED = -1
+
+/** FNV-1a, continued over a part of a string. */
+function hashOf(entry: string, from: number = 0, to: number = entry.length, start: number = FNV.offset): number {
+  let hash = start
+  for (let at = from; at < to; at++) hash = Math.imul(hash ^ entry.charCodeAt(at), FNV.prime)
+  return hash
+}
+
+/** The number of a bucket's first stamp, among those of all indexes. */
+const bucketOf = (id: number, hash: number): number =>
+  id * STAMPS_PER_INDEX + 2 * ((hash ^ (hash >>> 16)) & (BUCKETS - 1))
+
+function sharedLength(a: string, b: string): number {
+  let length = 0
+  while (length < a.length && a.charCodeAt(length) === b.charCodeAt(length)) length++
+  return length
+}
+
+/** An oversized array counts as one element, which the guards of all elements check. */
+function stampedEntries(record: EncodedRecord | undefined): readonly string[] {
+  if (record === undefined) return []
+  const { head, elements, tail } = record
+  return record.isOversized ? [head + OVERFLOW] : elements.map((element) => head + element + tail)
+}
+
+const hasSameEntries = (a: EncodedRecord, b: EncodedRecord): boolean =>
+  a.head === b.head &&
+  a.tail === b.tail &&
+  a.elements.length === b.elements.length &&
+  a.elements.every((element, at) => element === b.elements[at])
+
+export class ChangeStamps {
+  readonly #reader: EngineReader
+  readonly #space: SpaceId
+  /** By number, among the pages of all indexes. Loaded at first use. */
+  readonly #pages = new Map<number, StampPage>()
+  readonly #unsaved = new Set<StampPage>()
+  /** The stamps of the write in progress. A rolled-back write must set none: its revision may never come. */
+  readonly #touched = new Set<number>()
+  readonly #save = (writer: EngineWriter): void => {
+    for (const { key, bytes } of this.#unsaved) writer.put(key, bytes.slice())
+    this.#unsaved.clear()
+  }
+
+  constructor(reader: EngineReader, space: SpaceId) {
+    this.#reader = reader
+    this.#space = space
+  }
+
+  /** No record has entered or left the interval after this revision, as long as the index has been stamped. */
+  lastChange({ id, paths }: StampedIndex, { from, to }: EntryInterval): number {
+    let head = ''
+    for (let left = paths.length; left > 0; left--) {
+      const end = endOfField(from, head.length)
+      if (end === undefined || to > successor(from.slice(0, end))) break
+      head = from.slice(0, end)
+    }
+    const whole = head === '' ? ALL_ENTRIES : { from: head, to: successor(head) }
+    const kind = from === whole.from && to === whole.to ? MEMBERS : ENTRIES
+    const own = this.#read(bucketOf(id, hashOf(head)) + kind)
+    const arrayAt = paths.findIndex(({ isArray }) => isArray)
+    if (arrayAt < 0) return own
+    return Math.max(own, this.#read(bucketOf(id, hashOf(leadingFields(head, arrayAt) + OVERFLOW)) + ENTRIES))
+  }
+
+  /** Call for each change of a record. It takes effect at `commit`. */
+  onChange(index: StampedIndex, before: EncodedRecord | undefined, after: EncodedRecord | undefined): void {
+    if (before !== undefined && after !== undefined && hasSameEntries(before, after)) return
+    const [old, now] = [stampedEntries(before), stampedEntries(after)]
+    const isOversized = before?.isOversized === true || after?.isOversized === true
+    const { removed, added } = isOversized ? { removed: old, added: now } : difference(old, now)
+    // An entry that moves within a head leaves the number of its members as it was.
+    for (let at = 0; at < Math.max(removed.length, added.length); at++) {
+      const [gone, come] = [removed[at], added[at]]
+      const shared = gone === undefined || come === undefined ? NOTHING_SHARED : sharedLength(gone, come)
+      if (gone !== undefined) this.#touch(index, gone, shared)
+      if (come !== undefined) this.#touch(index, come, shared)
+    }
+  }
+
+  commit(writer: EngineWriter, revision: number): void {
+    if (this.#touched.size === 0) return
+    let page: StampPage | undefined
+    for (const stamp of this.#touched) {
+      page = this.#pageOf(stamp)
+      writeU53(page.bytes, (stamp % STAMPS_PER_PAGE) * STAMP_BYTES, revision)
+      this.#unsaved.add(page)
+    }
+    this.#touched.clear()
+    if (page !== undefined) writer.defer(page.key, this.#save)
+  }
+
+  abort(): void {
+    this.#touched.clear()
+  }
+
+  /** Call when an index is forgotten. */
+  remove(writer: EngineWriter, id: number): void {
+    this.#save(writer)
+    for (let number = id * PAGES_PER_INDEX; number < (id + 1) * PAGES_PER_INDEX; number++) {
+      this.#pages.delete(number)
+      const key = this.#keyOfPage(number)
+      if (this.#reader.get(key) !== undefined) writer.remove(key)
+    }
+  }
+
+  /** Stamps every head of an entry. Those within its first `shared` bytes keep their members. */
+  #touch({ id, paths }: StampedIndex, entry: string, shared: number): void {
+    let hash: number = FNV.offset
+    let length = 0
+    for (let left = paths.length; ; left--) {
+      const bucket = bucketOf(id, hash)
+      this.#touched.add(bucket + ENTRIES)
+      if (length > shared) this.#touched.add(bucket + MEMBERS)
+      const end = left === 0 ? undefined : endOfField(entry, length)
+      if (end === undefined) return
+      hash = hashOf(entry, length, end, hash)
+      length = end
+    }
+  }
+
+  #read(stamp: number): number {
+    return readU53(this.#pageOf(stamp).bytes, (stamp % STAMPS_PER_PAGE) * STAMP_BYTES)
+  }
+
+  #pageOf(stamp: number): StampPage {
+    const number = Math.floor(stamp / STAMPS_PER_PAGE)
+    const known = this.#pages.get(number)
+    if (known !== undefined) return known
+    const page = { key: this.#keyOfPage(number), bytes: new Uint8Array(STAMPS_PER_PAGE * STAMP_BYTES) }
+    page.bytes.set(this.#reader.get(page.key) ?? [])
+    this.#pages.set(number, page)
+    return page
+  }
+
+  #keyOfPage(number: number): Uint8Array {
+    const id = Math.floor(number / PAGES_PER_INDEX)
+    return concatBytes([indexKey(this.#space, 'stamps', id), Uint8Array.of(number % PAGES_PER_INDEX)])
+  }
+}
