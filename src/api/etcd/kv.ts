@@ -1,8 +1,9 @@
 /** etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact. */
-import { NEWEST_FEATURE, type GatedFeature, type Result } from '../../platform/base/index.ts'
+import { failure, NEWEST_FEATURE, type Failure, type GatedFeature, type Result } from '../../platform/base/index.ts'
 import {
   validateCompact,
   validateDeleteRange,
+  validateLargeTxn,
   validatePut,
   validateRange,
   validateTxn,
@@ -17,6 +18,7 @@ import {
   PUT_REQUEST,
   RANGE_REQUEST,
   TXN_REQUEST,
+  isLargeTxn,
   isSerializable,
   isReadOnlyTxn,
   usesBatches,
@@ -26,7 +28,7 @@ import {
   usesJobPacking,
   usesParkedClaims,
 } from '../../protocol/etcd/index.ts'
-import { DO_PATH } from '../../protocol/wire/index.ts'
+import { DO_PATH, LARGE_TXN_METADATA } from '../../protocol/wire/index.ts'
 import { respondWith, rejectCall, sessionOf, withFeature } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
 import { checkRequestSize } from './request-size.ts'
@@ -38,6 +40,8 @@ import { readOf, serveRange } from './range.ts'
  */
 const LARGE_RESPONSE_BYTES = 4096
 const MAX_HELD_BYTES = 268_435_456
+/** What a large transaction may add with its index entries. No other write of its space is applied meanwhile. */
+const MAX_LARGE_TXN_COST_BYTES = 16_777_216
 
 export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   let heldBytes = 0
@@ -66,13 +70,16 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
       if (refusal !== undefined) return rejectCall(call, refusal)
       const session = sessionOf(call)
       if (!session.ok) return rejectCall(call, session.error)
+      const costBytes = cost(request, requests)
+      const excess = costBytes > MAX_LARGE_TXN_COST_BYTES ? checkEntries(request, costBytes) : undefined
+      if (excess !== undefined) return rejectCall(call, excess)
       const write = {
         kind,
         caller: call,
         bytes,
         decoded: { codec, value: request },
         session: session.value,
-        costBytes: cost(request, requests),
+        costBytes,
         deadlineMs: call.deadlineMs,
       }
       return requests.write(write, (result) => {
@@ -131,16 +138,23 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   }
 
   return new Map<string, UnaryHandler>([
-    [DO_PATH, checked(DO_REQUEST, validateTxn, doAll)],
+    [DO_PATH, checkedTxn(requests, DO_REQUEST, doAll)],
     ['/etcdserverpb.KV/Range', checked(RANGE_REQUEST, validateRange, range)],
     ['/etcdserverpb.KV/Put', checked(PUT_REQUEST, validatePut, writing('put', costOfPut))],
     ['/etcdserverpb.KV/DeleteRange', checked(DELETE_RANGE_REQUEST, validateDeleteRange, writing('deleteRange'))],
-    ['/etcdserverpb.KV/Txn', checked(TXN_REQUEST, validateTxn, txn)],
+    ['/etcdserverpb.KV/Txn', checkedTxn(requests, TXN_REQUEST, txn)],
     [
       '/etcdserverpb.KV/Compact',
       checked(COMPACTION_REQUEST, validateCompact, writing('compact', costsNothing, removed)),
     ],
   ])
+}
+
+/** Earlier releases accepted any number of index entries in a transaction within etcd's limits. */
+function checkEntries(request: object, costBytes: number): Failure | undefined {
+  if (!('success' in request) || !isLargeTxn(request as TxnRequest)) return undefined
+  const what = `the transaction and its index entries take ${costBytes} bytes`
+  return failure('request-too-large', `${what}, and the limit beyond 128 operations is ${MAX_LARGE_TXN_COST_BYTES}`)
 }
 
 /** Handles a validated KV request. `bytes` is the request's protobuf encoding as the client sent it. */
@@ -153,5 +167,17 @@ function checked<T>(codec: MessageCodec<T>, validate: (request: T) => Result<voi
     const valid = validate(request.value)
     if (!valid.ok) return rejectCall(call, valid.error)
     return use(request.value, bytes, call, codec)
+  }
+}
+
+/** A client that asks for it may exceed etcd's limit of operations. An older cluster refuses that as an older server does. */
+function checkedTxn(requests: Requests, codec: MessageCodec<TxnRequest>, use: Use<TxnRequest>): UnaryHandler {
+  const [ordinary, large] = [checked(codec, validateTxn, use), checked(codec, validateLargeTxn, use)]
+  return (bytes, call) => {
+    if (!call.metadata.has(LARGE_TXN_METADATA)) return ordinary(bytes, call)
+    return requests.confirmFeature('largeTransactions', call.deadlineMs, (confirmed) => {
+      if (confirmed.ok) return large(bytes, call)
+      return confirmed.error.code === 'unimplemented' ? ordinary(bytes, call) : rejectCall(call, confirmed.error)
+    })
   }
 }

@@ -16,6 +16,7 @@ import {
   isReadOnlyTxn,
   usesBatches,
   usesCounts,
+  isLargeTxn,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
@@ -140,7 +141,13 @@ function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: KeyContext
     const isOwn = takesJobs(request) || usesBatches(request) || usesCounts(request)
     const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
-    const rpc = { path, message, writes: !isReadOnlyTxn(request), decode: TXN_RESPONSE.decode }
+    const rpc = {
+      path,
+      message,
+      writes: !isReadOnlyTxn(request),
+      isLarge: isLargeTxn(request),
+      decode: TXN_RESPONSE.decode,
+    }
     const response = call({ type: 'txn', txn: request }, rpc, options)
     notifySent(request, response)
     return response

@@ -87,7 +87,7 @@ export interface Transaction<Done = readonly [], Otherwise = readonly []> {
   /** Returns this transaction as an operation, for nesting in another transaction. */
   nested(): Operation<NestedOutcome<Done, Otherwise>>
   /**
-   * Commits the transaction atomically, at one revision. Default limits: 128 operations per branch and 1.5 MiB in
+   * Commits the transaction atomically, at one revision. Limits: 2,000 operations per branch (128 on etcd) and 1.5 MiB in
    * total. Besides the usual errors, rejects with `outcome-unknown` if it may have been applied, `invalid-request` (for
    * example, a key put twice) or `request-too-large`.
    *

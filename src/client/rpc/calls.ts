@@ -39,6 +39,8 @@ export type Rpc<T> = {
   readonly writes: boolean
   /** How long an attempt in flight outlasts the deadline. No retry starts in that time. */
   readonly graceMs?: number
+  /** A transaction beyond etcd's limit of operations. */
+  readonly isLarge?: boolean
   /** For `callAt`: the server must be of the client's cluster. */
   readonly isPinned?: boolean
   readonly decode: (bytes: Uint8Array) => Result<T>
@@ -148,6 +150,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
       writes,
       trustsClocks,
       isClaimed: isClaimed(callOptions),
+      isLarge: rpc.isLarge === true,
       deadlineMs,
       graceMs,
       signal: callOptions?.signal,

@@ -17,7 +17,7 @@ const HINTS: readonly (readonly [said: RegExp | string, way: string])[] = [
   [/duplicate key given in txn/, 'Write each key at most once per transaction; a deleted range counts as a write.'],
   [
     /too many operations in txn/,
-    'Split the transaction: a branch has at most 128 operations unless the servers say otherwise.',
+    'Split the transaction: a branch has at most 2,000 operations, and 128 on etcd and before a finished upgrade.',
   ],
   [/value is provided/, 'Leave out the value, or `ignoreValue`.'],
   [/lease is provided/, 'Leave out the lease, or `ignoreLease`.'],

@@ -25,7 +25,7 @@
  */
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
-import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
+import { alwaysWrites, CALL_EFFECTS, LARGE_TXN_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { runAttempts, CANCELLED_MESSAGE, endOf } from './attempts.ts'
 import { cancelled, type Signals } from './cancellation.ts'
@@ -88,13 +88,19 @@ export function createInvoker(world: World, dependencies: InvokerDependencies): 
         if (request.signal?.aborted === true) throw cancelled('the call', request.signal)
         const own = request.isOpen === true ? credentials.open : credentials.metadata
         const metadata = request.as ?? own ?? (await fetched(request))
+        const sent = request.isLarge === true ? new Map(metadata).set(LARGE_TXN_METADATA, '1') : metadata
         const writeTracker = createWriteTracker(
           sessions,
-          request.isClaimed === true ? withClaimed(metadata) : metadata,
+          request.isClaimed === true ? withClaimed(sent) : sent,
           mayResend,
         )
         try {
-          return await runAttempts(world, dependencies, { request, writeTracker, metadata, isClosed: () => isClosed })
+          return await runAttempts(world, dependencies, {
+            request,
+            writeTracker,
+            metadata: sent,
+            isClosed: () => isClosed,
+          })
         } catch (error) {
           // Servers reject a bad auth token before running the call, so even a write can be retried with a new one.
           const isRejected = error instanceof SkeinError && error.code !== 'outcome-unknown' && request.as === undefined

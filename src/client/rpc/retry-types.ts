@@ -18,6 +18,8 @@ export type CallRequest = {
   readonly trustsClocks?: boolean
   /** See `claimed-writes.ts`. */
   readonly isClaimed?: boolean
+  /** See `Rpc`. */
+  readonly isLarge?: boolean
   readonly deadlineMs: number
   /** See `Rpc`. */
   readonly graceMs?: number

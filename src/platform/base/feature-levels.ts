@@ -163,6 +163,8 @@ const FEATURES = {
    * raises the cluster to this level.
    */
   totalIndexes: 50,
+  /** Transactions beyond etcd's limit of 128 operations. No call raises the cluster to this level. */
+  largeTransactions: 51,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

@@ -85,3 +85,4 @@ export {
   usesJobPacking,
   usesParkedClaims,
 } from './uses-batches.ts'
+export { isLargeTxn, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './txn-size.ts'

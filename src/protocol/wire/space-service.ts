@@ -56,6 +56,8 @@ export const RELAY_METADATA = 'skein-relay'
 export const FREES_METADATA = 'skein-frees'
 /** gRPC metadata of a write that a claimed job needs to finish. A full store has some room for it. Since 0.11.0. */
 export const CLAIMED_METADATA = 'skein-claimed'
+/** gRPC metadata of a transaction that may exceed etcd's limit of operations. Servers before 0.11.0 ignore it. */
+export const LARGE_TXN_METADATA = 'skein-large'
 /** gRPC trailer of a delete that the disk has no room for: how many of its first keys would fit. */
 export const MAX_KEYS_METADATA = 'skein-max-keys'
 /** gRPC metadata that requests a lease read. Older servers ignore it and serve an ordinary read. */

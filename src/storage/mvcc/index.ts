@@ -13,7 +13,7 @@
  */
 export type { Interval } from './key-layout.ts'
 export { kindInterval, MAX_KEY_BYTES, recordKindOf, replicaPrefix, spaceInterval, versionsFrom } from './key-layout.ts'
-export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS, MAX_TXN_OPS } from './limits.ts'
+export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
 export { recompacted } from './compaction.ts'
 export { HistorySizes, removedByCompaction } from './compaction-estimate.ts'
 export { LAB_CHECK_SCAN } from './dead-intervals.ts'
@@ -53,5 +53,12 @@ export type { Slice } from './time-slice.ts'
 export type { WatchEvent } from './watch-event.ts'
 export { createWatchHub } from './watch-hub.ts'
 export type { WatchHub, WatchSink, WatchSpec, WatchStats, WatchStream } from './watch-types.ts'
-export { validateCompact, validateDeleteRange, validatePut, validateRange, validateTxn } from './validate.ts'
+export {
+  validateCompact,
+  validateDeleteRange,
+  validateLargeTxn,
+  validatePut,
+  validateRange,
+  validateTxn,
+} from './validate.ts'
 export { BYTES_PER_STEP } from './version-encoding.ts'

@@ -4,13 +4,11 @@
  */
 
 /**
- * The default of etcd's `--max-txn-ops`. It limits the conditions, the success operations and the failure operations of
- * a transaction separately. A nested transaction may use only what its parent has left.
+ * The limits of `protocol/etcd/txn-size.ts` for Skein's clients, with the feature `largeTransactions`. They leave room
+ * beside 2,000 reads and writes for a job's completion, and for each write to be a nested transaction.
  */
-export const MAX_TXN_OPS: number = 128
-
-/** Maximum compares and operations in a transaction, including all nested ones. etcd has no such limit. */
-export const MAX_TOTAL_TXN_OPS: number = 2048
+export const MAX_LARGE_TXN_OPS: number = 2_176
+export const MAX_TOTAL_LARGE_TXN_OPS: number = 32_768
 
 /**
  * Maximum key-value pairs that one write may read; at this limit it can block other writes for seconds. Old versions

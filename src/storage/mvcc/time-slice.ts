@@ -17,3 +17,6 @@ export type Work<T> = Generator<undefined, T, undefined>
 
 /** Cost of changing one key, measured in record reads: it takes one lookup and three to six record writes. */
 export const CHANGE_STEPS = 10
+
+/** A pause costs a marker, and makes watchers read the history. A transaction of 128 plain writes never takes one. */
+export const MAX_OVERRUN_STEPS: number = 256 * CHANGE_STEPS

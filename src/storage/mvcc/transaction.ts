@@ -132,6 +132,7 @@ function* run(write: Write, decided: Decided, queues: QueueOps | undefined): Wor
   const responses: EncodedResponseOp[] = []
   let next = 0
   for (const op of decided.ops) {
+    if (write.hasOverrun()) yield* write.pause()
     const body = yield* runOp(write, op, () => decided.nested[next++] as Decided, queues)
     if (!body.ok) return body
     if (op.type === 'none') continue

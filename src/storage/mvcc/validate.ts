@@ -45,7 +45,9 @@ import {
 } from '../../protocol/wire/index.ts'
 import { checkIntervals } from './duplicate-keys.ts'
 import { escapedLength, keyFits, MAX_KEY_BYTES } from './key-layout.ts'
-import { MAX_LEASE_TTL, MAX_LISTED, MAX_POSITION_BYTES, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limits.ts'
+import { MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from '../../protocol/etcd/index.ts'
+import { MAX_LARGE_TXN_OPS, MAX_LEASE_TTL, MAX_LISTED, MAX_POSITION_BYTES, MAX_TAKEN } from './limits.ts'
+import { MAX_TOTAL_LARGE_TXN_OPS } from './limits.ts'
 
 export type TxnLimits = { readonly maxTxnOps: number; readonly maxTotalTxnOps: number }
 const LIMITS: TxnLimits = { maxTxnOps: MAX_TXN_OPS, maxTotalTxnOps: MAX_TOTAL_TXN_OPS }
@@ -81,6 +83,10 @@ export function validateTxn(request: TxnRequest, limits: TxnLimits = LIMITS): Re
   const budget = { left: limits.maxTotalTxnOps }
   return result(checkTxn(request, limits.maxTxnOps, budget) ?? checkIntervals(request))
 }
+
+/** The same, with the limits for Skein's clients. */
+export const validateLargeTxn = (request: TxnRequest): Result<void> =>
+  validateTxn(request, { maxTxnOps: MAX_LARGE_TXN_OPS, maxTotalTxnOps: MAX_TOTAL_LARGE_TXN_OPS })
 
 function result(problem: Failure | undefined): Result<void> {
   return problem === undefined ? ok() : err(problem)

@@ -27,7 +27,7 @@ import {
   storedSub,
 } from './version-encoding.ts'
 import { moveLease, rollBack, writeUnfinished, type StoreContext } from './rollback.ts'
-import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
+import { CHANGE_STEPS, MAX_OVERRUN_STEPS, type Slice, type Work } from './time-slice.ts'
 import { checkKeyLength } from './validate.ts'
 import { liveVersion, versionInterval, visitLive } from './versions.ts'
 
@@ -283,6 +283,11 @@ export class Write {
     }
     this.#changes = undefined
     yield
+  }
+
+  /** Whether its puts and deletes have taken so much more than this time slice that it should pause before the next. */
+  hasOverrun(): boolean {
+    return this.#slice().left < -MAX_OVERRUN_STEPS
   }
 
   /** Completes the write: clears its incomplete-write marker, if any. */

@@ -7,8 +7,10 @@ import type { KeyCalls } from '../key-types.ts'
 import type { RangeCall } from '../scan.ts'
 import { expected, type Comparison, type Operation, type Transaction } from '../transaction.ts'
 
-/** The limit of a transaction's compares, and that of its operations. */
+/** The limit of a transaction's compares, and that of its operations, on any server. */
 export const MAX_TXN_ITEMS = 128
+/** The same where the servers take large transactions. It is 2,000 with a margin, since a range is a read of its own. */
+export const MAX_LARGE_TXN_ITEMS = 2_048
 /** Larger requests gain little from coalescing. */
 const MAX_COALESCED_ITEMS = 16
 

@@ -28,7 +28,7 @@ import type { DirectWrites } from './direct-writes.ts'
 import { LockHolder, type KeyLocks } from './key-locks.ts'
 import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
 import { Run, type RunOutcome } from './run.ts'
-import { MAX_TXN_ITEMS, type Commit, type Proposal, type Store } from './store.ts'
+import { MAX_LARGE_TXN_ITEMS, MAX_TXN_ITEMS, type Commit, type Proposal, type Store } from './store.ts'
 import type { TransactionFunction } from './types.ts'
 
 /** What the transaction functions of one client and space share. */
@@ -213,8 +213,10 @@ class TransactCall<R> {
 
   async #commit(run: Run, proposal: Proposal<R>): Promise<Verdict<R>> {
     const { store, world } = this.#host
-    if (Math.max(proposal.compares.length, proposal.operations.length) > MAX_TXN_ITEMS)
-      return this.#validated(run, { type: 'threw', error: overLimit(proposal, 'invalid-request') })
+    const maxItems = store.hasRevisions ? MAX_LARGE_TXN_ITEMS : MAX_TXN_ITEMS
+    const itemCount = Math.max(proposal.compares.length, proposal.operations.length)
+    if (itemCount > maxItems)
+      return this.#validated(run, { type: 'threw', error: overLimit(proposal, maxItems, 'invalid-request') })
     const startMs = world.clock.monotonicMs()
     let revision: number | undefined
     try {
@@ -223,9 +225,11 @@ class TransactCall<R> {
       if (!(error instanceof SkeinError)) throw error
       if (error.retryable) return { type: 'outage', error }
       if (!REFUSALS.includes(error.code)) throw error
+      // Servers that take large transactions refuse one of this many items only for its bytes.
+      const limit = error.code === 'request-too-large' ? maxItems : MAX_TXN_ITEMS
       return this.#validated(run, {
         type: 'threw',
-        error: isOversized(error) ? overLimit(proposal, error.code, error) : error,
+        error: isOversized(error) ? overLimit(proposal, limit, error.code, error) : error,
       })
     }
     if (revision === undefined) return { type: 'conflict' }
@@ -313,18 +317,21 @@ function isOversized({ code, message, cause }: SkeinError): boolean {
 
 function overLimit(
   { compares, operations }: Proposal<unknown>,
+  maxItems: number,
   code: SkeinError['code'],
   cause?: SkeinError,
 ): SkeinError {
   const changesJobs = operations.some(({ guards }) => guards !== undefined)
   const message =
     `the function read ${compares.length} keys and ranges and has ${operations.length} operations, which exceed one transaction: ` +
-    `it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys` +
+    (maxItems > MAX_TXN_ITEMS
+      ? 'it has room for 2,000 of each, for 1.5 MiB, and for 16 MiB with their index entries'
+      : `on etcd, before a finished upgrade and across partition keys it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys`) +
     (changesJobs ? '; a job’s cancellation counts as about 2 reads, and a promotion or replacement as up to 8' : '')
   const hint = 'Give ranges a limit, and split the work into several transactions.'
-  return new SkeinError({ ...failure(code, message, { maxItems: MAX_TXN_ITEMS }), hint }, { cause })
+  return new SkeinError({ ...failure(code, message, { maxItems }), hint }, { cause })
 }
 
 /** Whether `transact` has rejected because the function exceeds the limits of a transaction. */
 export const isOverLimit = (error: unknown): error is SkeinError =>
-  error instanceof SkeinError && error.details?.['maxItems'] === MAX_TXN_ITEMS
+  error instanceof SkeinError && error.details?.['maxItems'] !== undefined
