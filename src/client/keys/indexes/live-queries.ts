@@ -3,7 +3,13 @@ import { latin1 } from '../../../platform/base/index.ts'
 import type { LifetimeHost } from '../../following-lifetime.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { IndexLayout } from '../../../protocol/wire/index.ts'
-import { entriesOfRecord, indexedKeys, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
+import {
+  encodeRecord,
+  entriesOfEncoded,
+  indexedKeys,
+  nameOfIndex,
+  parseIndexedRecord,
+} from '../../../protocol/wire/index.ts'
 import type { DeadlineHost } from '../deadline.ts'
 import type { WatchBatch, WatchCalls } from '../../types.ts'
 import { IntervalLookup } from './interval-lookup.ts'
@@ -109,8 +115,10 @@ function onEvent(feed: Feed, { kv, prevKv }: WatchBatch['events'][number]): void
   const key = latin1(kv.key)
   const [previous, next] = [prevKv && parseIndexedRecord(prevKv.value), parseIndexedRecord(kv.value)]
   for (const { layout, queries } of feed.indexes.values()) {
-    const [entriesBefore, entriesAfter] = [entriesOfRecord(layout, key, previous), entriesOfRecord(layout, key, next)]
-    if ('reason' in entriesBefore || 'reason' in entriesAfter) return reloadAll(feed)
+    const versions = [previous, next].map((record) => record && encodeRecord(layout, key, record))
+    // Its entries could take far more memory than the record.
+    if (versions.some((version) => version?.isOversized)) return reloadAll(feed)
+    const [entriesBefore = [], entriesAfter = []] = versions.map((version) => version && entriesOfEncoded(version))
     const before = matchesOf(queries, prevKv ?? kv, entriesBefore)
     const after = matchesOf(queries, kv, entriesAfter)
     for (const query of new Set([...before.keys(), ...after.keys()]))
