@@ -177,7 +177,7 @@ const STORIES: Readonly<Record<string, (client: Client) => Promise<unknown>>> = 
   'what a transaction may not hold is refused, and nothing is written': async (client) => {
     const notes = client.with({ codec: codecs.text, prefix: 'refused/' })
     const twice = await errorOf(async () => client.txn().do(notes.op.put('a', '1'), notes.op.put('a', '2')).commit())
-    const many = Array.from({ length: 129 }, (_, i) => notes.op.put(`${i}`, 'x'))
+    const many = Array.from({ length: 3_000 }, (_, i) => notes.op.put(`${i}`, 'x'))
     const tooMany = await errorOf(async () =>
       client
         .txn()

@@ -34,8 +34,8 @@ const CASES: readonly [what: string, call: (client: Client) => Promise<unknown>,
   ],
   [
     'too many operations',
-    async (client) => client.txn({ compare: [], success: Array.from({ length: 130 }, () => put), failure: [] }),
-    /130 conditions or operations in one list, and at most 128 are allowed/,
+    async (client) => client.txn({ compare: [], success: Array.from({ length: 3_000 }, () => put), failure: [] }),
+    /3000 conditions or operations in one list, and at most 2176 are allowed/,
     /Split the transaction/,
   ],
 ]

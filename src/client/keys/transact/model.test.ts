@@ -165,11 +165,11 @@ test('the functions of one client never conflict in the store', async () => {
   })
 })
 
-test('a transaction has room for exactly 128 reads and operations', async () => {
+test('a transaction has room for exactly 2,048 reads and operations', async () => {
   for (const [reads, writes] of [
-    [128, 128],
-    [129, 1],
-    [1, 129],
+    [2_048, 2_048],
+    [2_049, 1],
+    [1, 2_049],
   ] as const) {
     const rig = new Rig(new Dice(1), 0)
     const keysOf = (length: number): string[] => Array.from({ length }, (_, i) => String(i))

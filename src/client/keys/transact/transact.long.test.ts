@@ -93,8 +93,7 @@ clusterTest('misuse is refused, and writes nothing', async ({ clients: [ann] }) 
     [async (tx) => (tx.do(conditional('c')), tx.get(view, 'b')), /unknown until the commit/],
     [async (tx) => tx.range(view, { start: 'a' } as never), /start/],
     [async (tx) => tx.range(view, { limit: -1 }), /whole number/],
-    [async (tx) => times(129, async (i) => tx.get(view, `${i}`)), /129 keys.* 128 of each/],
-    [async (tx) => (tx.do(conditional('c')), times(128, async (i) => tx.get(view, `${i}`))), /128 of each/],
+    [async (tx) => times(2_049, async (i) => tx.get(view, `${i}`)), /2049 keys.* 2,000 of each/],
   ]
   for (const [misuse, message] of misuses)
     await assert.rejects(

@@ -78,11 +78,11 @@ clusterTest('returned operations commit in every shape, or the job says why not'
         readonly writes = [put]
       })(),
     '!late': (put) => ({ write: Promise.resolve(put) }),
-    '!own call': async (_, job) => job.complete(...numbers(200).map((i) => keys.op.put(i, ''))),
+    '!own call': async (_, job) => job.complete(...numbers(2_200).map((i) => keys.op.put(i, ''))),
     '!twice': (put) => [put, put],
     '!object': (put) => ({ writes: [put] }),
     '!settled': async (put) => Promise.allSettled([Promise.resolve(put)]),
-    '!many': (put) => [put, numbers(200).map((i) => keys.op.put(i, ''))],
+    '!many': (put) => [put, numbers(2_200).map((i) => keys.op.put(i, ''))],
     '!large': (put) => [put, numbers(2).map((i) => keys.op.put(i, 'x'.repeat(1_000_000)))],
     '!missing key': (put) => [put, keys.op.put('missing', '', { ignoreLease: true })],
     '!rejected': (put) => [put, Promise.reject(new Error('no template'))],
