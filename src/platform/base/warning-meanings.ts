@@ -33,6 +33,7 @@ export type WarningCode =
   | 'callback-failed'
   | 'disk-filling'
   | 'error'
+  | 'event-ignored'
   | 'history-not-pinned'
   | 'history-shortened'
   | 'limit-near'
@@ -99,6 +100,10 @@ export const WARNINGS: Registry = {
   error: {
     meaning: 'Background work without an `onError`, such as a worker, has failed with an error that is not Skein’s.',
     hint: 'See the message, and pass `onError`.',
+  },
+  'event-ignored': {
+    meaning: 'A job has timed out although its event was written, because that came after the deadline.',
+    hint: 'Give `job.waitFor` an `onTimeout`, which closes the record against writers or accepts the event.',
   },
   'history-not-pinned': {
     meaning: 'The servers refused an undo its history pin, so a compaction may remove what it needs.',

@@ -20,6 +20,7 @@ export function describeStep(step: StepStatus, formatTime: (ms: number) => strin
   } else if (state === 'waiting' && deadlineMs !== undefined)
     parts.push(`${kind === 'sleep' ? 'sleeps' : 'waits for its event'} until ${formatTime(deadlineMs)}`)
   if (step.winner !== undefined) parts.push(`decided by ${step.winner}`)
+  if (step.ignoredKey !== undefined) parts.push(`ignored ${step.ignoredKey}, which came after the deadline`)
   if (state === 'retrying' && retryMs !== undefined) parts.push(`retries at ${formatTime(retryMs)}`)
   const last = failures.at(-1)
   if (last !== undefined) parts.push(`${state === 'failed' ? '' : 'last error: '}${describeFailure(last)}`)

@@ -37,6 +37,8 @@ export type StepStatus = {
   }
   /** The branch that has won a `race`, or failed an `all`. */
   readonly winner?: string
+  /** The key of the event that a `timed-out` wait has ignored, because it was written after the deadline. */
+  readonly ignoredKey?: string
   /** The step's result, until its job completes. */
   readonly result?: unknown
 }
@@ -107,6 +109,7 @@ function stepOf(name: string, record: StepRecord, job: JobPhase): StepStatus {
     failures,
     ...(children !== undefined && { children: childrenOf(children, result) }),
     ...(winner !== undefined && { winner }),
+    ...(record.ignoredKey !== undefined && { ignoredKey: record.ignoredKey }),
     ...(result !== undefined && { result }),
   }
 }

@@ -3,7 +3,7 @@ import type { WarningCode } from '../../../platform/base/index.ts'
 import { footprintOf, spanOf, WriteSet } from '../../keys/footprint.ts'
 import { isPushOf } from '../producer/read-first.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
-import { droppedSuccessor, mistake } from './errors.ts'
+import { droppedSuccessor, ignoredEvent, mistake, withoutNumbers } from './errors.ts'
 import type { StepPlan } from './execution.ts'
 import type { StepKind } from './format.ts'
 import type { Effects, Journal } from './journal.ts'
@@ -23,6 +23,8 @@ type CheckedCall = {
   promise?: StepPromise<unknown>
   /** What its check has last read. */
   reads?: Effects['compares']
+  /** Whether a timer has gone before the event that it has found. */
+  isOvertaken?: boolean
 }
 
 const isWait = ({ kind }: { readonly kind: StepKind }): boolean => kind === 'sleep' || kind === 'waitFor'
@@ -81,6 +83,7 @@ export class CallChecks {
   }
 
   onCommitted(name: string, { operations }: Effects, unfinished: Calls): void {
+    if (this.#journal.get(name)?.kind === 'sleep') this.#noteOvertaken(unfinished)
     if (operations.length === 0) return
     const { session, claim } = this.#attempt
     const requests = operations.map(({ request }) => request)
@@ -96,6 +99,19 @@ export class CallChecks {
       return isLater && reads.some(({ compare }) => written.overlaps(spanOf(compare)))
     }
     return this.#warnIfLost(name, unfinished.some(isRobbed))
+  }
+
+  #noteOvertaken(unfinished: Calls): void {
+    for (const { name, kind, phase } of unfinished) {
+      const call = this.#calls.get(name)
+      const hasEvent = kind === 'waitFor' && phase.type === 'proposed' && Number(phase.occurrence?.revision) > 0
+      if (call !== undefined && hasEvent) call.isOvertaken = true
+    }
+  }
+
+  onInterrupted(name: string): void {
+    const { warnSparingly, records } = this.#attempt.session
+    if (this.#calls.get(name)?.isOvertaken === true) warnSparingly('event-ignored', ignoredEvent(records.name, name))
   }
 
   onDelivered(kind: StepKind, unfinished: Calls): void {
@@ -175,5 +191,3 @@ export class CallChecks {
   }
 }
 
-/** Lets the turns of a loop share one warning's rate limit. */
-const withoutNumbers = (name: string): string => name.replaceAll(/\d+/g, 'N')

@@ -35,5 +35,11 @@ export function mistake(problem: string, remedy: string): SkeinError {
   return new SkeinError({ ...failure('invalid-request', `${problem}. ${remedy}`), hint: remedy })
 }
 
+/** Lets the turns of a loop share one warning's rate limit. */
+export const withoutNumbers = (name: string): string => name.replaceAll(/\d+/g, 'N')
+
+export const ignoredEvent = (queue: string, step: string): string =>
+  `the wait ${withoutNumbers(step)} in the queue ${queue} has ignored an event that was written after the deadline: give job.waitFor the deadline as its timeout, and close the record in onTimeout`
+
 export const droppedSuccessor = (queue: string): string =>
   `a step of the queue ${queue} pushes its own job’s id, which is dropped as a duplicate: return job.continue(value)`

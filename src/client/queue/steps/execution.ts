@@ -5,14 +5,19 @@ import { describeThrown } from '../job-failure.ts'
 import type { AttemptOptions } from '../job-metadata.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
+import type { EventClock, Occurrence } from './event-clock.ts'
 import { MAX_KEPT_FAILURES, type StepKind, type StepRecord } from './format.ts'
 import { Interruption, NO_EFFECTS, type Effects, type Journal, type StepCommit } from './journal.ts'
-import type { Occurrence, RunEvent } from './run.ts'
+import type { RunEvent } from './run.ts'
+
+/** A commit that `isAlone` has key locks, and so must not wait for checks that are called meanwhile. */
+export type DatedOutcome = Occurrence & { readonly isAlone?: boolean }
 
 /** One start of a call. */
 export type Execution = {
   readonly attempt: AttemptDriver
   readonly journal: Journal
+  readonly clock: EventClock
   readonly name: string
   /** The stored record without its backoff, or a new one. */
   readonly record: StepRecord
@@ -25,7 +30,9 @@ export type Execution = {
   /** The names of the run's other unfinished calls. */
   readonly others: () => readonly string[]
   /** Commits the call's outcome when its turn has come. Resolves with undefined if a compare fails. */
-  readonly commit: (record: StepRecord, effects: Effects, occurrence?: Occurrence) => Promise<StepCommit | undefined>
+  readonly commit: (record: StepRecord, effects: Effects, occurrence?: DatedOutcome) => Promise<StepCommit | undefined>
+  /** Resolves when it is the turn of a backoff that has ended. A deadline may have come first. */
+  readonly awaitBackoff: (occurrence: Occurrence) => Promise<void>
 }
 
 export type Progress = Extract<RunEvent, { readonly type: 'finished' | 'blocked' }>
@@ -42,6 +49,13 @@ export type StepPlan = {
 
 export const nowMsOf = ({ attempt }: Pick<Execution, 'attempt'>): number =>
   Math.floor(attempt.session.world.clock.wallMs())
+
+/** `promote` may have ended the timer early. */
+export const timerAt = (context: Pick<Execution, 'attempt'>, atMs: number): Occurrence => ({
+  atMs,
+  revision: 0,
+  eventMs: Math.min(atMs, nowMsOf(context)),
+})
 
 export const finished = ({ name }: Execution, { order }: StepCommit): Progress => ({
   type: 'finished',
@@ -80,10 +94,11 @@ export async function execute(context: Omit<Execution, 'record'>, plan: StepPlan
   await journal.open()
   journal.checkHeld()
   if (signal.aborted) throw new Interruption()
-  const { retryMs, endedMs: _endedMs, ...record } = recordOf(context, plan.kind)
+  const { retryMs, endedMs: _endedMs, eventMs: _eventMs, ...record } = recordOf(context, plan.kind)
   if (record.isInserted === true && plan.skipIfPassed === true)
     return conclude({ ...context, record }, { ...record, state: 'completed', endedMs: record.startedMs })
   if (retryMs !== undefined && !isDue(context, retryMs)) return { type: 'blocked', wait: { name, untilMs: retryMs } }
+  if (retryMs !== undefined && plan.kind === 'step') await context.awaitBackoff(timerAt(context, retryMs))
   return plan.execute({ ...context, record: record.state === 'failed' ? { ...record, failedAttempts: 0 } : record })
 }
 

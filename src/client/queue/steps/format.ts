@@ -38,6 +38,8 @@ export type StepRecord = {
   readonly order?: number
   readonly startedMs: number
   readonly endedMs?: number
+  /** When a prompt worker would have had this outcome, if that is earlier (`event-clock.ts`). */
+  readonly eventMs?: number
   /** When a sleep ends, or a `waitFor` times out. */
   readonly deadlineMs?: number
   /** When the backoff of a `retrying` step ends. */
@@ -57,6 +59,10 @@ export type StepRecord = {
     readonly savedMs?: number
   }
   readonly result?: unknown
+  /** Whether writes have committed with the outcome of a `waitFor`, which may have consumed its event. */
+  readonly hasWritten?: boolean
+  /** The key of an event that a `waitFor` has found after its deadline. */
+  readonly ignoredKey?: string
   /** The branch that has ended a `race` or an `all`, and the unfinished calls of the others. */
   readonly winner?: string
   readonly interrupted?: readonly string[]

@@ -14,6 +14,7 @@ import { beginRun, checkpoint } from '../state/runs.ts'
 import { branch, txnOf } from '../state/transition.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import { mistake } from './errors.ts'
+import type { WrittenStep } from './event-clock.ts'
 import {
   markPushTime,
   RUN_RANDOM_BYTES,
@@ -45,6 +46,7 @@ export class Journal {
   readonly #records = new Map<string, StepRecord>()
   readonly #stored = new Map<string, { readonly modRevision: number; readonly sizeBytes: number }>()
   #run = ''
+  #beganRevision = 0
   #header: RunHeader | undefined
   #opened: Promise<void> | undefined
   #replay = new Replay(this.#records)
@@ -57,6 +59,11 @@ export class Journal {
   /** Known once `open` has resolved. */
   get run(): string {
     return this.#run
+  }
+
+  /** The revision that has created the header. */
+  get beganRevision(): number {
+    return this.#beganRevision
   }
 
   get replay(): Replay {
@@ -73,6 +80,10 @@ export class Journal {
 
   names(): readonly string[] {
     return [...this.#records.keys()]
+  }
+
+  written(): readonly WrittenStep[] {
+    return Array.from(this.#records, ([name, record]) => ({ record, revision: this.revisionOf(name) ?? 0 }))
   }
 
   /** The steps for which the run was suspended, or will be. */
@@ -99,6 +110,7 @@ export class Journal {
     this.#replay = new Replay(this.#records)
     this.#run = run
     this.#header = header.value
+    this.#beganRevision = header.createRevision
     writer.advance({ steps: this.#records })
     await this.open()
     return true
@@ -141,6 +153,7 @@ export class Journal {
         if (!isHeld) this.#onFenced()
         if (stored?.value.run !== run) throw new Interruption()
       }
+      this.#beganRevision ||= outcome.revision
       writer.advance({ about: rewritten(claim, metadata), batch: undefined, steps: this.#records })
     })
   }

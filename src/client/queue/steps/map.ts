@@ -21,6 +21,7 @@ import { mistake } from './errors.ts'
 import { completedRecord, finished, nowMsOf, type Execution, type StepPlan, type Progress } from './execution.ts'
 import { childPrefix, type StepRecord } from './format.ts'
 import { Withheld } from './journal.ts'
+import { occurrenceAt, undated } from './occurrence.ts'
 import { resultTooLarge } from './result.ts'
 import type { ChildOutcome, ChildQueue, MapOptions } from './types.ts'
 
@@ -179,12 +180,12 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
       return { unfinished: (await last.all())[0], revision: last.revision ?? 0 }
     })
     const saved = (execution.record.result ?? []) as SavedOutcomes
-    const read = async (): Promise<Outcomes> =>
+    const read = async (): ReturnType<typeof readOutcomes> =>
       journal.retrying(async () => readOutcomes(name, records, children, saved))
     if (unfinished !== undefined) {
       const nowMs = nowMsOf(execution)
       if (nowMs - (children.savedMs ?? execution.record.startedMs) >= SAVE_MS) {
-        const result = withoutMissing(await read())
+        const result = withoutMissing((await read()).outcomes)
         await journal.write(name, {
           ...execution.record,
           state: 'waiting',
@@ -197,7 +198,10 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
         wait: { name, untilMs: nowMs + POLL_MS, guards: [exists(records.about, unfinished.key)] },
       }
     }
-    const outcomes = await read()
+    const { outcomes, endedAt } = await read()
+    const occurrence = await journal.retrying(async () =>
+      endedAt === 0 ? undated(execution, revision) : occurrenceAt(execution, endedAt),
+    )
     // A dead child may be retried while the pages are read.
     const compares = [keyIn(records.about, prefix), keyIn(records.results, prefix), keyIn(records.why, prefix)].map(
       (key): Comparison => ({
@@ -206,10 +210,8 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
       }),
     )
     const record = { ...completedRecord(execution, outcomes), children }
-    const written = await execution.commit(record, {
-      compares,
-      operations: [dropCollectedResults(records, prefix)],
-    })
+    const effects = { compares, operations: [dropCollectedResults(records, prefix)] }
+    const written = await execution.commit(record, effects, occurrence)
     if (written !== undefined) return finished(execution, written)
   }
 }
@@ -218,21 +220,25 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
 const withoutMissing = (outcomes: Outcomes): SavedOutcomes =>
   outcomes.map((outcome) => (outcome.error?.startsWith(MISSING.error.slice(0, ERROR_LENGTH.least)) ? null : outcome))
 
+/** `endedAt` is the revision of the last of them. */
 async function readOutcomes(
   name: string,
   { why, results }: Records,
   { prefix, count }: MapChildren,
   saved: SavedOutcomes,
-): Promise<Outcomes> {
+): Promise<{ readonly outcomes: Outcomes; readonly endedAt: number }> {
   const outcomes = new Map<string, ChildOutcome<unknown>>()
-  for await (const { key, bytes } of why.scan({ prefix })) {
+  let endedAt = 0
+  for await (const { key, bytes, modRevision } of why.scan({ prefix })) {
+    endedAt = Math.max(endedAt, modRevision)
     const { error = '', code, status } = failureIn(jsonObjectIn(bytes) as JobMetadata | undefined).failure ?? {}
     // An empty message would pass for success in `if (outcome.error)`.
     const message = error || 'the child was dead-lettered'
     outcomes.set(key, { error: message, ...(code !== undefined && { code }), ...(status !== undefined && { status }) })
   }
   let sizeBytes = 0
-  for await (const { key, bytes } of results.scan({ prefix })) {
+  for await (const { key, bytes, modRevision } of results.scan({ prefix })) {
+    endedAt = Math.max(endedAt, modRevision)
     sizeBytes += bytes.length
     if (sizeBytes > MAX_RESULT_BYTES) throw resultTooLarge(name)
     const { result, problem }: StoredResult = jsonObjectIn(bytes) ?? { problem: 'its record is damaged' }
@@ -246,8 +252,9 @@ async function readOutcomes(
   const length = Math.max(least, Math.min(most, total / all.filter(({ error }) => error !== undefined).length))
   const shortened = (_key: string, value: unknown): unknown =>
     typeof value === 'string' ? value.slice(0, length) : value
-  return all.map(
+  const stored = all.map(
     (outcome) =>
       JSON.parse(JSON.stringify(outcome, outcome.error === undefined ? undefined : shortened)) as typeof outcome,
   )
+  return { outcomes: stored, endedAt }
 }

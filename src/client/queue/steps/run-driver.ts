@@ -9,13 +9,14 @@ import { cancelLostChildren, combine, type Combination, type Interrupted } from 
 import { Deferred } from './deferred.ts'
 import { attemptEndingOf, faultOf } from './endings.ts'
 import { mistake, StepError } from './errors.ts'
-import { execute, type StepPlan } from './execution.ts'
+import { EventClock, type Occurrence } from './event-clock.ts'
+import { execute, type DatedOutcome, type StepPlan } from './execution.ts'
 import { isDecision, type StepKind, type StepRecord } from './format.ts'
 import { Withheld, type Effects, type Journal, type StepCommit } from './journal.ts'
 import { resumeLateHandler } from './late-handler.ts'
 import { never, stopLoser, type Loss } from './losers.ts'
 import { OPEN, transition } from './run.ts'
-import type { Occurrence, RunEffect, RunEnding, RunEvent, RunState, Wait } from './run.ts'
+import type { RunEffect, RunEnding, RunEvent, RunState, Wait } from './run.ts'
 import { BODY, BRANCH, isWithin, type Body, type Branch } from './scopes.ts'
 import { ShortWaits } from './short-waits.ts'
 import { StepPromise, type CalledReactions } from './step-promise.ts'
@@ -37,7 +38,10 @@ type PendingStep = StepRequest & {
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
   readonly controller: AbortController
+  /** When it first started, in this attempt or an earlier one. */
+  readonly startedMs: number
   checks: number
+  hasRunBody?: boolean
   running?: Promise<void>
   onPermit?: () => void
   unwatch?: () => void
@@ -46,6 +50,7 @@ type PendingStep = StepRequest & {
 export class RunDriver {
   readonly #attempt: AttemptDriver
   readonly #journal: Journal
+  readonly #clock: EventClock
   readonly #checks: CallChecks
   readonly #deferred: Deferred
   readonly #shortWaits = new ShortWaits()
@@ -60,12 +65,14 @@ export class RunDriver {
   readonly #cleanups = new Set<() => void>()
   #turn: Timer | undefined
   #gap: Timer | undefined
+  #hold: Timer | undefined
   #suspendedMs: number | undefined
   #isContinued = false
 
   constructor(attempt: AttemptDriver, journal: Journal) {
     this.#attempt = attempt
     this.#journal = journal
+    this.#clock = new EventClock(() => attempt.session.world.clock.wallMs(), journal.written())
     this.#checks = new CallChecks(attempt, journal)
     this.#deferred = new Deferred(attempt.session)
     if (journal.waiting().length > 0)
@@ -131,12 +138,15 @@ export class RunDriver {
 
   async #enqueue(request: StepRequest, isRethrow: boolean): Promise<unknown> {
     const { name, kind, branch } = request
-    const { order, deadlineMs: dueMs = 0 } = this.#journal.get(name) ?? {}
+    const stored = this.#journal.get(name)
+    const { order, deadlineMs: dueMs = 0 } = stored ?? {}
+    const nowMs = this.#attempt.session.world.clock.wallMs()
+    const startedMs = stored === undefined || stored.isReset === true ? nowMs : stored.startedMs
     if (isWithin(branch, 'ended') || (order === undefined && isWithin(branch, 'replaying'))) return never()
     this.#onLate(undefined)
     const isResumed = this.#journal.replay.isResumed(name)
     return new Promise((resolve, reject) => {
-      this.#pending.set(name, { ...request, resolve, reject, controller: new AbortController(), checks: 0 })
+      this.#pending.set(name, { ...request, resolve, reject, startedMs, controller: new AbortController(), checks: 0 })
       this.#dispatch({ type: 'called', name, kind, order, dueMs, isResumed, isRethrow })
     })
   }
@@ -219,8 +229,25 @@ export class RunDriver {
     if (this.#state.status.type !== 'open') return
     this.#turn ??= this.#attempt.session.world.clock.setTimer(0, () => {
       this.#turn = undefined
-      this.#dispatch({ type: 'turn', expected: this.#journal.replay.expected() })
+      this.#dispatch({ type: 'turn', expected: this.#journal.replay.expected(), early: this.#earlyProposals() })
     })
+  }
+
+  /** Those that are ahead of event time. Also schedules the turn at which that reaches the first. */
+  #earlyProposals(): ReadonlySet<string> {
+    const early = new Set<string>()
+    let soonestMs = Infinity
+    for (const { name, phase } of this.#state.calls) {
+      if (phase.type !== 'proposed' || phase.occurrence === undefined) continue
+      const holdMs = this.#clock.holdMs(phase.occurrence, (this.#pending.get(name) as PendingStep).startedMs)
+      if (holdMs === 0) continue
+      early.add(name)
+      soonestMs = Math.min(soonestMs, Math.ceil(holdMs))
+    }
+    const { clock } = this.#attempt.session.world
+    this.#hold?.cancel()
+    if (early.size > 0) this.#hold = clock.setTimer(soonestMs, () => this.#scheduleTurn())
+    return early
   }
 
   #perform(effect: RunEffect): void {
@@ -274,10 +301,12 @@ export class RunDriver {
       {
         attempt: this.#attempt,
         journal: this.#journal,
+        clock: this.#clock,
         name,
         signal: step.controller.signal,
         others: () => [...this.#pending.keys()].filter((other) => other !== name),
-        runBody: (body, signal = step.controller.signal) => this.#runBody(name, body, signal),
+        runBody: (body, signal = step.controller.signal) => this.#runBody(step, body, signal),
+        awaitBackoff: async (occurrence) => this.#awaitBackoff(step, occurrence),
         commit: async (...outcome) => this.#commit(step, ...outcome),
         fault,
       },
@@ -299,14 +328,23 @@ export class RunDriver {
     const { name } = step
     const isShort = this.#shortWaits.admit(wait, this.#journal.get(name), session.world.clock.wallMs())
     this.#checks.onRead(name, wait.guards ?? [])
-    this.#dispatch({ type: 'blocked', wait, isShort })
+    this.#dispatch({ type: 'blocked', wait, isShort, isWork: isShort && step.hasRunBody === true })
     if (this.#state.status.type !== 'open') return
     step.unwatch = watchWait(session, wait, () => this.#dispatch({ type: 'woken', name }), watchDelayMs(step.checks++))
   }
 
-  async #runBody<R>(name: string, run: () => R, signal: AbortSignal): Promise<Awaited<R>> {
+  /** A backoff that has begun in this attempt is part of the step's work. */
+  async #awaitBackoff(step: PendingStep, occurrence: Occurrence): Promise<void> {
+    if (step.hasRunBody === true) return
+    await this.#awaitPermit(step, occurrence)
+    this.#clock.advanceTo(occurrence.eventMs)
+    this.#dispatch({ type: 'withdrawn', name: step.name })
+  }
+
+  async #runBody<R>(step: PendingStep, run: () => R, signal: AbortSignal): Promise<Awaited<R>> {
     const { session, claim } = this.#attempt
-    const body = { name, queue: session.records.name, id: claim.job.key }
+    const body = { name: step.name, queue: session.records.name, id: claim.job.key }
+    step.hasRunBody = true
     // Bodies that compute would keep the keep-alives from going out.
     claim.lease.renewIfBlocked?.()
     this.#bodies.set(body, signal)
@@ -321,9 +359,10 @@ export class RunDriver {
     step: PendingStep,
     record: StepRecord,
     effects: Effects,
-    occurrence?: Occurrence,
+    dated?: DatedOutcome,
   ): Promise<StepCommit | undefined> {
     const { name } = step
+    const occurrence = dated?.isAlone === true ? undefined : dated
     if (step.kind === 'waitFor') this.#checks.onRead(name, effects.compares)
     const unlock =
       effects.releaseLocks && this.#attempt.session.world.clock.setTimer(LOCKED_WAIT_MS, effects.releaseLocks)
@@ -336,7 +375,8 @@ export class RunDriver {
       for (const rival of outdated) this.#dispatch({ type: 'woken', name: rival.name })
       await this.#awaitPermit(step, occurrence)
     }
-    const written = await this.#journal.commit(name, record, effects)
+    const written = await this.#journal.commit(name, { ...record, ...this.#clock.fieldFor(dated) }, effects)
+    if (written !== undefined && dated !== undefined) this.#clock.advanceTo(dated.eventMs)
     if (written !== undefined) this.#checks.onCommitted(name, effects, this.#state.calls)
     this.#dispatch(
       written === undefined ? { type: 'withdrawn', name } : { type: 'committed', name, order: written.order },
@@ -360,6 +400,7 @@ export class RunDriver {
     for (const step of lost) {
       this.#pending.delete(step.name)
       this.#journal.replay.onInterrupted(step.name)
+      this.#checks.onInterrupted(step.name)
       abort(step, new SkeinError(failure('cancelled', `the branch of the step ${step.name} has ended`)))
     }
     this.#dispatch({ type: 'interrupted', names: new Set(names) })
@@ -445,6 +486,7 @@ export class RunDriver {
 
   #cleanUp(): void {
     this.#turn?.cancel()
+    this.#hold?.cancel()
     this.#gap?.cancel()
     for (const step of this.#pending.values()) abort(step, this.#attempt.signal().reason)
     for (const cleanup of this.#cleanups) cleanup()

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
+import type { Occurrence } from './event-clock.ts'
 import { isDecision, type StepKind } from './format.ts'
-import { OPEN, transition, type Occurrence, type RunEffect, type RunEvent } from './run.ts'
+import { OPEN, transition, type RunEffect, type RunEvent } from './run.ts'
 
 type Call = {
   readonly name: string
@@ -15,7 +16,10 @@ type Call = {
   occurrence?: Occurrence | undefined
   /** The calls that have blocked since its proposal. */
   misses: string[]
+  isWork?: boolean
 }
+
+const isEarly = ({ occurrence }: Call): boolean => occurrence?.eventMs === 1
 
 const lowest = (calls: readonly Call[], rankOf: (call: Call) => number): Call[] =>
   calls.toSorted((a, b) => rankOf(a) - rankOf(b))
@@ -23,7 +27,10 @@ const lowest = (calls: readonly Call[], rankOf: (call: Call) => number): Call[] 
 function expectedPermit(active: readonly Call[]): Call | undefined {
   const proposed = active.filter(({ phase }) => phase === 'proposed')
   if (active.some(isDecision)) return proposed.find(isDecision)
-  const [event] = lowest(proposed, ({ occurrence }) => 10 * Number(occurrence?.atMs) + Number(occurrence?.revision))
+  const timers = proposed.filter(({ occurrence }) => occurrence?.revision === 0)
+  const events = proposed.filter(({ occurrence }) => Number(occurrence?.revision) > 0)
+  const oldest = lowest(events, ({ occurrence }) => Number(occurrence?.revision)).slice(0, 1)
+  const [event] = lowest([...timers, ...oldest], ({ occurrence }) => Number(occurrence?.atMs))
   const checks = active.filter(({ kind, phase }) => kind !== 'step' && (phase === 'queued' || phase === 'running'))
   const isFirst = checks.every(({ name }) => (event?.misses ?? []).filter((miss) => miss === name).length >= 2)
   return proposed.find(({ occurrence }) => occurrence === undefined) ?? (isFirst ? event : undefined)
@@ -44,7 +51,8 @@ function expectedTurn(calls: readonly Call[], expected: number | undefined): rea
   const starting = queued.some(isDecision) ? queued.filter(isDecision).slice(0, 1) : queued
   if (starting.length > 0) return starting.map(({ name }) => `start ${name}`)
   const permitted = expectedPermit(active)
-  if (permitted !== undefined) return [`permit ${permitted.name}`]
+  const isWorking = active.some(({ kind, phase, isWork }) => kind === 'step' && (phase === 'running' || isWork))
+  if (permitted !== undefined && !(isEarly(permitted) && isWorking)) return [`permit ${permitted.name}`]
   if (calls.length === 0 || calls.some(({ phase }) => phase === 'running')) return []
   if (calls.some(({ phase }) => phase === 'short')) return ['rest']
   return [active.length < calls.length ? 'gap' : 'end']
@@ -77,17 +85,20 @@ class Harness {
   progress(call: Call): void {
     const [dice, { name, kind, phase }] = [this.#dice, call]
     if (phase === 'waiting' || phase === 'short') {
-      call.phase = 'queued'
+      Object.assign(call, { phase: 'queued', isWork: false })
       this.#send({ type: 'woken', name })
     } else if (phase === 'running' && (isDecision(call) || dice.chance(0.4))) {
       const isWait = kind === 'sleep' || kind === 'waitFor'
-      const occurrence = isWait ? { atMs: dice.between(0, 1), revision: dice.between(0, 3) } : undefined
+      const [atMs, revision, eventMs] = [dice.between(0, 1), dice.between(0, 3), dice.between(0, 1)]
+      const occurrence = isWait ? { atMs, revision, eventMs } : undefined
       Object.assign(call, { phase: 'proposed', occurrence })
       this.#send({ type: 'proposed', name, occurrence })
     } else if (phase === 'running') {
       for (const other of this.calls) if (other.phase === 'proposed') other.misses.push(name)
       Object.assign(call, { phase: dice.pick('waiting', 'short'), dueMs: dice.between(0, 9) })
-      this.#send({ type: 'blocked', wait: { name, untilMs: call.dueMs }, isShort: call.phase === 'short' })
+      const isShort = call.phase === 'short'
+      call.isWork = isShort && dice.chance(0.5)
+      this.#send({ type: 'blocked', wait: { name, untilMs: call.dueMs }, isShort, isWork: call.isWork })
     }
   }
 
@@ -98,7 +109,8 @@ class Harness {
 
   turn(expected: number | undefined, reach: Reach): void {
     const due = expectedTurn(this.calls, expected)
-    const effects = this.#send({ type: 'turn', expected })
+    const early = new Set(this.calls.filter(isEarly).map(({ name }) => name))
+    const effects = this.#send({ type: 'turn', expected, early })
     assert.deepEqual(
       effects.map((effect) => ('name' in effect ? `${effect.type} ${effect.name}` : effect.type)),
       due,

@@ -184,7 +184,7 @@ const answer: Move = (run, n) => {
     return run.send({
       type: 'proposed',
       name,
-      occurrence: one.kind === 'step' ? undefined : { atMs: one.dueMs, revision: 0 },
+      occurrence: one.kind === 'step' ? undefined : { eventMs: 0, atMs: one.dueMs, revision: 0 },
     })
   }
   if (how === 'block') {

@@ -15,6 +15,7 @@
 import { invariant } from '../../../platform/base/index.ts'
 import type { Comparison } from '../../keys/transaction.ts'
 import type { Completion, Ending } from '../worker/attempt.ts'
+import type { Occurrence } from './event-clock.ts'
 import { isDecision, type StepKind } from './format.ts'
 
 /** A call waits until `untilMs`, or until a guard fails. Without guards it is a timer, which `op.wake` does not end. */
@@ -23,8 +24,6 @@ export type Wait = { readonly name: string; readonly untilMs: number; readonly g
 /** A tentative outcome is a failure that replays only once it is confirmed. */
 export type StepDecision = { readonly order: number; readonly isTentative: boolean }
 
-/** When a wait's outcome has happened. A timer has no revision, and an event that came before all deadlines no time. */
-export type Occurrence = { readonly atMs: number; readonly revision: number }
 
 type Phase =
   /** `isNew` until the next delivery, before which the handler cannot have stopped awaiting it. */
@@ -34,7 +33,7 @@ type Phase =
   /** `misses` names a call for each time that it has blocked since. */
   | { readonly type: 'proposed'; readonly occurrence: Occurrence | undefined; readonly misses: readonly string[] }
   | { readonly type: 'committing' }
-  | { readonly type: 'waiting'; readonly wait: Wait; readonly isShort: boolean }
+  | { readonly type: 'waiting'; readonly wait: Wait; readonly isShort: boolean; readonly isWork: boolean }
   | ({ readonly type: 'decided' } & StepDecision)
   | { readonly type: 'dropped' }
 
@@ -78,13 +77,13 @@ export type RunEvent =
   | { readonly type: 'proposed'; readonly name: string; readonly occurrence: Occurrence | undefined }
   | { readonly type: 'committed'; readonly name: string; readonly order: number }
   | ({ readonly type: 'finished'; readonly name: string } & StepDecision)
-  /** The run stays in memory through a short wait. */
-  | { readonly type: 'blocked'; readonly wait: Wait; readonly isShort?: boolean }
+  /** The run stays in memory through a short wait. That `isWork` if it is the backoff after a body of this attempt. */
+  | { readonly type: 'blocked'; readonly wait: Wait; readonly isShort?: boolean; readonly isWork?: boolean }
   | { readonly type: 'woken' | 'dropped' | 'withdrawn'; readonly name: string }
   /** These calls have lost a race. */
   | { readonly type: 'interrupted'; readonly names: ReadonlySet<string> }
-  /** During a replay, `expected` is the order of the next stored outcome. */
-  | { readonly type: 'turn'; readonly expected?: number | undefined }
+  /** During a replay, `expected` is the order of the next stored outcome. The `early` proposals are ahead of event time. */
+  | { readonly type: 'turn'; readonly expected?: number | undefined; readonly early?: ReadonlySet<string> }
   | { readonly type: 'settled'; readonly ending: Ending }
   /** A mistake or an error of the store, which the handler must not catch. */
   | { readonly type: 'faulted'; readonly ending: Exclude<Ending, Completion> }
@@ -142,6 +141,7 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
         type: 'waiting',
         wait: event.wait,
         isShort: event.isShort === true,
+        isWork: event.isWork === true,
       })
     case 'dropped':
       return leaveRunning(state, event.name, { type: 'dropped' })
@@ -154,7 +154,7 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
         ),
       ]
     case 'turn':
-      return status.type === 'open' ? onTurn(state, event.expected) : [state]
+      return status.type === 'open' ? onTurn(state, event) : [state]
     case 'confirmed':
       invariant(state.confirming > 0, 'confirmation-was-requested')
       return [{ ...state, confirming: state.confirming - 1 }]
@@ -180,10 +180,13 @@ function onEvent(state: RunState, event: RunEvent): RunTransition {
 
 const isRunning = ({ phase }: StepCall): boolean => phase.type === 'running' || phase.type === 'committing'
 const isProposed = ({ phase }: StepCall): boolean => phase.type === 'proposed'
+const isUndated = ({ phase }: StepCall): boolean => phase.type === 'proposed' && phase.occurrence === undefined
+const isWorking = ({ kind, phase }: StepCall): boolean =>
+  kind === 'step' && (phase.type === 'queued' || phase.type === 'running' || (phase.type === 'waiting' && phase.isWork))
 
 /** A body's work is done, and worth its checkpoint. A wait would consume an event that no handler gets. */
 function drain(state: RunState, ending: RunEnding): RunTransition {
-  const steps = state.calls.filter((call) => isProposed(call) && call.kind === 'step')
+  const steps = state.calls.filter((call) => isUndated(call) && call.kind === 'step')
   return advance({ ...state, status: { type: 'draining', ending } }, 'permit', steps)
 }
 
@@ -242,7 +245,7 @@ function endingOf({ calls, unconfirmed }: RunState, ending: Ending): RunEnding {
   return unawaited === undefined ? ending : { type: 'unawaited', name: unawaited.name }
 }
 
-function onTurn(state: RunState, expected: number | undefined): RunTransition {
+function onTurn(state: RunState, { expected, early }: Extract<RunEvent, { type: 'turn' }>): RunTransition {
   const { calls } = state
   if (calls.some(({ phase }) => phase.type === 'committing')) return [state]
   const isNext = (order: number | undefined): boolean => Number(order) <= (expected ?? Infinity)
@@ -258,7 +261,9 @@ function onTurn(state: RunState, expected: number | undefined): RunTransition {
   if (decision !== undefined) return advance(state, 'start', [decision])
   if (queued.length > 0 && !state.isStopping) return advance(state, 'start', queued)
   const next = nextToCommit(active)
-  if (next !== undefined) return advance(state, 'permit', [next])
+  // A prompt worker would have done this work first.
+  const isHeld = next !== undefined && early?.has(next.name) === true && (active.some(isWorking) || state.holds > 0)
+  if (next !== undefined && !isHeld) return advance(state, 'permit', [next])
 
   if (calls.length === 0 || calls.some(isRunning) || state.holds > 0) return [state]
   return onIdle(state, active.length < calls.length)
@@ -273,7 +278,10 @@ function nextToCommit(calls: readonly StepCall[]): StepCall | undefined {
     if (call.phase.occurrence === undefined) return call
     waits.push({ ...call.phase.occurrence, call, misses: call.phase.misses })
   }
-  const [first] = waits.toSorted((a, b) => a.atMs - b.atMs || a.revision - b.revision)
+  // Revisions are exact, and times are not.
+  const [event] = waits.filter(({ revision }) => revision > 0).toSorted((a, b) => a.revision - b.revision)
+  const [timer] = waits.filter(({ revision }) => revision === 0).toSorted((a, b) => a.atMs - b.atMs)
+  const first = event !== undefined && event.atMs < (timer?.atMs ?? Infinity) ? event : timer
   if (first === undefined) return undefined
   // A wait that is still being checked may have ended earlier.
   const isChecking = calls.some(

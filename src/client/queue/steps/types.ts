@@ -58,7 +58,7 @@ export type StepOptions = Pick<
 >
 
 /** The options of `job.waitFor`, which needs `timeout` or `timeoutMs`. */
-export type WaitForOptions = {
+export type WaitForOptions<Late = never> = {
   /** How long to wait, such as `'3d'`. */
   readonly timeout?: Duration
   /** The same in milliseconds. */
@@ -67,6 +67,11 @@ export type WaitForOptions = {
   readonly every?: Duration
   /** The same in milliseconds. */
   readonly everyMs?: number
+  /**
+   * A transaction function on the current data, which commits with the timeout. It can close a record against late
+   * writers, or return a value, with which the wait then resolves. Default: none, and a late event warns.
+   */
+  readonly onTimeout?: TransactionFunction<Late>
 }
 
 /** A `JobQueue<T, R>` of the parent's space, as `job.map` takes it. */
@@ -150,12 +155,12 @@ export interface JobSteps {
    * client.queue('orders').work(async (job) => job.waitFor('paid', (tx) => tx.get(payments, job.id), { timeout: '3d' }))
    * ```
    */
-  waitFor<V>(
+  waitFor<V, Late = never>(
     name: string,
     check: TransactionFunction<V> &
       (unknown extends V ? unknown : false extends Extract<V, false> ? 'return undefined instead of false' : unknown),
-    options: WaitForOptions,
-  ): Promise<AsJson<Exclude<V, null>> | undefined>
+    options: WaitForOptions<Late>,
+  ): Promise<AsJson<Exclude<V, null> | Exclude<NoInfer<Late>, null | void>> | undefined>
   /** Pushes a child job for each value, waits without a worker until all have ended, and resolves with their outcomes. */
   map<T, R>(
     name: string,
