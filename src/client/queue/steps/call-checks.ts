@@ -144,6 +144,10 @@ export class CallChecks {
     return new Set(unfinished.filter((call) => call.phase.type === 'queued' && hasLost(call)).map((call) => call.name))
   }
 
+  onContinueIgnored(): void {
+    this.#warn('operation-dropped', 'a handler of', 'has not returned its job.continue, which replaces its result')
+  }
+
   onStalled(): void {
     if (this.#journal.waiting().every((name) => this.#calls.has(name))) return
     const advice = 'any lock from before its suspension is still held, so take locks inside a step, or use job.defer'

@@ -3,6 +3,7 @@ import { lost, type Claim } from '../claims.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import { isReleased } from '../worker/attempt.ts'
 import type { Combination } from './combinators.ts'
+import { Continuation } from './continuation.ts'
 import { faultOf, withoutHeader } from './endings.ts'
 import { mistake } from './errors.ts'
 import type { StepPlan } from './execution.ts'
@@ -38,21 +39,39 @@ export function runOf(attempt: AttemptDriver): RunDriver {
   return run
 }
 
-/** Ends the attempt like a handler that returns, and requeues the job with this value and no steps. */
-export async function continueRun(attempt: AttemptDriver, nextValue: Uint8Array): Promise<void> {
-  const { session, claim } = attempt
-  if (nextValue.length > MAX_CONTINUED_BYTES)
-    throw mistake('the value of job.continue exceeds 1 MiB', 'Store large data elsewhere, and pass its key.')
-  if (attempt.state.type !== 'held') throw lost(claim.job.key)
-  runOf(attempt).onSettled({ type: 'requeue', atMs: Math.floor(session.world.clock.wallMs()), nextValue })
-  await attempt.until(isReleased)
+/** Once its promise is followed, ends the attempt like a handler that returns, and requeues the job with this value and no steps. */
+export function continueRun(attempt: AttemptDriver, encode: () => Uint8Array): Promise<never> {
+  const checkHeld = (): void => {
+    if (attempt.state.type !== 'held') throw lost(attempt.claim.job.key)
+  }
+  try {
+    const nextValue = encode()
+    if (nextValue.length > MAX_CONTINUED_BYTES)
+      throw mistake('the value of job.continue exceeds 1 MiB', 'Store large data elsewhere, and pass its key.')
+    checkHeld()
+    const act = runOf(attempt).prepareContinuation(nextValue)
+    return Continuation.of(async () => {
+      checkHeld()
+      await act()
+      await attempt.until(isReleased)
+    })
+  } catch (error) {
+    return Promise.reject(error as Error)
+  }
+}
+
+/** Whether the handler has asked for the end of its job. The answer may still be under way. */
+function hasEndedJob({ state, run, awaitTransaction }: AttemptDriver): boolean {
+  if (state.type === 'ended' && state.by === 'application') return true
+  if (state.handler === 'settled') return run === undefined
+  if (state.type === 'held') return awaitTransaction !== undefined
+  return state.type !== 'ended' && state.handler === 'running'
 }
 
 export function callStep<V>(attempt: AttemptDriver, name: string, planOf: () => StepPlan | Combination): Promise<V> {
   if (attempt.owner === undefined) return Promise.reject(withoutWorker())
-  const { state, session } = attempt
-  const isOver = state.type === 'ended' && state.by === 'application'
-  if (isOver || (state.handler === 'settled' && attempt.run === undefined))
+  const { session } = attempt
+  if (hasEndedJob(attempt) || (attempt.run instanceof RunDriver && attempt.run.isContinued))
     session.warnSparingly(
       'operation-dropped',
       `a step of the queue ${session.records.name} does not run, because its handler had already ended the job`,

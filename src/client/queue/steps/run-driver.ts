@@ -68,6 +68,8 @@ export class RunDriver {
   #hold: Timer | undefined
   #suspendedMs: number | undefined
   #isContinued = false
+  /** The last call of `job.continue`, until its promise is followed. */
+  #prepared: { readonly nextValue: Uint8Array; readonly branch: Branch | undefined } | undefined
 
   constructor(attempt: AttemptDriver, journal: Journal) {
     this.#attempt = attempt
@@ -197,8 +199,29 @@ export class RunDriver {
     call.then(release, release)
   }
 
-  /** The handler has returned, thrown or called `job.continue`. */
+  get isContinued(): boolean {
+    return this.#isContinued
+  }
+
+  /** Returns the function by which `job.continue` acts. A branch that has lost meanwhile stops there. */
+  prepareContinuation(nextValue: Uint8Array): () => Promise<void> {
+    const branch = this.#enclosingBranch()
+    this.#prepared = { nextValue, branch }
+    return async () => (isWithin(branch, 'ended') ? never() : this.#continue(nextValue))
+  }
+
+  #continue(nextValue: Uint8Array): void {
+    this.#prepared = undefined
+    this.onSettled({ type: 'requeue', atMs: Math.floor(this.#attempt.session.world.clock.wallMs()), nextValue })
+  }
+
+  /** The handler has returned, thrown or followed `job.continue`. */
   onSettled(ending: Ending): void {
+    const prepared = this.#prepared
+    if (ending.type === 'complete' && prepared !== undefined && !isWithin(prepared.branch, 'ended')) {
+      this.#checks.onContinueIgnored()
+      this.#continue(prepared.nextValue)
+    }
     const error = ending.type === 'fail' ? ending.error : undefined
     this.#onLate(error)
     if (this.#isContinued && ending.type === 'fail') this.#attempt.notify({ type: 'threw-late', error })

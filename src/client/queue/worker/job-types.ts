@@ -73,7 +73,8 @@ export interface Job<T, R = unknown> extends JobSteps {
   setValue(value: T): Promise<void>
   /**
    * Starts the job again with this value and no steps, like Temporal's continue-as-new. It keeps its id, options, parent
-   * and place in its group, and `result` waits for its end. Return it from a handler of `work`. Experimental.
+   * and place in its group, and `result` waits for its end. Return it from a handler of `work`, without `await`:
+   * it then acts after the handler's `finally`. Experimental.
    *
    * ```ts
    * client.queue<number>('months').work(async (job) => {

@@ -97,9 +97,8 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     race: (name, branches) => callStep(attempt, name, () => planCombination('race', branches)),
     all: (name, branches) => callStep(attempt, name, () => planCombination('all', branches)),
     defer: (cleanup) => runOf(attempt).defer(cleanup),
-    continue: async (value) =>
-      attempt.run?.refuseInStep('job.continue') ??
-      (continueRun(attempt, encodeNext(attempt, codec, value)) as Promise<never>),
+    continue: (value) =>
+      attempt.run?.refuseInStep('job.continue') ?? continueRun(attempt, () => encodeNext(attempt, codec, value)),
     // Getters come last: V8 adds each property after one through a slow path.
     get value() {
       decoded ??= { value: decodeValue(codec, job.keyBytes, job.modRevision, job.bytes) }
