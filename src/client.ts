@@ -110,6 +110,7 @@ export type {
   JobStatus,
   JobSteps,
   JobTimeline,
+  RetryPlan,
   KeepTime,
   KeyCalls,
   Keys,

@@ -140,6 +140,7 @@ export type {
   JobStatus,
   JobSteps,
   JobTimeline,
+  RetryPlan,
   KeepTime,
   KeyCalls,
   Keys,

@@ -365,7 +365,7 @@ const MAINTENANCE: Table<Client['maintenance']> = {
 }
 const DEAD: Table<JobQueue<unknown>['dead']> = {
   list: [0, CALL],
-  retry: [1, { ...CALL, value: true, from: true }],
+  retry: [1, { ...CALL, value: true, from: true, dryRun: true }],
   retryAll: [0, CALL, 'rejects'],
   delete: [1, CALL],
 }

@@ -94,6 +94,8 @@ describe('the console’s page of a job', { skip: missing('chromium') }, () => {
     await page.getByLabel('New value').fill('2')
     await screenshot(page, 'retry-from')
     await page.getByRole('button', { name: 'Retry with this value' }).click()
+    await page.getByRole('dialog').getByRole('listitem').getByText('price').waitFor()
+    await page.getByRole('button', { name: 'Repeat and retry' }).click()
     await page.getByLabel('Retry from').waitFor({ state: 'detached' })
     assert.equal(await queue.result('a'), 10)
     await isSound(tab)

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { fromHex, text, toHex, utf8 } from '../../src/platform/base/index.ts'
-import { codecs, type DeadJob, type StepStatus } from '../../src/client/index.ts'
+import { codecs, type DeadJob, type RetryPlan, type StepStatus } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { editableText } from './format.ts'
@@ -14,6 +14,7 @@ import { count, formatTimestamp } from './units.ts'
 
 /** Longest job value to include in a copyable command. */
 const MAX_COMMAND_VALUE_BYTES = 1_000
+const MAX_LISTED_STEPS = 20
 
 export type Dead = DeadJob<Uint8Array>
 
@@ -71,6 +72,7 @@ export function DeadJobActions({
   const { id, value } = job
   const at = utf8(`${queue}/dead/${id}`)
   const retry = async (): Promise<void> => {
+    if (from !== '' && !(await ask(planQuestion(await dead.retry(id, { from, dryRun: true }))))) return
     await dead.retry(id, from === '' ? {} : { from })
     onDone()
   }
@@ -104,6 +106,23 @@ export function DeadJobActions({
       )}
     </>
   )
+}
+
+function planQuestion({ reset, kept }: RetryPlan): { title: string; action: string; detail: JSX.Element } {
+  const detail = (
+    <>
+      <p>They commit their writes again, and have new idempotency keys. The job keeps {count(kept.length, 'step')}.</p>
+      <ul>
+        {reset.slice(0, MAX_LISTED_STEPS).map((name) => (
+          <li key={name}>
+            <bdi>{escapeText(name)}</bdi>
+          </li>
+        ))}
+        {reset.length > MAX_LISTED_STEPS && <li>and {reset.length - MAX_LISTED_STEPS} more</li>}
+      </ul>
+    </>
+  )
+  return { title: `Repeat ${count(reset.length, 'step')}?`, action: 'Repeat and retry', detail }
 }
 
 type ChoiceProps = {
@@ -142,6 +161,7 @@ function Changed({ queue, job: { id, value: old }, from, onDone, onCancel }: Cha
     const keepsSteps = from === '' && (await jobs.get(id))?.run !== undefined
     const detail = <p>Their results come from the old value. To repeat them, choose a step on the job’s page.</p>
     if (keepsSteps && !(await ask({ title: 'Keep the finished steps?', action: 'Keep and retry', detail }))) return
+    if (from !== '' && !(await ask(planQuestion(await jobs.dead.retry(id, { value, from, dryRun: true }))))) return
     await jobs.dead.retry(id, { value, ...(from !== '' && { from }) })
     onDone()
   }

@@ -31,6 +31,26 @@ export async function promote(jobs: JobQueue<Uint8Array>, id: string, output: Ou
   return EXIT.ok
 }
 
+/** Prints which steps run again before it acts. */
+export async function retryWithPlan(
+  jobs: JobQueue<Uint8Array>,
+  id: string,
+  repair: { readonly value?: Uint8Array; readonly from?: string },
+  isDryRun: boolean,
+  output: Output,
+): Promise<number> {
+  const plan = await jobs.dead.retry(id, { ...repair, dryRun: true })
+  if (!output.json) {
+    for (const name of plan.kept) output.print(inOneLine(`keeps    ${name}`))
+    for (const name of plan.reset) output.print(inOneLine(`repeats  ${name}`))
+    if (plan.reset.length > 0) output.print('A repeated step commits its writes again, and has a new idempotency key.')
+  }
+  if (!isDryRun) await jobs.dead.retry(id, repair)
+  if (output.json) output.object({ retried: isDryRun ? [] : [id], ...plan })
+  else output.print(isDryRun ? 'Nothing was changed.' : '1 job retried')
+  return EXIT.ok
+}
+
 /** Acts on the dead-lettered job `which`, or on all of them if it is undefined. */
 export async function forDeadJobs(
   jobs: JobQueue<Uint8Array>,

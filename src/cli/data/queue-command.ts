@@ -9,7 +9,7 @@ import { noun, rejectUsage, type Verb } from '../noun.ts'
 import { flag, isGiven, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { listQueues, showQueue } from './queue.ts'
-import { cancel, forDeadJobs, promote } from './queue-changes.ts'
+import { cancel, forDeadJobs, promote, retryWithPlan } from './queue-changes.ts'
 import { FLOW_OPTIONS, flowChangeOf, RETENTION_OPTIONS, retentionChangeOf } from './queue-flow.ts'
 import { JOB_OPTIONS, showJob } from './queue-job.ts'
 import { listJobs, LISTING_OPTIONS, listSchedules } from './queue-listings.ts'
@@ -80,20 +80,23 @@ const SETTINGS: OptionSpecs = {
 const RETRY: Verb = {
   name: 'retry',
   summary: 'requeue dead-lettered jobs',
-  usage: 'NAME ID [--value TEXT] [--from STEP] | NAME --all-dead',
+  usage: 'NAME ID [--value TEXT] [--from STEP] [--dry-run] | NAME --all-dead',
   options: {
     ...ALL_DEAD,
     value: option('TEXT', 'replace the job’s value (default: unchanged)'),
-    from: option('STEP', 'run this step again, and all that began after it (default: only a failed one)'),
+    from: option('STEP', 'run this step again, and those that depend on it (default: only a failed one)'),
+    'dry-run': flag('list the steps that would run again, and change nothing'),
   },
   details: ['A job that has exhausted its attempts stays in the dead-letter queue until you retry or delete it.'],
   examples: ['retry mails --all-dead', 'retry orders 42 --from price'],
   run: inQueue(async (context, id) => {
     const { queue, parsed, output } = context
     const [value, from] = [parsed.text('value'), parsed.text('from')]
-    if ((value ?? from) !== undefined && id === undefined) rejectUsage('queue', RETRY)
+    const isDryRun = parsed.flag('dry-run')
+    if (((value ?? from) !== undefined || isDryRun) && id === undefined) rejectUsage('queue', RETRY)
     await checkSelection(context, id, RETRY)
     const changed = { ...(value !== undefined && { value: utf8(value) }), ...(from !== undefined && { from }) }
+    if (id !== undefined && (from !== undefined || isDryRun)) return retryWithPlan(queue, id, changed, isDryRun, output)
     return forDeadJobs(queue, id, output, 'retried', async (dead) => queue.dead.retry(dead, changed))
   }),
 }
@@ -236,7 +239,7 @@ function translate(parsed: Parsed): Translation | undefined {
   const given = (options: object): readonly string[] => Object.keys(options).filter((one) => isGiven(parsed, one))
   const [actions, settings] = [given(FORMER_ACTIONS), given(SETTINGS)]
   const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD, ...JOB_OPTIONS, ...ACTIVE, ...RESTORED })
-  const [first] = [...actions, ...settings, ...newer, ...given({ value: true, from: true })]
+  const [first] = [...actions, ...settings, ...newer, ...given({ value: true, from: true, 'dry-run': true })]
   if (name === undefined && first !== undefined) usage(`--${first} needs a verb and the name of a queue`)
   if (name === undefined || extra.length > 0 || newer.length > 0) return undefined
   if (actions.length + Math.min(settings.length, 1) > 1) usage(`usage: ${commandName()} queue VERB NAME, with one verb`)

@@ -52,6 +52,7 @@ test('an operator sees a run’s timeline, and cancels the run while it is activ
   await assert.rejects(quotes.result(await quotes.push(0, { id: 'a', attempts: 1, keepResult: '1h' })), /free/)
   assert.match(await skein('queue retry quotes a --from prize', 1), /no step prize/)
   await skein('queue retry quotes --all-dead --from price', 3)
-  await skein('queue retry quotes a --value 2 --from price')
+  assert.match(await skein('queue retry quotes a --from price --dry-run'), /^repeats +price\n.*\nNothing was changed/)
+  assert.match(await skein('queue retry quotes a --value 2 --from price'), /^repeats +price\n.*\n1 job retried/)
   assert.equal(await quotes.result('a'), 10)
 })

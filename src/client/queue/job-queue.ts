@@ -75,6 +75,8 @@ import { createErrorReporter, type ErrorReporter } from '../background-errors.ts
 import type { StoreCalls } from '../store-calls.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
+type RetryOptions<T> = NonNullable<Parameters<JobQueue<T>['dead']['retry']>[1]>
+
 /** The dependencies shared by all of a client's queues. */
 export type QueueDependencies = {
   readonly world: ClientEnvironment
@@ -364,8 +366,9 @@ function adminCalls<T, R>(
     delayed: async (options) => delayedJobs(client, records, options),
     dead: {
       list: (options) => deadJobs(client, records, codec, options),
-      async retry(id, { value, from, ...options } = {}) {
-        await retryDeadJob(host, { id, from, value: value === undefined ? undefined : encode(value) }, options)
+      async retry(id: string, { value, from, dryRun, ...options }: RetryOptions<T> = {}) {
+        const bytes = value === undefined ? undefined : encode(value)
+        return retryDeadJob(host, { id, from, dryRun, value: bytes }, options) as Promise<never>
       },
       retryAll: async (options) => retryDeadJobs(host, options),
       delete: async (id, options) => deleteDeadJob(client, records, id, options),

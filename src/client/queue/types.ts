@@ -17,6 +17,7 @@ import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './i
 import type { QueueSettings } from './settings.ts'
 import type { HandlerResult, Job } from './worker/job-types.ts'
 import type { Worker, WorkOptions } from './worker/worker.ts'
+import type { RetryPlan } from './steps/rewind.ts'
 
 /** The options of `JobQueue.repeat`, which include those of each job that it pushes. */
 export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'delay' | 'priority' | 'front'> & {
@@ -190,9 +191,18 @@ export interface JobQueue<T, R = unknown> {
     list(options?: CallOptions): AsyncIterable<DeadJob<T>>
     /**
      * Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found`, or with
-     * `already-exists` if its id is in use again. `from` names a step, which runs again with all that began after it.
+     * `already-exists` if its id is in use again. `from` names a step, which runs again with the rest of its branch, and
+     * all that follows the join. With `dryRun`, it changes nothing, and resolves with the steps that it would reset.
      */
-    retry(id: string, options?: CallOptions & { readonly value?: T; readonly from?: string }): Promise<void>
+    retry(
+      id: string,
+      options: CallOptions & { readonly value?: T; readonly from?: string; readonly dryRun: true },
+    ): Promise<RetryPlan>
+    /** Without `dryRun`, it resolves once the job is requeued. */
+    retry(
+      id: string,
+      options?: CallOptions & { readonly value?: T; readonly from?: string; readonly dryRun?: boolean },
+    ): Promise<void>
     /** Requeues all dead jobs in the order of their deaths, which keeps the order of a group. */
     retryAll(options?: CallOptions): Promise<{
       /** The ids of the requeued jobs. */

@@ -21,7 +21,8 @@ import { removeDead, revive } from '../state/finished.ts'
 import { txnOf } from '../state/transition.ts'
 import { readOwned } from '../steps/cleanup.ts'
 import { runNamedBy } from '../steps/format.ts'
-import { planRewind } from '../steps/rewind.ts'
+import { planRewind, type RetryPlan } from '../steps/rewind.ts'
+import { checkBoolean } from '../producer/push-options.ts'
 import { suspensionIn, type RunStatus } from './timeline.ts'
 
 /** Jobs per page. A page's failure reasons are read in one transaction. */
@@ -268,9 +269,16 @@ export async function retryDeadJob(
     id,
     value,
     from,
-  }: { readonly id: string; readonly value?: Uint8Array | undefined; readonly from?: string | undefined },
+    dryRun,
+  }: {
+    readonly id: string
+    readonly value?: Uint8Array | undefined
+    readonly from?: string | undefined
+    readonly dryRun?: boolean | undefined
+  },
   options?: CallOptions,
-): Promise<void> {
+): Promise<RetryPlan | undefined> {
+  checkBoolean('dryRun', dryRun)
   if (from !== undefined && typeof from !== 'string') refuse('invalid-request', 'from is the name of a step')
   await refuseIfBullmq(records, 'job.retry() or queue.retryJobs()', options)
   const { jobs, later, dead, why } = records
@@ -278,7 +286,9 @@ export async function retryDeadJob(
   const [job, reason] = results
   if (job === undefined) throw missing(id)
   const run = runNamedBy(reason?.bytes)
-  const rewind = await planRewind(records, run, { from, hasNewValue: value !== undefined }, options)
+  const repair = { from, hasNewValue: value !== undefined, isDryRun: dryRun === true }
+  const { plan, transactions: rewind } = await planRewind(records, run, repair, options)
+  if (repair.isDryRun) return plan
   const { guards, writes: revival } = revive(records, job, metadataIn(reason), value ?? job.bytes)
   for (const writes of [...rewind.slice(0, -1), [...(rewind.at(-1) ?? []), ...revival]]) {
     const outcome = await txnOf(client, { guards, writes })
@@ -291,6 +301,7 @@ export async function retryDeadJob(
       'replay-diverged',
       `a retried job of the queue ${records.name} has a new value, but keeps the steps of its old one: name the first to repeat in from`,
     )
+  return undefined
 }
 
 function notRequeued(id: string, readyAt: number, delayedAt: number): SkeinError {

@@ -70,7 +70,8 @@ export async function combine(host: CombinationHost, { kind, isList, bodies }: C
   const isInserted = journal.replay.expected() !== undefined && !journal.replay.isResumed(name)
   const decisive: Settlement[] = []
   const branches = bodies.map(([key, body]) => {
-    const branch: Branch = { parent, status: (stored?.winner ?? key) === key ? 'open' : 'replaying' }
+    const path = [...(parent?.path ?? []), [name, key] as const]
+    const branch: Branch = { parent, path, status: (stored?.winner ?? key) === key ? 'open' : 'replaying' }
     const settled = settle(host, key, () => host.enter(branch, body)).then((settlement) => {
       if (kind === 'race' || 'error' in settlement) decisive.push(settlement)
       return settlement
@@ -136,6 +137,7 @@ async function storeDecision(
 
   const decision = {
     kind: record.kind,
+    ...(record.branch !== undefined && { branch: record.branch }),
     startedMs: record.startedMs,
     endedMs: nowMsOf(execution),
     ...(winner !== undefined && { winner: winner.key }),

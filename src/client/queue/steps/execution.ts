@@ -6,7 +6,7 @@ import type { AttemptOptions } from '../job-metadata.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 import type { EventClock, Occurrence } from './event-clock.ts'
-import { MAX_KEPT_FAILURES, type StepKind, type StepRecord } from './format.ts'
+import { MAX_KEPT_FAILURES, type BranchPath, type StepKind, type StepRecord } from './format.ts'
 import { Interruption, NO_EFFECTS, type Effects, type Journal, type StepCommit } from './journal.ts'
 import type { RunEvent } from './run.ts'
 
@@ -19,6 +19,7 @@ export type Execution = {
   readonly journal: Journal
   readonly clock: EventClock
   readonly name: string
+  readonly branch: BranchPath | undefined
   /** The stored record without its backoff, or a new one. */
   readonly record: StepRecord
   /** Runs the application's code, inside which no step may be called. */
@@ -77,12 +78,13 @@ export async function conclude(execution: Execution, record: StepRecord, occurre
 
 /** The stored record, or a new one. */
 function recordOf(context: Omit<Execution, 'record'>, kind: StepKind): StepRecord {
-  const { journal, name } = context
+  const { journal, name, branch } = context
   const stored = journal.get(name)
   if (stored !== undefined && stored.isReset !== true) return stored
   return {
     kind,
     state: 'running',
+    ...(branch !== undefined && { branch }),
     startedMs: nowMsOf(context),
     ...(stored?.generation !== undefined && { generation: stored.generation }),
     ...(journal.replay.expected() !== undefined && { isInserted: true }),
@@ -97,6 +99,12 @@ export async function execute(context: Omit<Execution, 'record'>, plan: StepPlan
   const { retryMs, endedMs: _endedMs, eventMs: _eventMs, ...record } = recordOf(context, plan.kind)
   if (record.isInserted === true && plan.skipIfPassed === true)
     return conclude({ ...context, record }, { ...record, state: 'completed', endedMs: record.startedMs })
+  const { kept } = journal.get(name) ?? {}
+  if (kept !== undefined && plan.kind === 'waitFor') {
+    const { eventMs, ...outcome } = kept
+    const again = { ...record, ...outcome, endedMs: record.startedMs, hasWritten: true }
+    return conclude({ ...context, record }, again, timerAt(context, eventMs))
+  }
   if (retryMs !== undefined && !isDue(context, retryMs)) return { type: 'blocked', wait: { name, untilMs: retryMs } }
   if (retryMs !== undefined && plan.kind === 'step') await context.awaitBackoff(timerAt(context, retryMs))
   return plan.execute({ ...context, record: record.state === 'failed' ? { ...record, failedAttempts: 0 } : record })

@@ -27,6 +27,9 @@ export type { StepKind }
 /** The record of `job.race` or `job.all` is their decision. */
 export const isDecision = ({ kind }: { readonly kind: StepKind }): boolean => kind === 'race' || kind === 'all'
 
+/** The name of each `job.race` or `job.all`, and the key of its branch, outermost first. */
+export type BranchPath = readonly (readonly [call: string, key: string])[]
+
 export type StepRecord = {
   readonly kind: StepKind
   /** A step is stored as `running` only once it has taken a second, and stays so if its worker is lost. */
@@ -36,6 +39,8 @@ export type StepRecord = {
    * handler has continued, and otherwise starts afresh after `dead.retry`. That of an inserted step is a fraction.
    */
   readonly order?: number
+  /** The branches around the call. */
+  readonly branch?: BranchPath
   readonly startedMs: number
   readonly endedMs?: number
   /** When a prompt worker would have had this outcome, if that is earlier (`event-clock.ts`). */
@@ -75,6 +80,8 @@ export type StepRecord = {
   /** How often `dead.retry` has reset the step. With `isReset`, it has not started since. */
   readonly generation?: number
   readonly isReset?: boolean
+  /** The outcome that a reset wait has again, without a check, because it `hasWritten`. */
+  readonly kept?: Pick<StepRecord, 'state' | 'result'> & { readonly eventMs: number }
 }
 
 export const MAX_KEPT_FAILURES = 3

@@ -326,6 +326,7 @@ export class RunDriver {
         journal: this.#journal,
         clock: this.#clock,
         name,
+        branch: step.branch?.path,
         signal: step.controller.signal,
         others: () => [...this.#pending.keys()].filter((other) => other !== name),
         runBody: (body, signal = step.controller.signal) => this.#runBody(step, body, signal),
