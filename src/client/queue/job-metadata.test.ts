@@ -29,7 +29,7 @@ const STEPS: Readonly<Record<string, Step>> = {
   requeue: { write: (stored) => job.requeued(stored.value, stored), attempts: (before) => before - 1 },
   promote: { write: job.promoted, attempts: (before) => before },
   replace: { write: ({ version }) => job.replaced(job.pushed({}, {}), version, 5), attempts: () => 0 },
-  inherit: { write: ({ value, version }) => job.inherited(value, version, 5), attempts: () => 0 },
+  inherit: { write: ({ value, version }) => job.inherited(value, version, 5, 'next'), attempts: () => 0 },
 }
 
 test('after any sequence of writes, the key’s version counts exactly the attempts', () => {
@@ -62,7 +62,8 @@ test('a job that starts afresh keeps its options, and nothing of its history', (
   const used = { ...OPTIONS, ...PLACE, ...HISTORY, writes: 3 }
   assert.deepEqual(job.revived({ ...used, tries: 7 }), { ...OPTIONS, ...PLACE, writes: 1 })
   assert.deepEqual(job.revived(undefined), { attempts: 1, backoffMs: 0, backoffFactor: 1, writes: 1 })
-  assert.deepEqual(job.inherited({ ...used, afterActive: false }, 8, 50), {
+  assert.deepEqual(job.inherited({ ...used, afterActive: false, nonce: 'old' }, 8, 50, 'next'), {
+    nonce: 'next',
     ...OPTIONS,
     ...PLACE,
     pushedMs: 50,

@@ -25,6 +25,8 @@ export type JobMetadata = RunMetadata & {
   readonly front?: boolean
   /** The push time, if the id does not have it. */
   readonly pushedMs?: number
+  /** What its idempotency keys derive from, unless that is its id (`job-nonce.ts`). */
+  readonly nonce?: string
   readonly group?: string
   /** Whether the job has a slot of its group. Servers set it at the first claim. */
   readonly slot?: boolean
@@ -85,6 +87,7 @@ const LASTING = [
   'priority',
   'group',
   'pushedMs',
+  'nonce',
   'keepResult',
   'afterActive',
   'run',
@@ -171,8 +174,10 @@ export function continued(
   { run: _run, pushedMs, slot, ...metadata }: JobMetadata,
   version: number,
   atMs: number,
+  nonce: string,
 ): JobMetadata {
   const kept = {
+    nonce,
     ...(pushedMs !== undefined && { pushedMs: Math.floor(pushedMs) }),
     ...(slot !== undefined && { slot }),
   }
@@ -185,8 +190,13 @@ export function replaced(metadata: JobMetadata, version: number, atMs: number): 
 }
 
 /** The value that has waited behind an active job takes over the key, with that job's options and no attempts. */
-export function inherited({ run: _run, ...metadata }: JobMetadata, version: number, pushedMs: number): JobMetadata {
-  return withAttempts({ ...revived({ ...metadata, tries: 0 }), pushedMs, afterActive: true }, version, 0)
+export function inherited(
+  { run: _run, ...metadata }: JobMetadata,
+  version: number,
+  pushedMs: number,
+  nonce: string,
+): JobMetadata {
+  return withAttempts({ ...revived({ ...metadata, tries: 0 }), pushedMs, nonce, afterActive: true }, version, 0)
 }
 
 /** A dead job starts afresh. Without its record, it gets one attempt. */

@@ -40,7 +40,7 @@ import { keyIn, recordsOf, SETTINGS } from './key-layout.ts'
 import { unknownBatching } from './packed.ts'
 import { awaitResult } from './results.ts'
 import { deleteRepeated, repeatJob } from './schedules/repeat.ts'
-import { tickJobId } from './schedules/schedule.ts'
+import { tickOptions } from './schedules/schedule.ts'
 import { createScheduler, type Scheduler } from './schedules/scheduler.ts'
 import { schedulesOf } from './schedules/stored.ts'
 import { createSession, type Session } from './session.ts'
@@ -267,7 +267,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       )
       const bytes = encodeValue(codec, keyIn(records.jobs, ''), value)
       const jobAt = (atMs: number): Operation<unknown> =>
-        pusher.operation(bytes, { ...options, id: tickJobId(tick, atMs), atMs })
+        pusher.operation(bytes, { ...options, ...tickOptions(records, tick, atMs) })
       return repeatJob(
         { client, records, world, closed, time, jobAt, catchUpMs: catchUpMs ?? CATCH_UP_MS, trouble },
         tick,
@@ -390,11 +390,11 @@ function adminCalls<T, R>(
 }
 
 function operationsOf<T>(
-  { client, time, warnSparingly }: AdminDependencies,
+  { client, time, warnSparingly, world }: AdminDependencies,
   { records, pusher }: Pick<KnownQueue, 'records' | 'pusher'>,
   encode: (value: T) => Uint8Array,
 ): JobQueue<T>['op'] {
-  const host = { client, records, time, warnSparingly }
+  const host = { client, records, time, warnSparingly, random: world.random }
   const ofDefault = records.space === 'default' ? { queues: [records.nameBytes] } : {}
   return {
     push(value: T, given: SinglePushOptions & WithOutcome = {}) {

@@ -2,6 +2,7 @@
 import { isStoreFull } from '../../../platform/base/index.ts'
 import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { continued, delayedUntil, requeued, suspended } from '../job-metadata.ts'
+import { nextNonce, nonceField } from '../job-nonce.ts'
 import { isKeyTooLong } from '../key-layout.ts'
 import { backoffMs, commitFenced, type Session } from '../session.ts'
 import { continueAs, releaseClaim, retryAt, suspend } from '../state/claimed.ts'
@@ -39,6 +40,7 @@ function writesOf(
   const changed = {
     ...(atMs === undefined ? known : delayedUntil(known, atMs)),
     ...pushTimeField(claim),
+    ...(claim.createdMs !== undefined && nonceField(records, claim)),
     ...(interruptions !== undefined && { interruptions }),
     ...run,
     // An ordered group waits for its suspended job. Any other limit counts work.
@@ -47,7 +49,8 @@ function writesOf(
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined
   const metadata = requeued(changed, claim.about)
   if (atMs === undefined) return releaseClaim(records, claim.job.key, staysPlain ? undefined : metadata)
-  if (nextValue !== undefined) return continueAs(records, claim, nextValue, continued(changed, version, atMs), nowMs)
+  if (nextValue !== undefined)
+    return continueAs(records, claim, nextValue, continued(changed, version, atMs, nextNonce(records, claim)), nowMs)
   if (run?.suspension?.isWakeable !== true) return retryAt(records, claim, metadata, atMs, nowMs)
 
   // No `op.wake` reaches an active job, so it checks again if what it has read has changed. On a busy key, it backs off.

@@ -4,6 +4,7 @@ import { CLAIMED, type CallOptions } from '../../rpc/index.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { describeThrown } from '../job-failure.ts'
 import { delayedUntil, failed, freeStallsOf, type JobMetadata } from '../job-metadata.ts'
+import { nonceField } from '../job-nonce.ts'
 import { isKeyTooLong } from '../key-layout.ts'
 import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
 import { commitFenced, type Session } from '../session.ts'
@@ -30,7 +31,8 @@ export async function writeFailure(
   const { error, ...details } = describeThrown(ending.error, world.normalizeStack)
   const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
-  const withError = { ...known, ...pushTimeField(claim), ...failures, error, failedMs, trace }
+  const nonce = claim.createdMs === undefined ? {} : nonceField(records, claim)
+  const withError = { ...known, ...pushTimeField(claim), ...nonce, ...failures, error, failedMs, trace }
   // A job that has failed for lack of space stays active until there is room, or it would only use up its attempts.
   const options = isStoreFull(ending.error) ? {} : CLAIMED
   if (tries >= known.attempts || ending.isFinal === true) {

@@ -287,7 +287,7 @@ function holderOf({ held, claim }: StoredJobKeys): { worker: string | undefined;
 export function latestStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobStatus<T> | undefined {
   const followUp = followUpOf(liveStateOf(job))
   if (followUp === undefined) return unfinishedStatusOf(codec, job)
-  const { pushedMs: _unknown, ...policy } = inherited(metadataIn(job.known) ?? job.plain, 0, 0)
+  const { pushedMs: _unknown, ...policy } = inherited(metadataIn(job.known) ?? job.plain, 0, 0, '')
   const details = detailsOf({ id: job.id }, policy, 0)
   return withValue(codec, job, { state: 'delayed', ...details, atMs: undefined } as const, followUp)
 }

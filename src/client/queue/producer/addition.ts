@@ -25,16 +25,22 @@ export function addition(host: PushHost, id: string, value: Uint8Array, options:
   if (options.id === undefined && !needsMetadata(options))
     return { ...addPlain(records, id, value), read: () => ({ id, isNew: true }) }
   const nowMs = clock.wallMs()
-  const { guards, writes } = add(records, newJobOf(records, id, value, options, nowMs), nowMs)
+  const { guards, writes } = add(records, newJobOf(host, id, value, options, nowMs), nowMs)
   const { space, request, read } = branch(records, guards, writes)
   return { space, request, read: (response) => ({ id, isNew: read(response) }) }
 }
 
-export function newJobOf(records: Records, id: string, value: Uint8Array, options: PushTimes, nowMs: number): NewJob {
+export function newJobOf(
+  { records, random }: Pick<PushHost, 'records' | 'random'>,
+  id: string,
+  value: Uint8Array,
+  options: PushTimes,
+  nowMs: number,
+): NewJob {
   const { group } = options
   if (options.id !== undefined) checkClaimable(records, id)
   if (group !== undefined) checkGroupedId(records, id, group)
-  const metadata = metadataOfPush(id, options, nowMs)
+  const metadata = metadataOfPush(id, options, nowMs, random)
   const { priority } = metadata
   // Older servers would ignore the group or the priority. They reject this operation instead.
   const featureChecks =

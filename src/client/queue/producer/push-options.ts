@@ -1,10 +1,12 @@
 /** The options of a push: their types, their validation, and the metadata that they give a job. */
 import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
 import { isGeneratedId, MAX_PRIORITY, MAX_TIME_LIMIT_MS } from '../../../protocol/wire/index.ts'
 import { inOneUnit, type Duration } from '../../durations.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import { checkGroup } from '../groups.ts'
 import { pushed, RETRY_OPTIONS, type JobMetadata } from '../job-metadata.ts'
+import { randomNonce } from '../job-nonce.ts'
 import { isWidePlace, pushedMs } from '../key-layout.ts'
 import { secondsOf, type KeepTime } from '../settings.ts'
 
@@ -83,11 +85,15 @@ export type PushOutcome = {
 /** The option with which `job.map` names a child's parent. */
 export const PARENT: unique symbol = Symbol.for('skein.parent')
 
+/** The option that has a job's nonce, if that is not random. With `false`, the job does without. */
+export const NONCE: unique symbol = Symbol.for('skein.nonce')
+
 /** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
 export type PushTimes = PushOptions & {
   readonly atMs?: number
   readonly afterActive?: boolean
   readonly [PARENT]?: JobMetadata['parent']
+  readonly [NONCE]?: string | false
 }
 
 export const MAX_DELAY_MS = 3_155_760_000_000
@@ -105,19 +111,21 @@ const storedPriority = (options: PushOptions): number | undefined =>
   (options.id === undefined && !isWidePlace(options)) || options.priority === 0 ? undefined : options.priority
 
 export function needsMetadata(options: PushTimes): boolean {
-  if (options.afterActive === true) return true
+  if (options.afterActive === true || (options.id !== undefined && options[NONCE] !== false)) return true
   const { delayMs, at, atMs, keepResult, group } = options
   const given = delayMs ?? at ?? atMs ?? keepResult ?? group ?? storedPriority(options)
   return given !== undefined || isWidePlace(options) || hasRetryOptions(options)
 }
 
-export function metadataOfPush(id: string, options: PushTimes, nowMs: number): JobMetadata {
+export function metadataOfPush(id: string, options: PushTimes, nowMs: number, random: World['random']): JobMetadata {
   const { group, keepResult } = options
+  const hasOwnNonce = options.id !== undefined || pushedMs(id) === undefined
   const [atMs, priority] = [startOf(options, nowMs), storedPriority(options)]
   return pushed(options, {
     ...(priority !== undefined && { priority }),
     ...(options.front === true && { front: true }),
     ...(pushedMs(id) === undefined && { pushedMs: Math.round(nowMs) }),
+    ...(hasOwnNonce && { nonce: options[NONCE] || randomNonce(random) }),
     ...(keepResult !== undefined && { keepResult: inOneUnit(keepResult) }),
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),

@@ -20,11 +20,16 @@ import { changeIn, isPushOf, readFirst, type JobChange, type Sibling } from './r
 
 type ReplaceHost = Pick<Session, 'client' | 'records'>
 
-export function replacingJob(records: Records, value: Uint8Array, options: PushTimes, nowMs: number): NewJob {
+export function replacingJob(
+  host: Pick<PushHost, 'records' | 'random'>,
+  value: Uint8Array,
+  options: PushTimes,
+  nowMs: number,
+): NewJob {
   const { id } = options
   if (id === undefined || isGeneratedId(id))
     refuse('invalid-request', 'replace needs an id of your own, which names the job to replace')
-  return newJobOf(records, id, value, options, nowMs)
+  return newJobOf(host, id, value, options, nowMs)
 }
 
 function additionOf(records: Records, job: NewJob, nowMs: number): Operation<boolean> {
@@ -57,13 +62,13 @@ export async function replaceJob(host: PushHost, job: NewJob, given: CallOptions
 
 /** `replaceJob` as a transaction operation. A delay counts from the commit. */
 export function replaceOperation(
-  host: ReplaceHost & Pick<Session, 'time' | 'warnSparingly'>,
+  host: ReplaceHost & Pick<Session, 'time' | 'warnSparingly'> & Pick<PushHost, 'random'>,
   value: Uint8Array,
   given: PushTimes,
 ): Operation<PushOutcome> {
   const { client, records, time } = host
   checkOptions(given, true)
-  const dated = (): NewJob => replacingJob(records, value, inClusterTime(time, given), time.clusterMs())
+  const dated = (): NewJob => replacingJob(host, value, inClusterTime(time, given), time.clusterMs())
   const job = dated()
   const { id } = job
   const change = {

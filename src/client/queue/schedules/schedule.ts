@@ -2,7 +2,9 @@
 import { failure, SkeinError, unknownOption } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { inMilliseconds, type Duration } from '../../durations.ts'
-import { timeText } from '../key-layout.ts'
+import { tickNonce } from '../job-nonce.ts'
+import { timeText, type Records } from '../key-layout.ts'
+import { NONCE, type PushTimes } from '../producer/push-options.ts'
 import { nextTick, parseCron } from './cron.ts'
 import { nextTickIn } from './time-zone.ts'
 
@@ -77,6 +79,12 @@ export function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): nu
 
 /** The id of the job for a tick. */
 export const tickJobId = (name: string, atMs: number): string => `${name}-${timeText(atMs)}`
+
+/** What identifies the job of a tick, whichever client pushes it. */
+export function tickOptions(records: Records, name: string, atMs: number): PushTimes {
+  const id = tickJobId(name, atMs)
+  return { id, atMs, [NONCE]: tickNonce(records, id) }
+}
 
 /** The name of the schedule for whose tick a job was pushed, going by its id. */
 export const scheduleOfJob = (id: string): string | undefined => /^(.*)-00[1-9]\d{12}$/s.exec(id)?.[1]

@@ -22,7 +22,7 @@ import { Deadline, type DeadlineHost } from '../../keys/deadline.ts'
 import type { LatestWins } from '../contention.ts'
 import { explainRejection } from '../producer/addition.ts'
 import type { Pusher } from '../producer/push.ts'
-import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
+import { LATE_MS, tickOf, tickOptions, type Schedule, type TickAfter } from './schedule.ts'
 
 /** The options of `Schedules.set`, which include those of each job. */
 export type ScheduleOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'delay' | 'replace'> & {
@@ -277,12 +277,12 @@ export function writeOperations(
 
 /** The operation that pushes the job for the tick at `atMs`. */
 export function pushOperation(
-  { pusher }: ScheduleHost,
+  { pusher, records }: ScheduleHost,
   name: string,
   { value, options }: Definition,
   atMs: number,
 ): Operation<unknown> {
-  return pusher.operation(value, { ...(options as ScheduleOptions), id: tickJobId(name, atMs), atMs })
+  return pusher.operation(value, { ...(options as ScheduleOptions), ...tickOptions(records, name, atMs) })
 }
 
 function describe<T>(entry: Entry<Uint8Array>, codec: Codec<T>): StoredSchedule<T> | undefined {

@@ -9,6 +9,7 @@ import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { metadataOf, type Claim } from '../claims.ts'
 import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
+import { followUpNonce, nextNonce } from '../job-nonce.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
 import { removeRun } from './runs.ts'
@@ -27,7 +28,12 @@ function unlessFollowedUp(
 ): Writes {
   if (!mayHaveFollowUp(claim)) return otherwise
   const { key: id } = claim.job
-  const metadata = inherited(metadataOf(claim), claim.about?.version ?? 0, Math.round(nowMs))
+  const metadata = inherited(
+    metadataOf(claim),
+    claim.about?.version ?? 0,
+    Math.round(nowMs),
+    followUpNonce(records, claim),
+  )
   return [branch(records, [exists(records.later, id)], [...before, records.about.op.put(id, metadata)], otherwise)]
 }
 
@@ -90,8 +96,9 @@ export function addSuccessor(
 ): Writes {
   const { job, about, batch } = claim
   const atMs = metadata.atMs ?? nowMs
+  const nonce = nextNonce(records, claim)
   const over = (version: number): Operation<unknown> =>
-    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata }, version, atMs))
+    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata, nonce }, version, atMs))
   // A packed job's metadata has a key only if the job was unpacked, which servers may do unasked.
   const replacement =
     batch === undefined || about === undefined

@@ -194,4 +194,3 @@ export class CallChecks {
     warnSparingly(code, `${subject} the queue ${records.name} ${problem}`)
   }
 }
-

@@ -21,7 +21,10 @@ export type RunHost = Pick<Session, 'client' | 'records'>
 const MAX_CHILD_QUEUES = 16
 
 /** Undefined if the key is an application's, which has neither the checksum of its id nor a marked push time. */
-export function headerIn(run: string, bytes: Uint8Array | undefined): Required<RunHeader> | undefined {
+export function headerIn(
+  run: string,
+  bytes: Uint8Array | undefined,
+): Required<Omit<RunHeader, 'keyPrefix'>> | undefined {
   if (!isRunName(run) || bytes === undefined) return undefined
   const { id, pushedMs, childQueues, isCancelled } = jsonObjectIn(bytes) ?? {}
   if (typeof id !== 'string' || !run.startsWith(runPrefix(id))) return undefined

@@ -66,7 +66,8 @@ export const finished = ({ name }: Execution, { order }: StepCommit): Progress =
 })
 
 export function completedRecord(execution: Execution, result: unknown): StepRecord {
-  return { ...execution.record, state: 'completed', endedMs: nowMsOf(execution), result }
+  const { hasKeyPrefix: _hasKeyPrefix, ...record } = execution.record
+  return { ...record, state: 'completed', endedMs: nowMsOf(execution), result }
 }
 
 /** Commits an outcome that has no effects. */
@@ -85,6 +86,7 @@ function recordOf(context: Omit<Execution, 'record'>, kind: StepKind): StepRecor
     kind,
     state: 'running',
     ...(branch !== undefined && { branch }),
+    ...(kind === 'step' && journal.keyPrefix !== journal.run && { hasKeyPrefix: true }),
     startedMs: nowMsOf(context),
     ...(stored?.generation !== undefined && { generation: stored.generation }),
     ...(journal.replay.expected() !== undefined && { isInserted: true }),

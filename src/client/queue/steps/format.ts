@@ -16,6 +16,8 @@ export type RunHeader = {
   readonly id: string
   /** The job's push time, marked by `markPushTime`. */
   readonly pushedMs: number
+  /** The job's nonce, with which its idempotency keys start. Without it, they start with the run's name. */
+  readonly keyPrefix?: string
   /** The queues in which the run has pushed children. Their ids start with `childPrefix(run)`. */
   readonly childQueues?: readonly string[]
   /** The job is gone. Its header stays until its descendants are too. */
@@ -47,6 +49,8 @@ export type StepRecord = {
   readonly eventMs?: number
   /** When a sleep ends, or a `waitFor` times out. */
   readonly deadlineMs?: number
+  /** Whether the idempotency key of an unfinished step has the header's prefix, which a worker before 0.11.0 ignores. */
+  readonly hasKeyPrefix?: boolean
   /** When the backoff of a `retrying` step ends. */
   readonly retryMs?: number
   /** How many attempts have thrown, and the last `MAX_KEPT_FAILURES` of them, oldest first. */

@@ -8,8 +8,9 @@ import { CLAIMED } from '../../rpc/index.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { progressed, withAttempts, type JobMetadata } from '../job-metadata.ts'
+import { nonceField } from '../job-nonce.ts'
 import { pushedMs as pushedMsIn } from '../key-layout.ts'
-import { backoffMs, commitFenced, hasCode, pause } from '../session.ts'
+import { backoffMs, commitFenced, hasCode, pause, type Session } from '../session.ts'
 import { beginRun, checkpoint } from '../state/runs.ts'
 import { branch, txnOf } from '../state/transition.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
@@ -59,6 +60,11 @@ export class Journal {
   /** Known once `open` has resolved. */
   get run(): string {
     return this.#run
+  }
+
+  /** What the idempotency keys of new steps start with. */
+  get keyPrefix(): string {
+    return this.#header?.keyPrefix ?? this.#run
   }
 
   /** The revision that has created the header. */
@@ -140,9 +146,12 @@ export class Journal {
     if (claim.about?.value.run !== undefined) return
     const id = claim.job.key
     const knownMs = pushTimeField(claim).pushedMs ?? pushedMsIn(id) ?? world.clock.wallMs()
-    const header = (this.#header ??= { id, pushedMs: markPushTime(knownMs, world.random.fraction()) })
+    const { nonce } = nonceField(records, claim)
+    const keyPrefix = nonce !== undefined &&
+      (await this.retrying(async () => isUpgraded(session))) && { keyPrefix: nonce }
+    const header = (this.#header ??= { id, pushedMs: markPushTime(knownMs, world.random.fraction()), ...keyPrefix })
     const run = (this.#run ||= runName(id, world.random.bytes(RUN_RANDOM_BYTES)))
-    const named = { ...metadataOf(claim), pushedMs: header.pushedMs, run }
+    const named = { ...metadataOf(claim), ...(nonce !== undefined && { nonce }), pushedMs: header.pushedMs, run }
     const metadata = withAttempts(named, claim.about?.version ?? 0, attemptOf(claim))
     const txn = txnOf(client, beginRun(records, claim, { run, header, metadata }))
     await writer.inOrder(async () => {
@@ -279,6 +288,13 @@ export class Journal {
     }
   }
 }
+
+/**
+ * Whether the cluster has a feature level of 0.11.0. Until then, older workers may take a step over, and would give it
+ * another key (STEP-13).
+ */
+const isUpgraded = async ({ transactions }: Session): Promise<boolean> =>
+  (await transactions.store.comparesCounts?.(undefined)) === true
 
 const rewritten = ({ about }: Claim, value: JobMetadata): Claim['about'] => ({
   value,

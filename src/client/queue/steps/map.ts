@@ -11,15 +11,16 @@ import { compareOf } from '../../keys/messages.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { failureIn } from '../job-failure.ts'
 import { RETRY_OPTIONS, type JobMetadata } from '../job-metadata.ts'
+import { derivedNonce } from '../job-nonce.ts'
 import { keyIn, recordsOf, type Records } from '../key-layout.ts'
-import { PARENT } from '../producer/push-options.ts'
+import { NONCE, PARENT, type PushTimes } from '../producer/push-options.ts'
 import { MAX_RESULT_BYTES, type StoredResult } from '../results.ts'
 import { dropCollectedResults } from '../state/runs.ts'
 import { exists } from '../state/transition.ts'
 import { optionsOf } from './arguments.ts'
 import { mistake } from './errors.ts'
 import { completedRecord, finished, nowMsOf, type Execution, type StepPlan, type Progress } from './execution.ts'
-import { childPrefix, type StepRecord } from './format.ts'
+import { childPrefix, stepLabel, type StepRecord } from './format.ts'
 import { Withheld } from './journal.ts'
 import { occurrenceAt, undated } from './occurrence.ts'
 import { resultTooLarge } from './result.ts'
@@ -127,7 +128,7 @@ async function pushChildren<T>(execution: Execution, mapping: Mapping<T>): Promi
 
 /** All are checked before the first is sent. */
 function pushesOf<T>(
-  { attempt, name }: Execution,
+  { attempt, journal, name, record }: Execution,
   { queue, records, values, options }: Mapping<T>,
   prefix: string,
 ): readonly Operation<unknown>[] {
@@ -142,7 +143,8 @@ function pushesOf<T>(
       const push = { ...shared, ...own, keepResult: KEEP_RESULT, id: `${prefix}${i}`, [PARENT]: parent } as const
       if (isOrdered && push.group !== undefined && push.group === claim.about?.value.group)
         throw new Error(`they would wait for ever behind their parent in the ordered group ${push.group}`)
-      return queue.op.push(value, push)
+      const nonce = derivedNonce(['child', journal.keyPrefix, stepLabel(name, record.generation), i])
+      return queue.op.push(value, { ...push, [NONCE]: nonce } as PushTimes)
     })
   } catch (error) {
     throw mistake(

@@ -24,7 +24,6 @@ export type Wait = { readonly name: string; readonly untilMs: number; readonly g
 /** A tentative outcome is a failure that replays only once it is confirmed. */
 export type StepDecision = { readonly order: number; readonly isTentative: boolean }
 
-
 type Phase =
   /** `isNew` until the next delivery, before which the handler cannot have stopped awaiting it. */
   | { readonly type: 'queued'; readonly dueMs: number; readonly isNew: boolean }

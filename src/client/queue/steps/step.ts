@@ -96,7 +96,10 @@ class StepAttempt {
     const { attempt, journal, name, record, runBody, signal } = this.#execution
     const { clock, signals } = attempt.session.world
     const step: StepContext = {
-      idempotencyKey: stepKey(journal.run, stepLabel(name, record.generation)),
+      idempotencyKey: stepKey(
+        record.hasKeyPrefix === true ? journal.keyPrefix : journal.run,
+        stepLabel(name, record.generation),
+      ),
       signal: this.#controller.signal,
       attempt: (record.failedAttempts ?? 0) + 1,
       transact: (transaction) => this.#transact(transaction),
