@@ -29,14 +29,14 @@ export async function writeFailure(
   // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
   const tries = Math.min(counted, known.attempts)
   const { error, ...details } = describeThrown(ending.error, world.normalizeStack)
-  const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
+  const trace = counted > tries ? {} : { failedMs, attempt: ending.stepAttempts ?? attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
   const nonce = claim.createdMs === undefined ? {} : nonceField(records, claim)
   const withError = { ...known, ...pushTimeField(claim), ...nonce, ...failures, error, failedMs, trace }
   // A job that has failed for lack of space stays active until there is room, or it would only use up its attempts.
   const options = isStoreFull(ending.error) ? {} : CLAIMED
   if (tries >= known.attempts || ending.isFinal === true) {
-    const move = deadLetter(records, claim, { ...withError, tries }, world.clock.wallMs())
+    const move = deadLetter(records, claim, { ...withError, tries: ending.stepAttempts ?? tries }, world.clock.wallMs())
     if (!(await commitDeath(session, claim, move, options))) throw lost(id)
     return true
   }

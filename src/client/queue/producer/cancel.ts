@@ -15,6 +15,7 @@ import { cancel, type ObservedJob } from '../state/unclaimed.ts'
 import { cancelWithDescendants, wakeParentOf } from '../steps/cancel-run.ts'
 import { withOwned } from '../steps/cleanup.ts'
 import { warnIfStarted } from '../steps/dropped-runs.ts'
+import { withRest } from '../steps/resting.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
 import { checkBoolean } from './push-options.ts'
 import { changeIn, commitPlanned, isPushOf, readFirst, type Plan, type Sibling } from './read-first.ts'
@@ -42,7 +43,7 @@ export async function cancelJob(
       ...(segment === undefined ? [] : [revisionOf(records.segments, segment)]),
     ] as const
     const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, limits)).results
-    owner = await withOwned(host, job, limits)
+    owner = await withOwned(host, await withRest(host, job, limits), limits)
     const { guards, removal } = cancel(records, await withDueTime(host, owner, limits))
     return { guards, operation: segmentAt === 0 ? removal : either(host, removal, cancelPacked(records, id)) }
   }
@@ -69,8 +70,9 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
       commitUnconditionally(client, [observe(host, id)], options),
       planPackedCancellations(client, change, siblings, options),
     ])
+    const job = await withRest(host, results[0], options)
     // A step that cancels its own job writes a checkpoint in this transaction, which must not also delete it.
-    const owner = results[0].state.type === 'active' ? results[0] : await withOwned(host, results[0], options, siblings)
+    const owner = job.state.type === 'active' && job.resting === undefined ? job : await withOwned(host, job, options, siblings)
     const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
     const readAndWarn: typeof read = (response) => {

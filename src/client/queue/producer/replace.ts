@@ -13,6 +13,7 @@ import { branch, txnOf } from '../state/transition.ts'
 import { add, replace, type NewJob, type ObservedJob, type Replacement } from '../state/unclaimed.ts'
 import { withOwned } from '../steps/cleanup.ts'
 import { warnIfStarted } from '../steps/dropped-runs.ts'
+import { withRest } from '../steps/resting.ts'
 import { newJobOf, type PushHost } from './addition.ts'
 import { inClusterTime } from './due-time.ts'
 import { checkOptions, type PushOutcome, type PushTimes } from './push-options.ts'
@@ -46,7 +47,7 @@ export async function replaceJob(host: PushHost, job: NewJob, given: CallOptions
     const first = [additionOf(records, job, clock.wallMs()), observe(host, job.id)] as const
     const [isNew, old] = (await commitUnconditionally(client, first, options)).results
     if (isNew) return true
-    const owner = await withOwned(host, old, options)
+    const owner = await withOwned(host, await replaceable(host, old, job, options), options)
     const { promotion, ...replacement } = await planReplacement(host, owner, job, clock.wallMs(), options)
     const { succeeded, revision } = await txnOf(client, replacement).commit(deadline.limit(given))
     if (!succeeded) return CONFLICT
@@ -83,7 +84,7 @@ export function replaceOperation(
       refuse('invalid-request', `a transaction that replaces the job ${id} cannot also push, promote or cancel it`)
     await time.synced(options)
     const [old] = (await commitUnconditionally(client, [observe(host, id)], options)).results
-    const owner = await withOwned(host, old, options, siblings)
+    const owner = await withOwned(host, await replaceable(host, old, job, options), options, siblings)
     const { guards, writes } = await planReplacement(host, owner, dated(), time.clusterMs(), options)
     const read = (): PushOutcome => {
       warnIfStarted(host, 'replace', old)
@@ -91,6 +92,11 @@ export function replaceOperation(
     }
     return { guards, operation: { ...branch(records, [], writes), read } }
   })
+}
+
+/** With `afterActive`, the new job waits even behind a run that only rests. */
+async function replaceable(host: ReplaceHost, old: ObservedJob, job: NewJob, options?: CallOptions): Promise<ObservedJob> {
+  return job.metadata.afterActive === true ? old : withRest(host, old, options)
 }
 
 function isOtherChangeOf(own: JobChange, { request }: Sibling): boolean {
@@ -106,7 +112,7 @@ async function planReplacement(
   nowMs: number,
   options: CallOptions | undefined,
 ): Promise<Replacement> {
-  const old = found.state.type === 'active' ? found : await withDueTime(host, found, options)
+  const old = found.state.type === 'active' && found.resting === undefined ? found : await withDueTime(host, found, options)
   const hint = 'Its handler has the old value. With afterActive: true, the new one runs afterwards.'
   return (
     replace(host.records, old, job, nowMs) ??

@@ -1,4 +1,4 @@
-/** The transitions that producers and operators make. Only `terminate` changes a job that a worker has. */
+/** The transitions that producers and operators make. Only `terminate` changes a job that a worker is running. */
 import type { Entry } from '../../keys/entry.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { promoted, replaced, withAttempts, type JobMetadata, type StoredMetadata } from '../job-metadata.ts'
@@ -19,6 +19,8 @@ export type ObservedJob = {
   readonly dueMs: number | undefined
   /** Deletes the steps that `about` names (`../steps/cleanup.ts`). */
   readonly owned?: Writes
+  /** Present for an active run in a short wait. They hold as long as that lasts (`../steps/resting.ts`). */
+  readonly resting?: JobTransition['guards']
 }
 
 export type NewJob = {
@@ -60,6 +62,7 @@ function beforeAdding({ results }: Records, { id, metadata, hasCustomId, feature
 function isUnchanged({ jobs, later, about }: Records, job: ObservedJob): JobTransition['guards'] {
   const { id, state } = job
   return [
+    ...(job.resting ?? []),
     about.when(id).unchangedSince(job.about),
     jobs.when(id).modRevision.equals(readyValueOf(state)?.modRevision ?? 0),
     later.when(id).modRevision.equals(laterValueOf(state)?.modRevision ?? 0),
@@ -89,7 +92,8 @@ export function replace(records: Records, old: ObservedJob, job: NewJob, nowMs: 
     case 'suspended':
       return overwrite(records, old, job, nowMs)
     case 'active':
-      return job.metadata.afterActive === true ? addFollowUp(records, job, nowMs) : undefined
+      if (job.metadata.afterActive === true) return addFollowUp(records, job, nowMs)
+      return old.resting === undefined ? undefined : overwrite(records, old, job, nowMs)
     // Their ids are generated, which `replace` refuses.
     case 'in-segment':
     case 'in-batch':
@@ -113,7 +117,8 @@ function overwrite(records: Records, old: ObservedJob, job: NewJob, nowMs: numbe
   }
   // A transaction cannot delete and recreate `jobs/ID`, and a put would keep the old job's place.
   const metadata = replaced(job.metadata, version, atMs)
-  const removal = [...removeJob(records, id, ['jobs'], old.owned), ...dropDue(records, old, atMs)]
+  const sections = old.resting === undefined ? (['jobs'] as const) : (['jobs', 'claims'] as const)
+  const removal = [...removeJob(records, id, sections, old.owned), ...dropDue(records, old, atMs)]
   const writes = [...before, ...removal, about.op.put(id, metadata), ...delay(records, id, value, atMs)]
   if (atMs > nowMs) return { guards, writes }
   const promotion = (revision: number): JobTransition => ({
@@ -164,6 +169,10 @@ export function cancel(
 ): Pick<JobTransition, 'guards'> & { readonly removal: Operation<boolean> } {
   const { jobs, claims, later, about } = records
   const { id } = job
+  if (job.resting !== undefined) {
+    const { guards, writes } = terminate(records, job)
+    return { guards, removal: branch(records, [], writes) }
+  }
   const index = dropDue(records, job)
   const isActive = [exists(claims, id), exists(jobs, id)]
   const whole = [...removeJob(records, id, ['later', 'jobs', 'about'], job.owned), ...index]

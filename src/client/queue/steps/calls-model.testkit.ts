@@ -89,14 +89,14 @@ async function interfere(
   { client, simulation }: StepsScene,
   loss: Loss,
   id: string,
-  step: StepContext,
+  name: string,
 ): Promise<unknown> {
   if (loss === 'loses its claim') return client.delete(`q/claims/${id}`)
-  const { steps, workflows } = recordsOf(client, 'q')
-  // An idempotency key starts with the run's name, and is the key of a step that was never reset.
-  const [key, run = ''] = [step.idempotencyKey, step.idempotencyKey.split('/')[0]]
+  const { about, steps, workflows } = recordsOf(client, 'q')
+  const { run = '' } = (await about.get(id))?.value ?? {}
+  const key = `${run}/${name}`
   if (loss === 'loses its record')
-    return steps.put(key, (await steps.get(key))?.value ?? { kind: 'step', state: 'running', startedMs: 0 })
+    return steps.put(key, (await steps.get(key))?.value ?? { kind: 'step', state: 'running', startedMs: 0, hasKeyPrefix: true })
   const { value: header } = (await workflows.get(run)) ?? assert.fail()
   void simulation.sleep(REPAIR_MS).then(async () => workflows.put(run, header))
   return workflows.delete(run)
@@ -124,7 +124,7 @@ function drawStep({ scene, dice, reach, id, name, note, idempotencyKeys }: Conte
     if (mishap === 'delays') step.fail(error, { delayMs: CHOSEN_DELAY_MS })
     if (mishap === 'gives up') step.fail(error, { final: true })
     if (mishap === 'hangs') await new Promise((resolve) => step.signal.addEventListener('abort', resolve))
-    if (LOSSES.includes(mishap as Loss)) await interfere(scene, mishap as Loss, id, step)
+    if (LOSSES.includes(mishap as Loss)) await interfere(scene, mishap as Loss, id, name)
     if (!isTransacted) return mishap === 'throws' ? Promise.reject(error) : name
     return step.transact((tx) => {
       // The response of a plain put is not read.

@@ -56,7 +56,7 @@ export function continueRun(attempt: AttemptDriver, encode: () => Uint8Array): P
       await attempt.until(isReleased)
     })
   } catch (error) {
-    return Promise.reject(error as Error)
+    return Promise.reject(error)
   }
 }
 

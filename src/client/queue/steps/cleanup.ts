@@ -24,7 +24,7 @@ const MAX_CHILD_QUEUES = 16
 export function headerIn(
   run: string,
   bytes: Uint8Array | undefined,
-): Required<Omit<RunHeader, 'keyPrefix'>> | undefined {
+): Required<Omit<RunHeader, 'keyPrefix' | 'isResting'>> | undefined {
   if (!isRunName(run) || bytes === undefined) return undefined
   const { id, pushedMs, childQueues, isCancelled } = jsonObjectIn(bytes) ?? {}
   if (typeof id !== 'string' || !run.startsWith(runPrefix(id))) return undefined

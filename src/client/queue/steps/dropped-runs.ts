@@ -16,9 +16,10 @@ export function warnOfDroppedRun({ records, warnSparingly }: WarningHost, call: 
 }
 
 /** `job` is what the call has read before its commit. */
-export function warnIfStarted(host: WarningHost, call: 'cancel' | 'replace', { state, about }: ObservedJob): void {
+export function warnIfStarted(host: WarningHost, call: 'cancel' | 'replace', { state, about, resting }: ObservedJob): void {
   if (state.type === 'absent' || runNamedBy(about?.bytes) === undefined) return
   // An active job stays, but yields to its follow-up when it is suspended. With `afterActive`, its worker warns of that.
-  if (state.type === 'active' && (call === 'cancel' || about?.value.afterActive === true)) return
+  const stays = call === 'cancel' ? resting === undefined : about?.value.afterActive === true
+  if (state.type === 'active' && stays) return
   warnOfDroppedRun(host, call)
 }

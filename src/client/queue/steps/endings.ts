@@ -3,9 +3,10 @@ import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { Claim } from '../claims.ts'
 import { hasCode } from '../session.ts'
 import type { Ending, FailedEnding, Requeue } from '../worker/attempt.ts'
-import { mistake } from './errors.ts'
+import { mistake, StepError } from './errors.ts'
+import { isDecision } from './format.ts'
 import { Interruption, type Journal } from './journal.ts'
-import type { RunEnding, Wait } from './run.ts'
+import type { RunEnding, RunState, Wait } from './run.ts'
 
 /** The suspension's own writes need the rest of a transaction's 128. */
 const MAX_GUARDS = 100
@@ -17,7 +18,13 @@ export function faultOf(error: unknown): FailedEnding | Requeue {
   return { type: 'fail', error, isFinal: hasCode(error, 'invalid-request', 'request-too-large') }
 }
 
-export function attemptEndingOf(ending: RunEnding, journal: Journal): Ending {
+/** `unhandled` are the failures after which the handler has called no other step. */
+export function attemptEndingOf(ending: RunEnding, journal: Journal, unhandled: RunState['unconfirmed'] = []): Ending {
+  if (ending.type === 'fail' && ending.isFinal === true) {
+    const step = ending.error instanceof StepError ? ending.error.step : unhandled.find((one) => !isDecision(one))?.name
+    const stepAttempts = step === undefined ? undefined : journal.get(step)?.failedAttempts
+    return stepAttempts === undefined ? ending : { ...ending, stepAttempts }
+  }
   if (ending.type === 'suspend') return suspensionOf(ending.waits, journal)
   if (ending.type !== 'unawaited') return ending
   return faultOf(mistake(`the handler returned before the step ${ending.name} could start`, 'Await every step.'))
@@ -35,7 +42,7 @@ function suspensionOf(waits: readonly Wait[], journal: Journal): Ending {
     .map(({ name }) => ({ name, kind: journal.get(name)?.kind ?? 'step' }))
   const suspension = { isWakeable: waits.some((wait) => wait.guards !== undefined), ...(timer && { timer }), waitsFor }
   const atMs = Math.ceil(Math.min(...waits.map(({ untilMs }) => untilMs)))
-  return { type: 'requeue', atMs, guards, run: { suspension } }
+  return { type: 'requeue', atMs, guards, run: { suspension: { ...suspension, dueMs: atMs } } }
 }
 
 /** An undo or a restore may still be writing the steps, so the job waits for them, without using an attempt. */

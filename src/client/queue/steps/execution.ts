@@ -96,6 +96,7 @@ function recordOf(context: Omit<Execution, 'record'>, kind: StepKind): StepRecor
 export async function execute(context: Omit<Execution, 'record'>, plan: StepPlan): Promise<Progress> {
   const { journal, name, signal } = context
   await journal.open()
+  await journal.setResting(false)
   journal.checkHeld()
   if (signal.aborted) throw new Interruption()
   const { retryMs, endedMs: _endedMs, eventMs: _eventMs, ...record } = recordOf(context, plan.kind)

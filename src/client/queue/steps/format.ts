@@ -20,6 +20,8 @@ export type RunHeader = {
   readonly keyPrefix?: string
   /** The queues in which the run has pushed children. Their ids start with `childPrefix(run)`. */
   readonly childQueues?: readonly string[]
+  /** Its worker waits in memory (`resting.ts`). */
+  readonly isResting?: boolean
   /** The job is gone. Its header stays until its descendants are too. */
   readonly isCancelled?: boolean
 }

@@ -20,6 +20,8 @@ type Suspension = {
   /** The earliest sleep or backoff, which `promote` ends. */
   readonly timer?: { readonly name: string; readonly untilMs: number }
   readonly isPromoted?: boolean
+  /** When it ends by itself. Missing before 0.11.0. */
+  readonly dueMs?: number
   /** For listings. Missing before 0.10.0. */
   readonly waitsFor?: readonly { readonly name: string; readonly kind: StepKind }[]
   /** How many suspensions in a row have found that what their checks had read has changed. */

@@ -27,6 +27,8 @@ const DRAIN_MS = 10_000
 const STALLED_REPLAY_MS = 10_000
 /** How long a commit keeps its key locks without a permit, which may wait for a body that needs them. */
 const LOCKED_WAIT_MS = 250
+/** A shorter rest is not worth the two writes that let `cancel` reach it. */
+const NOTED_REST_MS = 100
 
 type StepRequest = {
   readonly name: string
@@ -286,7 +288,7 @@ export class RunDriver {
         this.#onBusy()
         return this.#deliver(effect.name)
       case 'rest':
-        return this.#attempt.pauseTimeLimit()
+        return this.#onRest()
       case 'gap':
         return this.#onGap()
       case 'end':
@@ -294,6 +296,13 @@ export class RunDriver {
       default:
         return effect satisfies never
     }
+  }
+
+  #onRest(): void {
+    const soonMs = this.#attempt.session.world.clock.wallMs() + NOTED_REST_MS
+    this.#attempt.pauseTimeLimit()
+    if (this.#state.calls.every(({ phase }) => phase.type !== 'waiting' || phase.wait.untilMs > soonMs))
+      handleRejection(this.#journal.setResting(true))
   }
 
   #onGap(): void {
@@ -470,7 +479,7 @@ export class RunDriver {
   #end(given: RunEnding): void {
     const attempt = this.#attempt
     const { world, pacer } = attempt.session
-    const ending = attemptEndingOf(given, this.#journal)
+    const ending = attemptEndingOf(given, this.#journal, this.#state.unconfirmed)
     this.#cleanUp()
     this.#checks.onEnded(given)
     if (given.type === 'suspend' && ending.type === 'requeue') this.#suspendedMs = world.clock.monotonicMs()

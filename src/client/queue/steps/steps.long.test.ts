@@ -116,12 +116,13 @@ stepsTest('an event beats a sleep that has ended while no worker ran', async (sc
 
 stepsTest('a check polls, and only its last run writes', async ({ data, ran, warnings, increment, run }) => {
   const result = await run(async (job) =>
-    job.waitFor('third', async (tx) => (ran.push(await increment(tx)) === 3 ? true : null), {
+    job.waitFor('third', async (tx) => (ran.push(await increment(tx)) >= 3 ? true : null), {
       timeout: '1d',
       every: '2s',
     }),
   )
-  assert.deepEqual([result, ran, (await data.get('count'))?.version, warnings], [true, [1, 1, 1], 1, []])
+  // The fourth run is on the past, to date the event.
+  assert.deepEqual([result, ran, (await data.get('count'))?.version, warnings], [true, [1, 1, 1, 1], 1, []])
 })
 
 stepsTest('a missing wake-up, an untracked check and a missing await each warn', async (scene) => {

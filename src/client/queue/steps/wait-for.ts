@@ -135,8 +135,8 @@ class Checking {
   /** `op.wake` leaves no trace on a job that is already due, so only an event from before that time proves its absence. */
   #hasMissedWake({ atMs, eventMs }: Occurrence): boolean {
     const { attempt, record } = this.#execution
-    const { suspension, atMs: dueMs = 0 } = attempt.claim.about?.value ?? {}
-    const hasSlept = record.state === 'waiting' && suspension?.isWakeable === true && suspension.conflicts === undefined
+    const { isWakeable, isPromoted, conflicts, dueMs = this.#deadlineMs } = attempt.claim.about?.value.suspension ?? {}
+    const hasSlept = record.state === 'waiting' && isWakeable === true && (isPromoted ?? conflicts) === undefined
     if (!this.#isLast || !hasSlept) return false
     return atMs === 0 ? nowMsOf(this.#execution) - dueMs < DATING_ERROR_MS : eventMs < dueMs
   }

@@ -39,6 +39,8 @@ export type FailedEnding = {
   readonly error: unknown
   readonly isFinal?: boolean
   readonly delayMs?: number
+  /** Those of the step that has failed for good, which the dead job reports as its own. */
+  readonly stepAttempts?: number
 }
 /** Counts no attempt. With `atMs`, the job joins the back at that time. */
 export type Requeue = {
