@@ -49,6 +49,7 @@ import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
 import { RUN_MUTANTS } from './mutants/runs.ts'
+import { LATE_RUN_MUTANTS } from './mutants/late-runs.ts'
 import { WORKFLOW_MUTANTS } from './mutants/workflows.ts'
 import { STEP_INVARIANT_MUTANTS } from './mutants/step-invariants.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
@@ -104,6 +105,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EAGER_TAKE_MUTANTS,
   ...RUN_MUTANTS,
   ...WORKFLOW_MUTANTS,
+  ...LATE_RUN_MUTANTS,
   ...STEP_INVARIANT_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,

@@ -31,7 +31,7 @@ clusterTest('a queue is packed from its first take, and its jobs keep their orde
   const queue = queueOf(ann)
   const options: readonly PushOptions[] = [{ attempts: 2 }, {}, { id: 'own' }, { attempts: 3 }, { attempts: 5 }]
   const ids = await queue.pushMany(numbers(5), { each: (_, i) => options[i] })
-  assert.deepEqual([await countOf(ann, 'segments'), await countOf(ann, 'jobs'), await countOf(ann, 'about')], [2, 1, 0])
+  assert.deepEqual([await countOf(ann, 'segments'), await countOf(ann, 'jobs'), await countOf(ann, 'about')], [2, 1, 1])
   assert.deepEqual([(await queue.settings()).batched, (await queue.get(ids[0] ?? ''))?.attempts], [undefined, 0])
   assert.equal(await queue.cancel(ids[3] ?? ''), true)
   assert.deepEqual(await drain(queueOf(bob)), ['0 1/2', '1 1/10', '2 1/10', '4 1/5'])

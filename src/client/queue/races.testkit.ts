@@ -2,6 +2,7 @@
 import { text } from '../../platform/base/index.ts'
 import { codecs, type Job, type JobQueue } from '../index.ts'
 import { raceTest, type Race, type Side } from '../races.testkit.ts'
+import { NONCE } from './producer/push-options.ts'
 
 export const HOUR_MS = 3_600_000
 export const CLIENT_DISPATCH = { beginsAsOlder: true } as const
@@ -10,13 +11,14 @@ export const queue = ({ client, name }: Side): JobQueue<string> => client.queue(
 
 type PushOptions = NonNullable<Parameters<JobQueue<string>['push']>[1]>
 
-/** Resolves with whether the job is new. */
+/** Resolves with whether the job is new. As before 0.11.0, it has no nonce, so that no metadata guards a plain job. */
 export async function push(
   side: Side,
   value: string,
   options: Omit<PushOptions, 'withOutcome'> = {},
 ): Promise<boolean> {
-  return (await queue(side).push(value, { id: 'a', ...options, withOutcome: true })).isNew
+  const plain = { id: 'a', [NONCE]: false }
+  return (await queue(side).push(value, { ...plain, ...options, withOutcome: true })).isNew
 }
 
 export const pushOld = async (side: Side): Promise<boolean> => push(side, 'old')

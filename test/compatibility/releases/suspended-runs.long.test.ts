@@ -1,23 +1,31 @@
-/** A run that a worker of 0.9.0 has suspended resumes on a current one, and the other way round. */
+/** A run that a worker of 0.9.0 or 0.10.0 has suspended resumes on a current one, and the other way round. */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { describe } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import type { Client, connectClient } from '../../../src/client/index.ts'
-import { stepsTest, type Handler } from '../../../src/client/queue/steps/steps.testkit.ts'
+import type { Client, connectClient, Tx } from '../../../src/client/index.ts'
+import { stepsTest, type Handler, type StepsScene } from '../../../src/client/queue/steps/steps.testkit.ts'
+import { asyncContext } from '../../../src/platform/world/node/index.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
 
-const { commit } = RELEASES.find(({ version }) => version === '0.9.0') ?? assert.fail()
+type Library = { readonly connectClient: typeof connectClient }
 
-void describe('workers of 0.9.0', { skip: missing(commit) }, async () => {
-  const url = pathToFileURL(join(dirname(buildOlder(commit)), '..', 'client', 'index.js')).href
-  const library = (await import(url)) as { readonly connectClient: typeof connectClient }
+function describeWorkers(version: string, define: (library: Library) => void): void {
+  const { commit } = RELEASES.find((release) => release.version === version) ?? assert.fail()
+  void describe(`workers of ${version}`, { skip: missing(commit) }, async () => {
+    const url = pathToFileURL(join(dirname(buildOlder(commit)), '..', 'client', 'index.js')).href
+    define((await import(url)) as Library)
+  })
+}
 
+const connect = (library: Library, { simulation, cluster }: StepsScene): Client =>
+  library.connectClient({ ...simulation.process('older').world, asyncContext }, { endpoints: cluster.endpoints })
+
+function alternate(library: Library): void {
   for (const first of [0, 1])
     stepsTest(`take every other turn of a run, from turn ${first}`, async (scene) => {
-      const { client, clients, cluster, simulation, queue, warnings, ran, note, work, push, send, reaches, result } =
-        scene
-      const older = library.connectClient(simulation.process('older').world, { endpoints: cluster.endpoints })
+      const { client, clients, queue, warnings, ran, note, work, push, send, reaches, result } = scene
+      const older = connect(library, scene)
       const keys = new Set<string>()
       const handlerOn =
         (own: Client): Handler =>
@@ -46,4 +54,95 @@ void describe('workers of 0.9.0', { skip: missing(commit) }, async () => {
       )
       older.close()
     })
+}
+
+function resumeLate(library: Library): void {
+  stepsTest('leave a run that resumes behind a backlog, with its keys and a new onTimeout', async (scene) => {
+    const { queue, data, simulation, ran, warnings, work, push, send, reaches, result } = scene
+    const older = connect(library, scene)
+    const handlerOn =
+      (own: Client): Handler =>
+      async (job) => {
+        const charge = async (name: string): Promise<unknown> =>
+          job.step(name, async (step) => simulation.sleep(50).then(() => ran.push(step.idempotencyKey.split('/'))))
+        const read = (key: string) => async (tx: Tx) => tx.get(own.with({}), key)
+        const closing = own === older ? {} : { onTimeout: (tx: Tx) => tx.do(data.op.put('review', 'closed')) }
+        await charge('reserve')
+        await Promise.all([
+          job.waitFor('event', read('data/event'), { timeout: '1d' }).then(async () => charge('ship')),
+          job.waitFor('review', read('data/review'), { timeout: '30s', ...closing }),
+          job.sleep('deadline', '60s').then(async () => job.step('report', () => ran.length)),
+        ])
+      }
+    const first = work(handlerOn(older), {}, older)
+    await push()
+    await reaches('delayed')
+    await first.stop()
+    await send(7)
+    await simulation.sleep(100_000)
+    const { run } = (await scene.client.with<{ run: string }>({ prefix: 'q/about/' }).get('a'))?.value ?? assert.fail()
+    await queue.configure({ keepDone: '1h' })
+    work(handlerOn(scene.clients[0]))
+    await result()
+    const steps = (await queue.get('a'))?.steps?.map(({ name }) => name)
+    assert.deepEqual(ran, [
+      [run, 'reserve'],
+      [run, 'ship'],
+    ])
+    assert.deepEqual(
+      [steps?.slice(-2), (await data.get('review'))?.value, warnings],
+      [['ship', 'report'], 'closed', []],
+    )
+    older.close()
+  })
+}
+
+describeWorkers('0.9.0', (library) => {
+  alternate(library)
+  resumeLate(library)
+})
+
+describeWorkers('0.10.0', (library) => {
+  alternate(library)
+  resumeLate(library)
+
+  stepsTest('leave steps without branches, which a retry resets by their order', async (scene) => {
+    const { queue, simulation, work, push, reaches } = scene
+    const older = connect(library, scene)
+    const handle: Handler = async (job) => {
+      const pay = (seller: string, ms: number) => async () => {
+        await job.step(`price ${seller}`, async () => simulation.sleep(ms))
+        await job.step(`pay ${seller}`, () => undefined)
+      }
+      await job.all('sellers', [pay('a', 50), pay('b', 100)])
+      await job.fail('broken', { final: true })
+    }
+    work(handle, {}, older)
+    await push()
+    await reaches('dead')
+    const plan = await queue.dead.retry('a', { from: 'price a', dryRun: true })
+    assert.deepEqual(plan, { reset: ['price a', 'pay a', 'pay b'], kept: ['price b'] })
+    older.close()
+  })
+
+  stepsTest('give each round of a job new keys, whichever worker has continued it', async (scene) => {
+    const { queue, clients, ran, until } = scene
+    const older = connect(library, scene)
+    for (const options of [{}, { id: 'custom' }]) {
+      const id = await queue.push('same', options)
+      for (const own of [clients[0], older, clients[0], clients[0], older, older, clients[0]]) {
+        const before = ran.length
+        const worker = own.queue('q').work(async (job) => {
+          await job.step('charge', (step) => void ran.push(step.idempotencyKey))
+          void worker.stop()
+          return job.continue('same')
+        })
+        await until(() => ran.length > before)
+        await worker.stop()
+      }
+      await queue.cancel(id)
+    }
+    assert.deepEqual([ran.length, new Set(ran).size], [14, 14])
+    older.close()
+  })
 })

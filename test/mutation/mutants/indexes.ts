@@ -156,8 +156,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/queue/steps/occurrence.ts',
-        text: '=== undefined) return deadlineMs',
-        replacement: '=== undefined) return 0',
+        text: "=== undefined ? 'failed' : 'succeeded'",
+        replacement: "=== undefined ? 'unknown' : 'succeeded'",
       },
     ],
     test: { file: CALLS, name: 'behind a backlog, a wait for a query rejects a late event' },

@@ -108,7 +108,7 @@ export const MODEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'steps-later-event-wins',
     bug: 'of two events before all deadlines, the later may win',
-    edits: edit('client/queue/steps/run.ts', ' || a.revision - b.revision', ''),
+    edits: edit('client/queue/steps/run.ts', '(a, b) => a.revision - b.revision', '() => 0'),
     test: TURNS,
   },
   {

@@ -34,7 +34,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
   {
     name: 'runs-replace-leaves-steps',
     bug: 'a replacement leaves the steps of a waiting job',
-    edits: [{ file: 'src/client/queue/state/unclaimed.ts', text: "['jobs'], old.owned)", replacement: "['jobs'])" }],
+    edits: [{ file: 'src/client/queue/state/unclaimed.ts', text: 'sections, old.owned)', replacement: 'sections)' }],
     test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
   },
   {

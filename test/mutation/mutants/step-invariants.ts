@@ -32,7 +32,7 @@ export const STEP_INVARIANT_MUTANTS: readonly Mutant[] = [
   {
     name: 'step-inherited',
     bug: 'a follow-up replays the steps of the job before it',
-    edits: edit('job-metadata.ts', 'inherited({ run: _run, ...metadata }', 'inherited({ ...metadata }'),
+    edits: edit('job-metadata.ts', '{ run: _run, ...metadata }: JobMetadata', '{ ...metadata }: JobMetadata'),
     test: killedBy('a later job with the same id inherits no steps'),
   },
   {

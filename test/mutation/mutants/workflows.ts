@@ -38,19 +38,19 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     name: 'workflow-events-in-call-order',
     bug: 'the later of two events wins',
-    edits: edit('queue/steps/run.ts', ' || a.revision - b.revision', ''),
+    edits: edit('queue/steps/run.ts', '(a, b) => a.revision - b.revision', '() => 0'),
     test: { file: COMBINATORS, name: 'of two events, the earlier wins, and the other is kept' },
   },
   {
     name: 'workflow-checks-deadlock',
     bug: 'a check keeps its key locks while it waits for another',
-    edits: edit('queue/steps/waits.ts', 'commit(alone, proposal)', 'commit(execution, proposal)'),
+    edits: edit('queue/steps/run-driver.ts', 'dated?.isAlone === true ? undefined : dated', 'dated'),
     test: { file: COMBINATORS, name: 'a wait that holds key locks does not wait for a later check' },
   },
   {
     name: 'workflow-late-event-wins',
     bug: 'behind a backlog, an event beats a deadline that it has missed',
-    edits: edit('queue/steps/occurrence.ts', 'Math.max(0, ...missed)', '0'),
+    edits: edit('queue/steps/occurrence.ts', 'atMs: eventMs - DATING_ERROR_MS', 'atMs: 0'),
     test: { file: COMBINATORS, name: 'behind a backlog, an event stays late' },
   },
   {

@@ -29,7 +29,8 @@ export async function writeFailure(
   // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
   const tries = Math.min(counted, known.attempts)
   const { error, ...details } = describeThrown(ending.error, world.normalizeStack)
-  const trace = counted > tries ? {} : { failedMs, attempt: ending.stepAttempts ?? attempt, worker: world.name, ...details }
+  const trace =
+    counted > tries ? {} : { failedMs, attempt: ending.stepAttempts ?? attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
   const nonce = claim.createdMs === undefined ? {} : nonceField(records, claim)
   const withError = { ...known, ...pushTimeField(claim), ...nonce, ...failures, error, failedMs, trace }

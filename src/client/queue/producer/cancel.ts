@@ -72,7 +72,8 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
     ])
     const job = await withRest(host, results[0], options)
     // A step that cancels its own job writes a checkpoint in this transaction, which must not also delete it.
-    const owner = job.state.type === 'active' && job.resting === undefined ? job : await withOwned(host, job, options, siblings)
+    const owner =
+      job.state.type === 'active' && job.resting === undefined ? job : await withOwned(host, job, options, siblings)
     const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
     const readAndWarn: typeof read = (response) => {

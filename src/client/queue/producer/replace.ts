@@ -95,7 +95,12 @@ export function replaceOperation(
 }
 
 /** With `afterActive`, the new job waits even behind a run that only rests. */
-async function replaceable(host: ReplaceHost, old: ObservedJob, job: NewJob, options?: CallOptions): Promise<ObservedJob> {
+async function replaceable(
+  host: ReplaceHost,
+  old: ObservedJob,
+  job: NewJob,
+  options?: CallOptions,
+): Promise<ObservedJob> {
   return job.metadata.afterActive === true ? old : withRest(host, old, options)
 }
 
@@ -112,7 +117,8 @@ async function planReplacement(
   nowMs: number,
   options: CallOptions | undefined,
 ): Promise<Replacement> {
-  const old = found.state.type === 'active' && found.resting === undefined ? found : await withDueTime(host, found, options)
+  const old =
+    found.state.type === 'active' && found.resting === undefined ? found : await withDueTime(host, found, options)
   const hint = 'Its handler has the old value. With afterActive: true, the new one runs afterwards.'
   return (
     replace(host.records, old, job, nowMs) ??

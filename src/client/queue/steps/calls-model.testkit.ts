@@ -85,18 +85,16 @@ function expectStep(name: string, mishaps: readonly Mishap[], policy: Policy, is
 }
 
 /** As an expired lease or an undo does. */
-async function interfere(
-  { client, simulation }: StepsScene,
-  loss: Loss,
-  id: string,
-  name: string,
-): Promise<unknown> {
+async function interfere({ client, simulation }: StepsScene, loss: Loss, id: string, name: string): Promise<unknown> {
   if (loss === 'loses its claim') return client.delete(`q/claims/${id}`)
   const { about, steps, workflows } = recordsOf(client, 'q')
   const { run = '' } = (await about.get(id))?.value ?? {}
   const key = `${run}/${name}`
   if (loss === 'loses its record')
-    return steps.put(key, (await steps.get(key))?.value ?? { kind: 'step', state: 'running', startedMs: 0, hasKeyPrefix: true })
+    return steps.put(
+      key,
+      (await steps.get(key))?.value ?? { kind: 'step', state: 'running', startedMs: 0, hasKeyPrefix: true },
+    )
   const { value: header } = (await workflows.get(run)) ?? assert.fail()
   void simulation.sleep(REPAIR_MS).then(async () => workflows.put(run, header))
   return workflows.delete(run)

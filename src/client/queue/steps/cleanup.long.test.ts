@@ -59,7 +59,8 @@ clusterTest('only the option active cancels an active run, also in a full store'
   const orders = bob.queue('shop/orders')
   assert.deepEqual([await orders.cancel('a'), await orders.purge(), (await shop.stored()).length], [false, 0, 2])
   await assert.rejects(orders.cancel('a', { active: 'yes' as never }), { code: 'invalid-request' })
-  await orders.push({}, { ...REPLACE, afterActive: true })
+  // Each take postpones a follow-up that is due, and a cancellation in between leaves that entry for a second.
+  await orders.push({}, { ...REPLACE, afterActive: true, delay: '1h' })
   await bob.maintenance.raise(FULL)
   assert.deepEqual(
     [await orders.cancel('a', { active: true }), await orders.cancel('a', { active: true })],

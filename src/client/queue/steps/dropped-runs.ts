@@ -16,7 +16,11 @@ export function warnOfDroppedRun({ records, warnSparingly }: WarningHost, call: 
 }
 
 /** `job` is what the call has read before its commit. */
-export function warnIfStarted(host: WarningHost, call: 'cancel' | 'replace', { state, about, resting }: ObservedJob): void {
+export function warnIfStarted(
+  host: WarningHost,
+  call: 'cancel' | 'replace',
+  { state, about, resting }: ObservedJob,
+): void {
   if (state.type === 'absent' || runNamedBy(about?.bytes) === undefined) return
   // An active job stays, but yields to its follow-up when it is suspended. With `afterActive`, its worker warns of that.
   const stays = call === 'cancel' ? resting === undefined : about?.value.afterActive === true

@@ -64,7 +64,7 @@ export async function occurrenceOf(
   }
   return journal.retrying(async () => {
     const newest = newestIn(proposal)
-    const floor = waitRevisionOf(execution) ?? journal.beganRevision
+    const floor = floorOf(execution)
     const { created, current } = await readCreation(attempt.session, proposal)
     // Only a range or a missing key can hide a change that is newer than the keys found.
     const isAllFound = keysFoundBy(proposal).length === proposal.compares.length
@@ -79,8 +79,10 @@ export async function occurrenceOf(
 export async function occurrenceAt(execution: Execution, revision: number): Promise<Occurrence> {
   const { attempt, clock } = execution
   const passed = passedDeadline(execution)
-  const [eventMs = 0, writtenMs = 0] = await readTimes(attempt.session, [revision, passed?.revision ?? revision])
-  if (eventMs === 0) return undated(execution, revision)
+  const times = await readTimes(attempt.session, [revision, passed?.revision ?? floorOf(execution)])
+  const eventMs = await eventTimeIn(execution, revision, times)
+  const [, writtenMs = 0] = times
+  if (eventMs === undefined) return undated(execution, revision)
   if (waitRevisionOf(execution) === undefined && eventMs <= clock.nowMs()) return { atMs: 0, revision, eventMs }
   if (passed !== undefined && eventMs > passed.deadlineMs + DATING_ERROR_MS) {
     // An undo or a restore creates the event again, but also rewrites the wait.
@@ -90,12 +92,29 @@ export async function occurrenceAt(execution: Execution, revision: number): Prom
   return { atMs: eventMs - DATING_ERROR_MS, revision, eventMs }
 }
 
+/** A revision has no time for its first second, and once it is compacted. `times` are its own and that of a step. */
+async function eventTimeIn(
+  execution: Execution,
+  revision: number,
+  times: readonly number[],
+): Promise<number | undefined> {
+  const [eventMs, stepMs] = times
+  if (eventMs !== 0) return eventMs
+  const nowMs = nowMsOf(execution)
+  if (stepMs !== 0 && revision > floorOf(execution) && passedDeadline(execution) === undefined) return nowMs
+  const older = await revisionAt(execution.attempt.session, nowMs - DATING_ERROR_MS)
+  return older > 0 && revision > older ? nowMs : undefined
+}
+
 /** Current data decides (STEP-23). A late worker takes the event for as early as it can be, and any other for new. */
 export function undated(execution: Execution, revision: number): Occurrence {
   if (waitRevisionOf(execution) === undefined) return { atMs: 0, revision, eventMs: 0 }
   const isLate = passedDeadline(execution) !== undefined
   return { atMs: 0, revision, eventMs: isLate ? execution.record.startedMs : nowMsOf(execution) }
 }
+
+/** An event before this revision has come before the wait, or before the run. */
+const floorOf = (execution: Execution): number => waitRevisionOf(execution) ?? execution.journal.beganRevision
 
 function waitRevisionOf({ journal, name }: Execution): number | undefined {
   return journal.get(name)?.isReset === true ? undefined : journal.revisionOf(name)
@@ -149,16 +168,26 @@ async function readTimes({ client, records }: Session, revisions: readonly numbe
  * Whether a restore has lost the writes of this time, so that their events could only be sent again. It keeps the earlier
  * history, but pauses the queue in the revision after that.
  */
-async function wasRestoredAt({ records, transactions: { store } }: Session, timeMs: number): Promise<boolean> {
-  const key = keyIn(records.all, SETTINGS)
+async function wasRestoredAt(session: Session, timeMs: number): Promise<boolean> {
+  const { records, transactions } = session
+  const then = await revisionAt(session, timeMs)
   try {
-    const then = (await store.revisionAt?.(timeMs, { key, rangeEnd: EMPTY })) ?? 0
     for (const revision of then === 0 ? [] : [then, then + 1]) {
-      const [settings] = (await store.read([key], revision, undefined)).found
+      const [settings] = (await transactions.store.read([keyIn(records.all, SETTINGS)], revision, undefined)).found
       if (pauserIn(settings?.value) === 'restore') return true
     }
   } catch (error) {
-    if (!hasCode(error, 'compacted', 'future-revision', 'permission-denied', 'unimplemented')) throw error
+    if (!hasCode(error, 'compacted', 'future-revision', 'permission-denied')) throw error
   }
   return false
+}
+
+/** The last revision made by a time, or 0 if the servers do not tell. */
+async function revisionAt({ records, transactions }: Session, timeMs: number): Promise<number> {
+  try {
+    return (await transactions.store.revisionAt?.(timeMs, { key: keyIn(records.about, ''), rangeEnd: EMPTY })) ?? 0
+  } catch (error) {
+    if (!hasCode(error, 'permission-denied', 'unimplemented')) throw error
+    return 0
+  }
 }

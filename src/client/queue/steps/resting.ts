@@ -10,12 +10,17 @@ import { ignoreDenial, type RunHost } from './cleanup.ts'
 import { runNamedBy } from './format.ts'
 
 /** Adds the guards under which an active job is resting. Only an active run costs a read. */
-export async function withRest({ client, records }: RunHost, job: ObservedJob, options?: CallOptions): Promise<ObservedJob> {
+export async function withRest(
+  { client, records }: RunHost,
+  job: ObservedJob,
+  options?: CallOptions,
+): Promise<ObservedJob> {
   const { workflows, claims } = records
   const run = runNamedBy(job.about?.bytes)
   if (job.state.type !== 'active' || run === undefined) return job
   const reads = [workflows.op.get(run), revisionOf(claims, job.id)] as const
-  const [header, claimedAt = 0] = (await commitUnconditionally(client, reads, options).catch(ignoreDenial))?.results ?? []
+  const [header, claimedAt = 0] =
+    (await commitUnconditionally(client, reads, options).catch(ignoreDenial))?.results ?? []
   // A note that is older than the claim is that of a lost worker.
   if (header?.value.isResting !== true || header.modRevision < claimedAt) return job
   const resting = [workflows.when(run).unchangedSince(header), claims.when(job.id).modRevision.equals(claimedAt)]

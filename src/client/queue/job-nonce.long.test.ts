@@ -1,0 +1,97 @@
+/** Idempotency keys: the same for a job that comes back unbegun, and different for all others. */
+import assert from 'node:assert/strict'
+import type { Job } from '../index.ts'
+import { stepsTest, type StepsScene } from './steps/steps.testkit.ts'
+
+/** Resolves with a function that puts the queue's keys back as they are now. */
+async function backUp({ client }: StepsScene): Promise<() => Promise<void>> {
+  const { kvs } = await client.range({ prefix: 'q/' })
+  return async () => {
+    await client.deleteRange({ prefix: 'q/' })
+    for (const { key, value } of kvs) await client.put(key, value)
+  }
+}
+
+/** Runs all jobs, and resolves with their keys by value. */
+async function chargeAll({ queue, simulation, work }: StepsScene): Promise<Readonly<Record<string, string>>> {
+  const keys: Record<string, string> = {}
+  const worker = work(async (job: Job<unknown>) => {
+    const value = String(job.value)
+    if (value === 'failed once' && job.attempt === 1) throw new Error('before its first step')
+    await job.step('charge', (step) => void (keys[value] = step.idempotencyKey))
+    if (value === 'parent') await job.map('all', queue, ['child 1', 'child 2'])
+    if (value === 'succeeded') return queue.op.push('successor', { id: job.id })
+    return value.startsWith('round') && value < 'round 3'
+      ? job.continue(`round ${Number(value.at(-1)) + 1}`)
+      : undefined
+  })
+  await simulation.sleep(8_000)
+  await worker.stop()
+  return keys
+}
+
+const countOf = (...runs: readonly Readonly<Record<string, string>>[]): number =>
+  new Set(runs.flatMap(Object.values)).size
+
+stepsTest('a restored job repeats its keys, and so do its children, rounds and successor', async (scene) => {
+  const { client, queue } = scene
+  await queue.configure({ batched: false })
+  for (const value of ['plain', 'parent', 'round 1']) await queue.push(value)
+  await queue.push('urgent', { priority: 100 })
+  await queue.push('failed once', { priority: 1 })
+  await queue.push('succeeded', { id: 'custom' })
+  await queue.push('replacing', { id: 'replaced', replace: true })
+  await client
+    .txn()
+    .do(queue.op.push('operation', { id: 'op' }))
+    .commit()
+  const restore = await backUp(scene)
+  const first = await chargeAll(scene)
+  await restore()
+  const second = await chargeAll(scene)
+  assert.deepEqual([second, countOf(first)], [first, 13])
+})
+
+stepsTest('a tick that fires again after a restore repeats its keys', async (scene) => {
+  const { queue, simulation } = scene
+  await simulation.sleep(60_000 - (simulation.process('clock').world.clock.wallMs() % 60_000) - 2_000)
+  await queue.schedules.set('minutely', { every: '1m' }, 'tick', { catchUp: '1h' })
+  const restore = await backUp(scene)
+  const first = await chargeAll(scene)
+  await restore()
+  assert.deepEqual([await chargeAll(scene), countOf(first)], [first, 1])
+})
+
+stepsTest('later jobs with one id have new keys', async (scene) => {
+  const { queue, simulation, ran, work, until } = scene
+  work(async (job) => job.step('charge', async (step) => ran.push(step.idempotencyKey) && simulation.sleep(500)))
+  const generated = await queue.push(1)
+  for (const id of [generated, generated, 'custom', 'custom']) {
+    await until(async () => (await queue.get(id)) === undefined)
+    await queue.push(1, { id })
+  }
+  for (const count of [5, 6]) {
+    await until(() => ran.length === count)
+    await queue.push(1, { id: 'custom', replace: true, afterActive: true })
+  }
+  await until(() => ran.length === 7)
+  assert.equal(new Set(ran).size, 7)
+})
+
+stepsTest(
+  'below the feature level, and for a push without a nonce, keys stay random',
+  async (scene) => {
+    const { client, queue } = scene
+    for (const push of [
+      async () => queue.push('plain'),
+      async () => client.maintenance.finishUpgrade().then(async () => client.put('q/jobs/old', '"old"')),
+    ]) {
+      await push()
+      const restore = await backUp(scene)
+      const first = await chargeAll(scene)
+      await restore()
+      assert.equal(countOf(first, await chargeAll(scene)), 2)
+    }
+  },
+  { beginsAsOlder: true },
+)

@@ -1,0 +1,168 @@
+/** What a retry from a step repeats, what `job.continue` ends, and what reaches a run in a short wait. */
+import assert from 'node:assert/strict'
+import type { Job, Operation, Tx } from '../../index.ts'
+import { stepsTest, type Handler } from './steps.testkit.ts'
+
+stepsTest('a retry from a branch spares its siblings, again and again', async (scene) => {
+  const { queue, simulation, work, push, reaches, result } = scene
+  const keys: Record<string, Set<string>> = {}
+  let price = -2
+  const step = async (job: Job<unknown>, name: string, ms: number): Promise<number> =>
+    job.step(name, async ({ idempotencyKey }) => {
+      await simulation.sleep(ms)
+      ;(keys[name] ??= new Set()).add(idempotencyKey)
+      return price
+    })
+  work(async (job) => {
+    await step(job, 'before', 0)
+    const { wrong } = await job.all('sellers', {
+      wrong: async () => step(job, 'price', 10).then(async () => step(job, 'pay', 500)),
+      other: async () =>
+        step(job, 'other price', 50).then(async () => job.all('inner', [async () => step(job, 'other pay', 50)])),
+    })
+    await step(job, 'after', 0)
+    return wrong < 0 ? job.fail('negative', { final: true }) : wrong
+  })
+  await push()
+  for (const next of [-1, 5]) {
+    await reaches('dead')
+    price = next
+    const plan = await queue.dead.retry('a', { from: 'price', dryRun: true })
+    assert.deepEqual(plan, { reset: ['price', 'pay', 'after'], kept: ['before', 'other price', 'other pay'] })
+    assert.deepEqual((await queue.dead.retry('a', { dryRun: true })).reset, [])
+    await queue.dead.retry('a', { from: 'price' })
+  }
+  assert.equal(await result(), 5)
+  const counts = Object.fromEntries(Object.entries(keys).map(([name, { size }]) => [name, size]))
+  assert.deepEqual(counts, { before: 1, price: 3, pay: 3, 'other price': 1, 'other pay': 1, after: 3 })
+  await assert.rejects(queue.dead.retry('a', { dryRun: 'yes' as never }), { code: 'invalid-request' })
+})
+
+stepsTest('a retry keeps the result of a wait that has written, unless it names that wait', async (scene) => {
+  const { queue, data, ran, warnings, note, work, push, send, reaches, waitForEvent } = scene
+  const consume = async (tx: Tx): Promise<unknown> =>
+    [await tx.get(data, 'verdict'), tx.do(data.op.delete('verdict'))][0]
+  work(async (job) => {
+    await note(job, 'price')
+    const verdict = await job.waitFor('review', consume, { timeout: '1d' })
+    const event = await waitForEvent(job)
+    await job.step('send', () => void ran.push([verdict, event]))
+    await job.fail('broken', { final: true })
+  })
+  await Promise.all([data.put('verdict', 'yes'), send(1)])
+  await push()
+  await reaches('dead')
+  assert.deepEqual(await queue.dead.retry('a', { from: 'price', dryRun: true }), {
+    reset: ['price', 'event', 'send'],
+    kept: ['review'],
+  })
+  await Promise.all([data.put('verdict', 'no'), send(2)])
+  for (const from of ['price', 'price', 'review'])
+    await queue.dead.retry('a', { from }).then(async () => reaches('dead'))
+  assert.deepEqual([ran, warnings], [['price', ['yes', 1], 'price', ['yes', 2], 'price', ['yes', 2], ['no', 2]], []])
+})
+
+stepsTest('a dead run counts the attempts of its step', async ({ queue, run }) => {
+  const fragile = async (job: Job<unknown>): Promise<unknown> =>
+    job.step('fragile', (step) => step.fail('down'), { attempts: 8, backoffMs: 0 })
+  for (const handle of [fragile, async (job) => fragile(job).catch(() => assert.fail('wrapped'))] satisfies Handler[]) {
+    await assert.rejects(run(handle))
+    const dead = await queue.get('a')
+    assert.ok(dead?.state === 'dead')
+    assert.deepEqual([dead.attempts, dead.failure?.attempt], [8, 8])
+  }
+})
+
+stepsTest('job.continue acts after finally if it is returned, and otherwise warns of what it drops', async (scene) => {
+  const { ran, warnings, note, run } = scene
+  const withRelease =
+    (end: Handler): Handler =>
+    async (job) => {
+      if (job.value !== null) return 'continued'
+      try {
+        return await end(job)
+      } finally {
+        await note(job, 'release')
+      }
+    }
+  const returned: Handler = async (job) => {
+    if (job.value !== null) return 'continued'
+    try {
+      return job.continue(1)
+    } finally {
+      await job.sleep('suspend', '2s')
+      await note(job, 'release')
+    }
+  }
+  for (const [handle, result, steps, warning] of [
+    [returned, 'continued', ['release'], /^$/],
+    [withRelease(async (job) => job.continue(1)), 'continued', [], /does not run/],
+    [withRelease(async (job) => void job.continue(1)), 'continued', ['release'], /has not returned its job.continue/],
+    [withRelease(async (job) => void job.completeWith('done')), 'done', undefined, /does not run/],
+  ] as const) {
+    const before = warnings.length
+    assert.equal(await run(handle), result)
+    assert.deepEqual(ran.splice(0), steps ?? [])
+    assert.match(warnings.slice(before).join(), warning)
+  }
+})
+
+stepsTest('a failure in finally overrides a returned job.continue', async ({ run }) => {
+  const failing = run(async (job) => {
+    try {
+      return job.value ?? job.continue('continued')
+    } finally {
+      if (job.value === null) await job.step('release', (step) => step.fail('stuck', { final: true }))
+    }
+  })
+  await assert.rejects(failing, /stuck/)
+})
+
+stepsTest('cancel and replace reach a run in a short backoff, but not in its body', async (scene) => {
+  const { client, queue, simulation, ran, warnings, work, push, until, keysOfRuns } = scene
+  const commit = async (operation: Operation<unknown>): Promise<unknown> => client.txn().do(operation).commit()
+  const replacing = { id: 'a', replace: true }
+  work(async (job) => {
+    if (job.value !== null) return ran.push(job.value)
+    return job.step('call', async (step) =>
+      simulation.sleep(500 * ran.push(step.attempt)).then(() => step.fail('busy')),
+    )
+  })
+  for (const [drop, expected] of [
+    [async () => queue.cancel('a'), []],
+    [async () => commit(queue.op.cancel('a')), []],
+    [async () => queue.push('new', replacing), ['new']],
+    [async () => commit(queue.op.push('new', replacing)), ['new']],
+  ] as const) {
+    await push()
+    await until(() => ran.length === 2)
+    assert.equal(await queue.cancel('a'), false)
+    await assert.rejects(queue.push('new', replacing), { code: 'already-exists' })
+    await simulation.sleep(1_500)
+    assert.ok(await drop())
+    await simulation.sleep(5_000)
+    assert.deepEqual([ran.splice(0), await keysOfRuns(), await queue.get('a')], [[1, 2, ...expected], [], undefined])
+  }
+  assert.deepEqual(
+    new Set(warnings.map((warning) => /^run-dropped: (\w+)/.exec(warning)?.[1])),
+    new Set(['cancel', 'replace']),
+  )
+})
+
+stepsTest('the rest of a lost worker does not expose the next one', async (scene) => {
+  const { client, queue, simulation, ran, work, push, until } = scene
+  work(
+    async (job) => job.step('call', async (step) => (ran.push(1) > 1 ? simulation.sleep(3_000) : step.fail('busy'))),
+    {
+      concurrency: 2,
+    },
+  )
+  await push({ backoffMs: 300 })
+  await until(async () => (await queue.get('a'))?.steps?.[0]?.state === 'retrying')
+  await queue.pause()
+  await client.delete('q/claims/a')
+  await simulation.sleep(2_000)
+  await queue.resume()
+  await until(() => ran.length === 2)
+  assert.equal(await queue.cancel('a'), false)
+})
