@@ -168,6 +168,19 @@ clusterTest('a transaction guards a count of any size', async ({ clients: [ann, 
   assert.deepEqual(counts, [10_100, 10_099])
 })
 
+clusterTest('a wait that the servers refuse to suspend is dead-lettered', async ({ clients: [ann] }) => {
+  await fill(ann, 10_100)
+  const { byStatus } = deskOf(ann)
+  await byStatus.build()
+  const queue = ann.queue<number>('q')
+  await queue.push(1, { id: 'one', keepResult: '1h' })
+  const isEmpty = async (tx: Tx) => (await tx.range(byStatus.where())).length === 0 || undefined
+  const worker = queue.work(async (job) => job.waitFor('empty', isEmpty, { timeout: '1h' }), { onError() {} })
+  await assert.rejects(queue.result('one', { timeoutMs: 30_000 }), /at most 10000 records together, not 10100/)
+  assert.equal((await queue.get('one'))?.state, 'dead')
+  await worker.stop()
+})
+
 clusterTest('a transaction sees its own writes, and no phantoms', async ({ clients: [ann, bob] }) => {
   await fill(ann, 400)
   const { tickets, open } = deskOf(ann)

@@ -4,6 +4,7 @@ import { isTransient } from '../../wait-scope.ts'
 import { lost, metadataOf, type Claim } from '../claims.ts'
 import { ClaimWriter, type PendingCompletion } from '../commit/committer.ts'
 import { explainMalformed } from '../commit/completion.ts'
+import { isKeyTooLong } from '../key-layout.ts'
 import { backoffMs, hasCode, pause, release, retain, type Session } from '../session.ts'
 import type { Loss } from '../steps/losers.ts'
 import { wakeParent } from '../steps/wake.ts'
@@ -315,6 +316,9 @@ export class AttemptDriver {
     if (this.session.closed.aborted) return { type, kind: 'closing', error }
     if (this.claim.lease.signal.aborted || hasCode(error, 'lease-lost')) return { type, kind: 'loss', error }
     if (isTransient(error)) return { type, kind: 'transient', error }
+    // Such as a wait whose guards exceed a limit. With a key that is too long, the claim stands in for the delay.
+    const isPermanent = hasCode(error, 'invalid-request', 'request-too-large') && !isKeyTooLong(error)
+    if (ending.type === 'requeue' && isPermanent) return { type, kind: 'malformed', error }
     // Only the handler's own operations fail a job. Without any, its work is done, and another attempt would repeat it.
     if (ending.type !== 'complete' || ending.operations.length === 0)
       return { type, kind: this.owner?.stopping.aborted === true ? 'refused' : 'transient', error }

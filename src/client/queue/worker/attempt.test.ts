@@ -195,6 +195,7 @@ const RULES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'start return malformed': 'committing fail(no final) settled 0; write fail(no final) 0; failed no',
     'start throw refused': 'parked fail(thrown) settled 1; write fail(thrown) 1; failure-unrecorded thrown no',
     'start throw refused refused': 'parked fail(thrown) settled 2; write fail(thrown) 2',
+    'start stop malformed': 'committing fail(no final) aborted 0; write fail(no final) 0; failed no',
     'decline transient': 'parked requeue none 1; write requeue 1',
     'start throw fenced': 'ended worker settled; abort no; lost',
     'start throw closed': 'ended worker settled; abort no',

@@ -256,6 +256,7 @@ function onRejected(state: AttemptState, { kind, error }: EventOf<'rejected'>): 
     if (kind === 'transient') return [{ ...state, rejections }, retry, { type: 'completion-delayed', error }]
     return commit(handler, { type: 'fail', error, isFinal: kind === 'malformed' })
   }
+  if (ending.type === 'requeue' && kind === 'malformed') return commit(handler, { type: 'fail', error, isFinal: true })
   // The slot takes other jobs meanwhile: completing them is what frees a full store.
   const parked = { type: 'parked', handler, ending, rejections } as const
   if (ending.type === 'requeue' || state.type === 'parked') return [parked, retry]
