@@ -10,7 +10,7 @@ import { checkForDuplicates } from '../unique/duplicates.ts'
 import { planBranches } from './branches.ts'
 import { CALL_OPTIONS, checkOptionNames, type QueryPlan } from './conditions.ts'
 import { IndexRequests } from './index-requests.ts'
-import { withSchemaDefaults } from './inferred-defaults.ts'
+import { withSchemaDefaults, type InferredDefaults } from './inferred-defaults.ts'
 import { LiveQueries, type LiveHost } from './live-queries.ts'
 import { PlainFallback, type InferredIndex } from './plain-fallback.ts'
 import { createQuery, type IndexedView } from './query.ts'
@@ -28,6 +28,7 @@ export type IndexHost = Mistakes & {
   readonly declared: DeclaredIndexes
   readonly audits: SchemaAudits
   readonly fallback: PlainFallback
+  readonly defaults: InferredDefaults
 }
 
 export function createIndexHost(call: Call, host: LiveHost & Mistakes, deferredWrites: DeferredWrites): IndexHost {
@@ -36,7 +37,16 @@ export function createIndexHost(call: Call, host: LiveHost & Mistakes, deferredW
   const audits = new SchemaAudits(requests)
   const declared = new DeclaredIndexes()
   const fallback = new PlainFallback(requests, declared, host)
-  return { requests, live: new LiveQueries(host), declared, audits, fallback, warnOnce, directQueries }
+  return {
+    requests,
+    live: new LiveQueries(host),
+    declared,
+    audits,
+    fallback,
+    defaults: new WeakMap(),
+    warnOnce,
+    directQueries,
+  }
 }
 
 export function declareIndex<T, Fields extends readonly string[]>(
@@ -56,7 +66,7 @@ export function declareIndex<T, Fields extends readonly string[]>(
   const problem = checkIndexDefinition({ prefix, fields })
   if (problem !== undefined) refuse('invalid-request', problem)
   const given = { prefix, fields: [...fields] }
-  const definition = withSchemaDefaults(given, codec)
+  const definition = withSchemaDefaults(given, codec, host.defaults)
   const layout = layoutOfIndex(definition)
   const plain = definition === given ? undefined : { definition: given, layout: layoutOfIndex(given) }
   const index = { definition, layout, plain }

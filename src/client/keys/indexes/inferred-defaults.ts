@@ -15,10 +15,14 @@ const LEAST_TIMESTAMP = 1e9
 const DATE_OR_TIME = /\d{4}|\d[-/:.]\d+[-/:.]\d/
 
 /** By schema and path. An application may declare its indexes in every request. */
-const inferred = new WeakMap<object, Map<string, FieldDefault | undefined>>()
+export type InferredDefaults = WeakMap<object, Map<string, FieldDefault | undefined>>
 
 /** Returns the same object if the schema adds nothing. */
-export function withSchemaDefaults<T>(definition: IndexDefinition, codec: Codec<T>): IndexDefinition {
+export function withSchemaDefaults<T>(
+  definition: IndexDefinition,
+  codec: Codec<T>,
+  inferred: InferredDefaults,
+): IndexDefinition {
   const schema = schemaOf(codec)
   if (schema === undefined) return definition
   const known = inferred.get(schema) ?? new Map<string, FieldDefault | undefined>()

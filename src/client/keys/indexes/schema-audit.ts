@@ -18,7 +18,7 @@ import {
   nameOfIndex,
   successor,
 } from '../../../protocol/wire/index.ts'
-import { hasSchema, type Codec } from '../../codec.ts'
+import { decoderOf, hasSchema, type Codec } from '../../codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
 import { returnedEntry, type QueryPlan } from './conditions.ts'
@@ -35,7 +35,7 @@ const REREAD_RECORDS = 64
 /** The audits of one client. */
 export class SchemaAudits {
   readonly #requests: IndexRequests
-  /** By codec and index. */
+  /** By schema and index. A program may make its view in every request. */
   readonly #audits = new WeakMap<object, Map<string, SchemaAudit>>()
 
   constructor(requests: IndexRequests) {
@@ -45,11 +45,11 @@ export class SchemaAudits {
   /** Undefined without a schema. */
   of<T>(index: Declared, codec: Codec<T>): SchemaAudit | undefined {
     if (!hasSchema(codec)) return undefined
-    const audits = this.#audits.get(codec) ?? new Map<string, SchemaAudit>()
+    const audits = this.#audits.get(decoderOf(codec)) ?? new Map<string, SchemaAudit>()
     const name = nameOfIndex(index.definition)
     const inspect = (kv: KeyValue): MisleadingRecord | undefined => asMisleading(index.layout, codec, kv)
     const audit = audits.get(name) ?? new SchemaAudit(this.#requests, index, inspect)
-    this.#audits.set(codec, audits.set(name, audit))
+    this.#audits.set(decoderOf(codec), audits.set(name, audit))
     return audit
   }
 }

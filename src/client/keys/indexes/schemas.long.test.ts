@@ -35,7 +35,7 @@ test('only constant scalar defaults are inferred', () => {
     date: z.coerce.date().default(new Date(0)),
   })
   const inferred = (field: string, from: StandardSchema<unknown> = schema): string | undefined =>
-    withSchemaDefaults({ prefix: utf8('u/'), fields: [field] }, codecs.json(from)).fields[0]
+    withSchemaDefaults({ prefix: utf8('u/'), fields: [field] }, codecs.json(from), new WeakMap()).fields[0]
   assert.deepEqual(
     [lower('text'), 'zero', 'no', withDefault('given', 2), 'team.plan'].map((field) => inferred(field)),
     [
@@ -168,7 +168,10 @@ clusterTest(
     await assert.rejects(usersOf(ann).index(['team', 'email']).build(), /"u\/10150"/)
     await users.delete('10150')
     await byEmail.build()
-    assert.equal((await callsOf(async () => users.index(['team', 'email']).where({ team: 'b' }).first())).length, 1)
+    assert.equal(
+      (await callsOf(async () => usersOf(bob).index(['team', 'email']).where({ team: 'b' }).first())).length,
+      1,
+    )
   },
 )
 
