@@ -80,7 +80,11 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index-ignores-revision',
     bug: 'a query returns the newest entries for an earlier revision',
     edits: [
-      { file: 'src/storage/mvcc/indexes/index-scan.ts', text: 'this.#changedKeys.size === 0', replacement: 'true' },
+      {
+        file: 'src/storage/mvcc/indexes/index-scan.ts',
+        text: 'derivedKeys.size === 0 && isExact',
+        replacement: 'isExact',
+      },
     ],
     test: MODEL,
   },
@@ -90,7 +94,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/mvcc/indexes/field-indexes.ts',
-        text: 'const entry of obsolete',
+        text: 'const entry of removed',
         replacement: 'const entry of []',
       },
     ],
@@ -163,21 +167,13 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     test: { file: CALLS, name: 'behind a backlog, a wait for a query rejects a late event' },
   },
   {
-    name: 'index-audit-stops-early',
-    bug: 'a client checks only the first records against its schema',
-    edits: [
-      { file: 'src/client/keys/indexes/schema-audit.ts', text: 'more ? next : undefined', replacement: 'undefined' },
-    ],
-    test: { file: CALLS, name: 'a client checks every stored record against its schema, once' },
-  },
-  {
     name: 'index-limit-per-compare',
     bug: 'each query of a commit has the whole limit',
     edits: [
       {
         file: 'src/storage/mvcc/write.ts',
-        text: 'this.#comparedEntries += count',
-        replacement: 'this.#comparedEntries = count',
+        text: 'this.#compared ??= {',
+        replacement: 'this.#compared = {',
       },
     ],
     test: { file: CALLS, name: 'the limit of compared entries applies to each commit, even among others' },

@@ -49,6 +49,7 @@ test('indexes and live queries agree with their records beside an undo and a res
     'indexes livePages',
     'indexes bookings',
     'indexes rebuilds',
+    'indexes oddWrites',
     'undo done',
     'restore-cluster checked by indexes',
   ])

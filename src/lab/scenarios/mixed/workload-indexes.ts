@@ -1,7 +1,8 @@
 /**
  * Records under a secondary index, which are also written by etcd's plain calls, expire and are undone. Every page, live
  * or not, must equal a scan at its revision (`index-page`), and a live query must catch up (`index-live`). A count in a
- * transaction must exclude phantoms (`index-phantom`).
+ * transaction must exclude phantoms (`index-phantom`). Some records are odd: no index fails for one (`index-total`, INDEX-3),
+ * and its counts of odd and unreadable records equal those of a scan (`index-totals`, INDEX-6).
  */
 import { connectClient, type Client, type Following, type Page } from '../../../client/index.ts'
 import { LEVELS, text } from '../../../platform/base/index.ts'
@@ -11,26 +12,36 @@ import { spaceOf } from './operator.ts'
 import { eventually, hasCode, insist, unless } from './retry.ts'
 import type { MixedWorkload } from './workload.ts'
 
-type Ticket = { readonly tags: readonly string[]; readonly rank: number }
+type Ticket = { readonly tags: readonly (string | number)[]; readonly rank: number; readonly title?: string }
 type State = {
   readonly stage: Stage
   /** It outlives the workload's other clients, so that its live query can catch up. */
   follower?: Client
   live?: Following<Page<Ticket>> | undefined
-  readonly tally: Record<'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals', number>
+  /** Whether the cluster has had the feature `totalIndexes` since before any index existed. */
+  readonly wasUpgraded: boolean
+  readonly tally: Record<'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals' | 'oddWrites', number>
 }
 
 const PREFIX = 'tickets/'
 const KEYS = 24
 const TAGS = [['a'], ['b'], ['a', 'b'], []] as const
+const LONG_TITLE = 'x'.repeat(1_900)
+const OVERSIZED = Array.from({ length: 2_001 }, (_, n) => n)
 const SHAPE = { limit: 4, count: true } as const
 
 const ticketsOf = (client: Client) => client.with<Ticket>({ prefix: PREFIX })
-const byTagOf = (client: Client) => ticketsOf(client).index(['tags[]', 'rank'])
+const byTagOf = (client: Client) => ticketsOf(client).index(['tags[]', 'title', 'rank'])
 const taggedOf = (client: Client) => byTagOf(client).where({ tags: 'a' })
 const seatsOf = (client: Client) => client.with<{ readonly seat: number }>({ prefix: 'seats/' })
 const describePage = ({ entries, count }: Page<Ticket>): string =>
   `${entries.map(({ key, value }) => `${key}=${value.rank}`).join()} of ${count}`
+
+const compareTickets = ({ title: a = '', rank }: Ticket, { title: b = '', rank: otherRank }: Ticket): number =>
+  Number(a > b) - Number(a < b) || rank - otherRank
+const isOdd = ({ tags, title }: Ticket): boolean =>
+  tags.length > OVERSIZED.length - 1 || (tags.length > 0 && title !== undefined)
+const levelOf = ({ cluster }: Stage): number => cluster.leader()?.running?.status().level ?? 0
 
 async function checkPage(
   client: Client,
@@ -42,18 +53,32 @@ async function checkPage(
   if (all === undefined) return
   // The undo operator keeps plain text under the same prefix.
   const tagged = all.filter(({ bytes }) => text(bytes).startsWith('{')).filter(({ value }) => value.tags.includes('a'))
-  const entries = tagged.toSorted((a, b) => a.value.rank - b.value.rank).slice(0, SHAPE.limit)
+  const entries = tagged.toSorted((a, b) => compareTickets(a.value, b.value)).slice(0, SHAPE.limit)
   const [found, expected] = [describePage(page), describePage({ ...page, entries, count: tagged.length })]
   if (found !== expected) stage.problems.push(`index-page: ${found} at revision ${page.revision}, not ${expected}`)
   tally[kind]++
 }
 
-async function write({ client, fraction, integer }: OperationContext): Promise<unknown> {
+async function write({ client, fraction, integer }: OperationContext, { stage, tally }: State): Promise<unknown> {
   const key = `${integer(1, KEYS)}`
   const ticket = { tags: TAGS[integer(2, TAGS.length)] ?? [], rank: integer(3, 20) - 10 }
   if (fraction(4) < 0.1) return ticketsOf(client).deleteRange({ prefix: key })
   if (fraction(4) < 0.3) return ticketsOf(client).put(key, ticket, { ttlSeconds: 2 })
-  return client.put(PREFIX + key, JSON.stringify(ticket))
+  if (fraction(4) < 0.8 || levelOf(stage) < LEVELS.totalIndexes) return client.put(PREFIX + key, JSON.stringify(ticket))
+  tally.oddWrites++
+  const odd = fraction(4) < 0.97 ? { title: LONG_TITLE + integer(6, 3) } : { tags: [...OVERSIZED, ...ticket.tags] }
+  return client.put(PREFIX + key, JSON.stringify({ ...ticket, ...odd }))
+}
+
+/** Undefined if a write came between the two reads, or the index has not counted yet. */
+async function hasRightTotals(client: Client): Promise<boolean | undefined> {
+  const { revision } = await taggedOf(client).page(SHAPE)
+  const status = (await client.indexes({ prefix: PREFIX })).find(({ prefix }) => prefix === PREFIX)
+  const all = await ticketsOf(client).page({ limit: 1_000 })
+  if (all.revision !== revision || all.next !== undefined || status?.oddRecords === undefined) return undefined
+  const readable = all.entries.filter(({ bytes }) => text(bytes).startsWith('{'))
+  const oddCount = readable.filter(({ value }) => isOdd(value)).length
+  return status.oddRecords === oddCount && status.unreadableRecords === all.entries.length - readable.length
 }
 
 async function useIndex({ client, id, fraction }: OperationContext, state: State): Promise<void> {
@@ -82,9 +107,10 @@ async function checkFinalPage(client: Client, state: State): Promise<Page<Ticket
     await byTagOf(client).build({ timeoutMs: 10_000 })
     const page = await taggedOf(client).page(SHAPE)
     await checkPage(client, page, state, 'pages')
+    if ((await hasRightTotals(client)) === false) state.stage.problems.push('index-totals: wrong counts of odd records')
     return page
   } catch (error) {
-    const hasLevel = (state.stage.cluster.leader()?.running?.status().level ?? 0) >= LEVELS.indexes
+    const hasLevel = levelOf(state.stage) >= LEVELS.indexes
     const isFull = hasCode(error, 'quota-exceeded') || String(error).includes('no room')
     if (isFull || (hasCode(error, 'unimplemented') && !hasLevel)) return undefined
     throw error
@@ -96,18 +122,21 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   summary: 'clients query, follow and rebuild an index while its records change',
   begin: (stage) => ({
     stage,
-
-    tally: { pages: 0, livePages: 0, bookings: 0, rebuilds: 0, refusals: 0 },
+    wasUpgraded: levelOf(stage) >= LEVELS.totalIndexes,
+    tally: { pages: 0, livePages: 0, bookings: 0, rebuilds: 0, refusals: 0, oddWrites: 0 },
   }),
   async act(turn, state) {
     try {
-      await (turn.fraction(0) < 0.5 ? write(turn) : useIndex(turn, state))
+      await (turn.fraction(0) < 0.5 ? write(turn, state) : useIndex(turn, state))
     } catch (error) {
       if (hasCode(error, 'unimplemented')) {
         state.tally.refusals++
         return
       }
       if (!hasCode(error, 'index-unavailable')) throw error
+      // Only a failure for a record has a key.
+      const isForRecord = error.details?.['key'] !== undefined
+      if (isForRecord && state.wasUpgraded) state.stage.problems.push(`index-total: ${String(error)}`)
       await byTagOf(turn.client).build({ timeoutMs: 2_000 }).catch(unless('index-unavailable'))
       state.tally.rebuilds++
     }
