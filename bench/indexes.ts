@@ -1,11 +1,15 @@
 /**
  * `npm run bench -- indexes [RECORDS]`: records of 200 bytes with three indexes, on one Skein server and in PostgreSQL's
  * jsonb with expression indexes and prepared statements. Both fsync. It reports CPU time, the server's plus the client's.
+ * A second table compares the writes with those of 0.10.0.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import pg from 'pg'
 import { Skein, type Client, type Query } from '../src/index.ts'
+import { buildOlder, missing, RELEASES } from '../test/compatibility/releases/older.testkit.ts'
 import { startPostgres } from '../test/support/postgres.testkit.ts'
 import { cpuMs, startSkein, type Cluster } from './cluster.ts'
 import { spentMs } from './cpu-usage.ts'
@@ -45,25 +49,69 @@ export async function benchIndexes(records: number, isSmoke: boolean): Promise<v
     await Promise.allSettled(connections.map(async (connection) => connection.end()))
     await Promise.all([postgres.close(), cluster.stop()])
   }
+  await benchAgainstRelease(records, isSmoke)
 }
 
-async function compare(sides: readonly Side[], records: number, isSmoke: boolean): Promise<string[][]> {
-  const customerOf = (n: number): string => `c${n % Math.floor(records / ORDERS_PER_CUSTOMER)}`
-  const orderOf = (n: number, status: string): Order => ({
+/** Each side has its own release's server and client. The aim is a ratio of at most 1.1. */
+async function benchAgainstRelease(records: number, isSmoke: boolean): Promise<void> {
+  const { version, commit } = RELEASES.find((release) => release.version === '0.10.0') ?? assert.fail()
+  const reason = missing(commit)
+  if (reason !== false) return console.log(`No comparison with ${version}: ${reason}`)
+  const program = buildOlder(commit)
+  const older = (await import(pathToFileURL(join(dirname(program), '..', 'index.js')).href)) as { Skein: typeof Skein }
+  const [cluster, olderCluster] = [await startSkein(1), await startSkein(1, program)]
+  await using client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 120_000 })
+  await using olderClient = older.Skein.connect({ endpoints: olderCluster.endpoints, timeoutMs: 120_000 })
+  try {
+    const sides = [skeinSide(cluster, client), skeinSide(olderCluster, olderClient)]
+    const orderOf = ordersOf(records)
+    await loadOrders(sides, records, (n) => orderOf(n, 'open'))
+    await Promise.all(sides.map(async (side) => side.build()))
+    const load = isSmoke
+      ? { calls: 50, rounds: 1, settleMs: 0 }
+      : { calls: 3_000, rounds: 6, settleMs: CHECKPOINT_WAIT_MS }
+    const table = [['CPU time in ms', 'Skein', version, 'ratio']]
+    for (const [name, firstId, status] of [
+      ['insert under three indexes', records, 'open'],
+      ['change an indexed field', 0, 'paid'],
+    ] as const) {
+      const samples = await measure(sides, load, async (side, n, caller) =>
+        side.put(orderOf(firstId + n, status), caller),
+      )
+      table.push([name, ...samples.map((side) => shown(medianOf(side))), ratioCell(samples)])
+    }
+    return console.log(tableOf(table))
+  } finally {
+    await Promise.all([cluster.stop(), olderCluster.stop()])
+  }
+}
+
+const customerAmong = (records: number, n: number): string => `c${n % Math.floor(records / ORDERS_PER_CUSTOMER)}`
+
+const ordersOf =
+  (records: number) =>
+  (n: number, status: string): Order => ({
     status,
     createdMs: 1.7e12 + n,
-    customer: customerOf(n),
+    customer: customerAmong(records, n),
     reference: `r${idOf(n + 7)}`,
     cents: n,
     note: 'x'.repeat(90),
   })
+
+async function loadOrders(sides: readonly Side[], count: number, orderOf: (n: number) => Order): Promise<void> {
+  for (let at = 0; at < count; at += LOAD_BATCH) {
+    const orders = Array.from({ length: Math.min(LOAD_BATCH, count - at) }, (_, i) => orderOf(at + i))
+    await Promise.all(sides.map(async (side) => side.load(orders)))
+  }
+}
+
+async function compare(sides: readonly Side[], records: number, isSmoke: boolean): Promise<string[][]> {
+  const orderOf = ordersOf(records)
   const reads = { calls: isSmoke ? 50 : 1_500, rounds: isSmoke ? 1 : 4, settleMs: 0 }
   const writes = { ...reads, settleMs: isSmoke ? 0 : CHECKPOINT_WAIT_MS }
   const load = async (count: number, status: string): Promise<void> => {
-    for (let at = 0; at < count; at += LOAD_BATCH) {
-      const orders = Array.from({ length: Math.min(LOAD_BATCH, count - at) }, (_, i) => orderOf(at + i, status))
-      await Promise.all(sides.map(async (side) => side.load(orders)))
-    }
+    await loadOrders(sides, count, (n) => orderOf(n, status))
     await pause(writes.settleMs)
   }
   const table = [['CPU time in ms', 'Skein', 'PostgreSQL', 'ratio']]
@@ -81,7 +129,7 @@ async function compare(sides: readonly Side[], records: number, isSmoke: boolean
   await row(
     'page of 50',
     reads,
-    pageBy('customer', (n) => customerOf(n * 37)),
+    pageBy('customer', (n) => customerAmong(records, n * 37)),
   )
   await row('count all', { ...reads, calls: 4 }, async (side) => assert.equal(await side.countOpen(), records))
   await row('insert', writes, async (side, n, caller) => side.put(orderOf(records + n, 'open'), caller))
