@@ -1,6 +1,6 @@
 /** Deadlines behind a backlog: the order of a late replay, its limits, and `onTimeout`. `../steps-oracle/` covers their nesting. */
 import assert from 'node:assert/strict'
-import type { Job, Tx } from '../../index.ts'
+import type { Job, StepError, Tx } from '../../index.ts'
 import { stepsTest, type Handler, type StepsScene } from './steps.testkit.ts'
 
 /** Suspends the job, and lets `meanwhile` happen without a worker. Resolves with the result, and how long that then took. */
@@ -265,4 +265,18 @@ stepsTest('onTimeout is a function that returns nothing ambiguous', async ({ run
       run(async (job) => job.waitFor('a', () => undefined, { timeoutMs: 0, onTimeout: onTimeout as never })),
       message,
     )
+})
+
+stepsTest('a duplicate among the writes of a wait is its own error, also beside a rival', async ({ client, run }) => {
+  const users = client.with<{ email: string }>({ prefix: 'users/', unique: ['email'] })
+  await users.put('ann', { email: 'taken' })
+  const onTimeout = (tx: Tx): void => tx.do(users.op.put('bob', { email: 'taken' }))
+  const handle: Handler = async (job) =>
+    job
+      .race('race', {
+        wait: async () => job.waitFor('a', () => undefined, { timeoutMs: 0, onTimeout }),
+        never: async () => job.sleep('never', '1d'),
+      })
+      .catch((error: unknown) => (error as StepError).code)
+  assert.equal(await run(handle, { attempts: 2 }), 'unique-violation')
 })

@@ -58,6 +58,8 @@ export async function transactStep<V>(
       return { type: 'committed', written, result }
     } catch (error) {
       if (error instanceof Exit) return error.outcome
+      // Nothing was written, and the function may react, as to an error of its own.
+      if (hasCode(error, 'unique-violation')) return { type: 'threw', error }
       const mayPass = error instanceof SkeinError && (error.retryable || error.code === 'contended')
       if (!mayPass || isCommitting) throw error
       if (hasCode(error, 'timed-out') && ++timeouts === MAX_TIMEOUTS) return { type: 'threw', error }

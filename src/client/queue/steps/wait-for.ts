@@ -2,7 +2,7 @@
 import { refuse, text } from '../../../platform/base/index.ts'
 import type { Proposal } from '../../keys/transact/store.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
-import { backoffMs } from '../session.ts'
+import { backoffMs, hasCode } from '../session.ts'
 import { checkFunction, optionsOf } from './arguments.ts'
 import { ignoredEvent, mistake } from './errors.ts'
 import type { Occurrence } from './event-clock.ts'
@@ -61,7 +61,11 @@ class Checking {
   async run(): Promise<Progress> {
     const execution = this.#execution
     while (this.#commits < MAX_CONFLICTS) {
-      const progress = await this.#check()
+      const progress = await this.#check().catch(async (error: unknown) => {
+        // As under the key locks, a duplicate among its writes is the function's own error.
+        if (!hasCode(error, 'unique-violation')) throw error
+        return recordFailure(execution, { error }, {})
+      })
       if (progress !== undefined) return progress
     }
     const untilMs = nowMsOf(execution) + backoffMs(execution.attempt.session.world, this.#commits)
