@@ -4,7 +4,7 @@
  */
 import { codecs, type Client, type Job, type JobQueue, type Tx, type View, type Worker } from '../../../client/index.ts'
 
-export const PLANS = ['sleeps', 'waits', 'maps', 'races', 'compensates', 'dies'] as const
+export const PLANS = ['sleeps', 'waits', 'maps', 'races', 'compensates', 'dies', 'expires'] as const
 export type Plan = (typeof PLANS)[number]
 
 type Part = { readonly order: string; readonly kind: (typeof PART_KINDS)[number] }
@@ -40,6 +40,7 @@ export const EFFECTS: Readonly<Record<Plan, readonly string[]>> = {
   races: ['winner'],
   compensates: ['refund'],
   dies: ['fragile'],
+  expires: ['settled'],
 }
 
 export const applicationOf = (client: Client): OrderService => ({
@@ -115,6 +116,8 @@ async function followPlan(app: OrderService, outside: Outside, job: Job<Plan>): 
     // No wrong clock reaches this timeout, so a lost wake-up stalls the order.
     case 'waits':
       return job.waitFor('paid', async (tx) => writeIf(tx, 'paid', 'paid'), { timeout: '3650d' })
+    case 'expires':
+      return settle(app, job)
     case 'maps': {
       const outcomes = await job.map(
         'parts',
@@ -147,6 +150,15 @@ async function followPlan(app: OrderService, outside: Outside, job: Job<Plan>): 
     default:
       return plan satisfies never
   }
+}
+
+/** Waits briefly for the payment. The timeout takes the payment's key, so that a later payer is refused. */
+async function settle(app: OrderService, job: Job<Plan>): Promise<void> {
+  const key = `paid/${job.id}`
+  const check = async (tx: Tx): Promise<number | undefined> => tx.get(app.facts, key)
+  const onTimeout = async (tx: Tx): Promise<unknown> => (await check(tx)) ?? tx.do(app.facts.op.put(key, 0))
+  const paid = await job.waitFor('paid', check, { timeoutMs: 1_500, onTimeout })
+  return effectStep(app, job, `${job.id}/settled`, paid === 1 ? 'shipped' : 'refunded')
 }
 
 async function handlePart(app: OrderService, job: Job<Part>): Promise<unknown> {

@@ -5,6 +5,8 @@ import { EFFECTS, MERGED, type Plan } from './application.ts'
 export type ExpectedOrder = {
   readonly plan: Plan
   isAcknowledged: boolean
+  /** Whether its payment is known to have committed. */
+  isPaid?: boolean
   /** `revision` was read after the removal had succeeded. */
   removal?: { readonly revision: number | undefined }
 }
@@ -34,6 +36,8 @@ export function checkEffects({ orders, undos, effects, reserved, completed }: St
         createRevision > revision && (createRevision <= untilRevision || step.startsWith('part')),
     )
     if (version > 1 && !isUndone) problems.push(`step-twice: the writes of ${key} have committed ${version} times`)
+    if (step === 'settled' && value !== 'shipped' && orders.get(order)?.isPaid === true)
+      problems.push(`step-timeout: the payment of ${order} was accepted, and ignored (STEP-30)`)
     if (undos.length > 0) continue
     if (modRevision > (orders.get(order)?.removal?.revision ?? Infinity))
       problems.push(`step-cancelled: ${key} has committed after its order was cancelled`)

@@ -82,7 +82,7 @@ async function act({ client, id, fraction, integer }: OperationContext, state: S
     return push(app, state, id, PLANS[integer(2, PLANS.length)] as Plan)
   if (fraction(3) < 0.03) return remove(app, state, name, async () => app.orders.cancel(name, { active: true }))
   if (fraction(4) < 0.05 && order.plan !== 'maps') return cancelUnlessActive(app, state, name)
-  if (order.plan === 'waits' && fraction(5) < 0.4) return pay(app, state, name)
+  if ((order.plan === 'waits' || order.plan === 'expires') && fraction(5) < 0.4) return pay(app, state, name)
   if (order.plan === 'dies' && (await app.orders.get(name))?.state === 'dead') await repair(app, state, name)
   return undefined
 }
@@ -98,10 +98,11 @@ async function push(app: OrderService, { orders, undos }: StepsState, id: string
 }
 
 /** Wakes the order only once, so that no second wake-up makes up for a lost one. */
-async function pay({ client, facts, orders }: OrderService, { tally }: StepsState, id: string): Promise<void> {
+async function pay({ client, facts, orders }: OrderService, { tally, orders: expected }: StepsState, id: string): Promise<void> {
   const key = `paid/${id}`
   const outcome = await client.txn().if(facts.when(key).missing()).do(facts.op.put(key, 1), orders.op.wake(id)).commit()
   if (outcome.succeeded && outcome.results[1]) tally.woken++
+  if (outcome.succeeded) (expected.get(id) as ExpectedOrder).isPaid = true
 }
 
 async function repair({ facts, orders }: OrderService, { tally }: StepsState, id: string): Promise<void> {
