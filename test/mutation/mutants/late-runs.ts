@@ -81,6 +81,12 @@ export const LATE_RUN_MUTANTS: readonly Mutant[] = [
     test: late('onTimeout gets a late event, and commits once'),
   },
   {
+    name: 'late-run-on-timeout-ignored',
+    bug: 'a wait times out without its onTimeout',
+    edits: edit('steps/wait-for.ts', 'onTimeout !== undefined) {', 'onTimeout !== undefined && execution.others().length < 0) {'),
+    test: late('an onTimeout that throws is retried like a check'),
+  },
+  {
     name: 'late-run-wake-falsely-missing',
     bug: 'a wake-up for a job that was already due is reported as missing',
     edits: edit('steps/wait-for.ts', 'eventMs < dueMs', 'eventMs > 0'),

@@ -216,7 +216,7 @@ function ownKeysOf({ client, records }: JobReader, id: string): Operation<OwnKey
   }
 }
 
-/** A job with only an id or a narrow priority has no metadata, which would slow its queue. The servers' history dates it. */
+/** A job with only a narrow priority, or an older client's id, has no metadata. The servers' history dates it. */
 async function withCreationTimes(
   { client, records }: JobReader,
   jobs: readonly StoredJobKeys[],

@@ -20,7 +20,7 @@ export interface Job<T, R = unknown> extends JobSteps {
   /** The attempt after which the job is dead-lettered, so `attempt === maxAttempts` in its last. */
   readonly maxAttempts: number
   /**
-   * When the job was pushed, in Unix milliseconds and to about a second. If its only options are `id` or `priority`, this
+   * When the job was pushed, in Unix milliseconds and to about a second. If its only option is `priority`, this
    * comes from the servers' history, and is undefined on etcd or once the push is compacted.
    */
   readonly pushedMs: number | undefined
