@@ -83,7 +83,11 @@ export const LATE_RUN_MUTANTS: readonly Mutant[] = [
   {
     name: 'late-run-on-timeout-ignored',
     bug: 'a wait times out without its onTimeout',
-    edits: edit('steps/wait-for.ts', 'onTimeout !== undefined) {', 'onTimeout !== undefined && execution.others().length < 0) {'),
+    edits: edit(
+      'steps/wait-for.ts',
+      'onTimeout !== undefined) {',
+      'onTimeout !== undefined && execution.others().length < 0) {',
+    ),
     test: late('an onTimeout that throws is retried like a check'),
   },
   {

@@ -268,7 +268,7 @@ stepsTest('onTimeout is a function that returns nothing ambiguous', async ({ run
 })
 
 stepsTest('a duplicate among the writes of a wait is its own error, also beside a rival', async ({ client, run }) => {
-  const users = client.with<{ email: string }>({ prefix: 'users/', unique: ['email'] })
+  const users = client.with<{ email: string }>({ prefix: 'users/', unique: [['email']] })
   await users.put('ann', { email: 'taken' })
   const onTimeout = (tx: Tx): void => tx.do(users.op.put('bob', { email: 'taken' }))
   const handle: Handler = async (job) =>

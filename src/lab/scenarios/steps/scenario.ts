@@ -98,7 +98,11 @@ async function push(app: OrderService, { orders, undos }: StepsState, id: string
 }
 
 /** Wakes the order only once, so that no second wake-up makes up for a lost one. */
-async function pay({ client, facts, orders }: OrderService, { tally, orders: expected }: StepsState, id: string): Promise<void> {
+async function pay(
+  { client, facts, orders }: OrderService,
+  { tally, orders: expected }: StepsState,
+  id: string,
+): Promise<void> {
   const key = `paid/${id}`
   const outcome = await client.txn().if(facts.when(key).missing()).do(facts.op.put(key, 1), orders.op.wake(id)).commit()
   if (outcome.succeeded && outcome.results[1]) tally.woken++
