@@ -14,6 +14,7 @@ export const COMPACT = { minifyWhitespace: true, lineLimit: 200 }
 
 const ENTRY_POINTS = [
   'index.ts',
+  'better-auth.ts',
   'bullmq.ts',
   'client.ts',
   'edge.ts',

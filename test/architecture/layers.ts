@@ -55,6 +55,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   client: [RPC, ...PROTOCOL],
   // Browsers and phones load as little as possible.
   'client/offline': [],
+  'client/better-auth': ['client'],
   'client/bullmq': ['client', ...PROTOCOL],
   'objects/metadata': [TASKS, 'storage/blobs', 'api/etcd', RPC, ...PROTOCOL],
   'objects/s3': [TASKS, 'storage/blobs', ...API, RPC, 'objects/metadata', ...PROTOCOL],
@@ -155,6 +156,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'lab/sandbox': ['lab', 'lab/checkers', 'server', NODE_WORLD],
   '': [
     'client',
+    'client/better-auth',
     'client/bullmq',
     'client/offline',
     'cluster/member',

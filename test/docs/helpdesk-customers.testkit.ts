@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../src/index.ts'
 import type { Application } from './recipes.testkit.ts'
 
+export const PASSWORD = 'correct horse battery'
 const CREDITS = 1_000_000
 const CUSTOMERS = 3
 const PAUSE_MS = 100
@@ -20,12 +21,14 @@ export class Customers {
   /** Where the load balancer sends them. */
   port: number
   readonly acknowledged: Submitted[] = []
+  readonly cookie: string
   readonly #action: string
   readonly #running: Promise<unknown>
   #events = 0
   #isStopped = false
 
-  private constructor(port: number, action: string) {
+  private constructor(port: number, action: string, cookie: string) {
+    this.cookie = cookie
     this.port = port
     this.#action = action
     this.#running = Promise.all(Array.from({ length: CUSTOMERS }, async () => this.#run()))
@@ -33,9 +36,16 @@ export class Customers {
 
   static async start(t: TestContext, client: Client, port: number): Promise<Customers> {
     await accountOf(client).put('credits', CREDITS)
+    const origin = `http://127.0.0.1:${port}`
+    const { headers } = await fetch(`${origin}/api/auth/sign-up/email`, {
+      method: 'POST',
+      headers: { origin, 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'Ann', email: 'ann@example.com', password: PASSWORD }),
+    })
+    const cookie = headers.get('set-cookie')?.split(';')[0] ?? assert.fail('the sign-up has set no cookie')
     // Without JavaScript, a form names its server action in a hidden field.
-    const page = await (await fetch(`http://127.0.0.1:${port}/`)).text()
-    const customers = new Customers(port, /\$ACTION_ID_\w+/.exec(page)?.[0] ?? assert.fail(page))
+    const page = await (await fetch(origin, { headers: { cookie } })).text()
+    const customers = new Customers(port, /\$ACTION_ID_\w+/.exec(page)?.[0] ?? assert.fail(page), cookie)
     t.after(async () => customers.stop())
     return customers
   }
@@ -58,7 +68,7 @@ export class Customers {
       for (const [name, value] of Object.entries({ [this.#action]: '', subject, message: '' })) body.set(name, value)
       body.set('attachment', new File([attachmentOf(subject)], 'log.txt'))
       const origin = `http://127.0.0.1:${this.port}`
-      const request = { method: 'POST', body, headers: { origin }, redirect: 'manual' } as const
+      const request = { method: 'POST', body, headers: { origin, cookie: this.cookie }, redirect: 'manual' } as const
       // Requests fail between a handover and the switch of the load balancer.
       const response = await fetch(origin, request).catch(() => undefined)
       await response?.body?.cancel().catch(() => undefined)
@@ -73,7 +83,7 @@ const attachmentOf = (subject: string): string => `${subject}\n`.repeat(10_000)
 /** Checks that the store has a prefix of the tickets that includes `safe`. Returns how many it lacks. */
 export async function assertPrefix(
   { app, port, client }: { readonly app: Application; readonly port: number; readonly client: Client },
-  acknowledged: readonly Submitted[],
+  { acknowledged, cookie }: Customers,
   safe: readonly Submitted[],
 ): Promise<number> {
   const tickets = new Map<string, Ticket>()
@@ -83,7 +93,7 @@ export async function assertPrefix(
   })
   assert.equal((await accountOf(client).get('credits'))?.value, CREDITS - tickets.size, 'each job debits once')
   for (const [id, { subject }] of tickets) {
-    const attachment = await fetch(`http://127.0.0.1:${port}/tickets/${id}/attachment`)
+    const attachment = await fetch(`http://127.0.0.1:${port}/tickets/${id}/attachment`, { headers: { cookie } })
     assert.ok((await attachment.text()) === attachmentOf(subject), `ticket ${id} lacks its attachment`)
   }
   const subjects = new Set([...tickets.values()].map(({ subject }) => subject))

@@ -7,14 +7,14 @@ import { connect, createServer } from 'node:net'
 import { basename, join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { test, type TestContext } from 'node:test'
-import type { Page } from 'playwright-core'
+import type { BrowserContext, Page } from 'playwright-core'
 import { variablesOf, startSource } from '../../src/cli/backup/targets.testkit.ts'
 import { freePortRange } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { repository } from '../architecture/sources.ts'
 import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
 import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
-import { assertPrefix, Customers } from './helpdesk-customers.testkit.ts'
+import { assertPrefix, Customers, PASSWORD } from './helpdesk-customers.testkit.ts'
 import { isListening, writeFiles, type Application, type Files } from './recipes.testkit.ts'
 
 const SOURCE = join(repository(), 'examples/helpdesk')
@@ -38,8 +38,12 @@ async function setUp(t: TestContext) {
   const store = { STORE_ADDRESS: `127.0.0.1:${storePort}`, SKEIN_ENDPOINTS: `127.0.0.1:${storePort}` }
   const browser = await openBrowser(['--disable-background-networking'])
   t.after(async () => browser.close())
+  const baseURL = `http://127.0.0.1:${port}`
+  const auth = { BETTER_AUTH_SECRET: randomBytes(32).toString('hex'), BETTER_AUTH_URL: baseURL }
   const run = (args: string[], variables: Files = {}, cwd = project) =>
-    runNode(t, cwd, args, { ...store, ...variables })
+    runNode(t, cwd, args, { ...store, ...auth, ...variables })
+  /** One session, which must last through deploys and a restore. */
+  let storageState: StorageState | undefined
   const complete = async (...args: string[]): Promise<void> => {
     const command = run(args)
     assert.equal(await command.exited, 0, command.output)
@@ -59,7 +63,8 @@ async function setUp(t: TestContext) {
       return (lastImage = copyAway(standalone))
     },
     visit: async (path = '/') => {
-      const { page } = await openTab(browser, { baseURL: `http://127.0.0.1:${port}` })
+      storageState ??= await signUp((await openTab(browser, { baseURL })).page)
+      const { page } = await openTab(browser, { baseURL, storageState })
       await page.goto(path)
       await page.getByText('live', { exact: true }).waitFor()
       return page
@@ -69,6 +74,30 @@ async function setUp(t: TestContext) {
       writeFiles(project, { [file]: readFileSync(join(project, file), 'utf8').replace('Thank you', 'Many thanks') })
     },
   }
+}
+
+type StorageState = Awaited<ReturnType<BrowserContext['storageState']>>
+
+async function signUp(page: Page): Promise<StorageState> {
+  for (const path of ['/live', '/tickets/1', '/tickets/1/live', '/tickets/1/attachment', '/']) {
+    await page.goto(path, { waitUntil: 'networkidle' })
+    assert.equal(new URL(page.url()).pathname, '/log-in', path)
+  }
+  assert.deepEqual(await accessibilityProblems(page), [])
+  const enter = async (button: string): Promise<void> => {
+    await page.getByLabel('Email').fill('agent@example.com')
+    await page.getByLabel('Password').fill(PASSWORD)
+    await page.getByRole('button', { name: button }).click()
+  }
+  await enter('Sign up')
+  await page.getByText('live', { exact: true }).waitFor()
+  await page.getByRole('button', { name: 'Log out' }).click()
+  await page.waitForURL('/log-in', { waitUntil: 'networkidle' })
+  await enter('Log in')
+  await page.getByRole('heading', { name: 'Tickets' }).waitFor()
+  const state = await page.context().storageState()
+  await page.close()
+  return state
 }
 
 async function submit(page: Page, subject: string): Promise<void> {
@@ -82,8 +111,8 @@ async function submit(page: Page, subject: string): Promise<void> {
 async function assertTicket(page: Page, reply: string): Promise<void> {
   await page.getByText(reply).waitFor()
   const href = await page.getByRole('link', { name: ATTACHMENT.name }).getAttribute('href')
-  const response = await fetch(new URL(href ?? '', page.url()))
-  assert.ok(ATTACHMENT.buffer.equals(Buffer.from(await response.arrayBuffer())))
+  const response = await page.request.get(href ?? '')
+  assert.ok(ATTACHMENT.buffer.equals(await response.body()))
 }
 
 const listed = async (page: Page, subject: string, status: string): Promise<void> =>
@@ -207,7 +236,7 @@ test('the help desk without a volume: overlapping deploys lose nothing, and a ki
   const deploy = async () => {
     const [port, directory] = [await freePortRange(2), emptyDirectory()]
     const address = `127.0.0.1:${port + 1}`
-    const own = { PORT: String(port), STORE_ADDRESS: address, DATA_DIRECTORY: directory }
+    const own = { PORT: String(port), STORE_ADDRESS: address, DATA_DIRECTORY: directory, BETTER_AUTH_URL: `http://127.0.0.1:${port}` }
     const app = run(['server.js'], { ...variables, ...own }, image)
     const client = Skein.connect({ endpoints: [address], timeoutMs: 60_000 })
     t.after(() => client.close())
@@ -236,7 +265,7 @@ test('the help desk without a volume: overlapping deploys lose nothing, and a ki
   await customers.stop()
 
   live = await deploy()
-  const lost = await assertPrefix(live, customers.acknowledged, archived)
+  const lost = await assertPrefix(live, customers, archived)
   t.diagnostic(`the kill lost ${lost} of ${customers.acknowledged.length} tickets`)
   await assertEnds(live.app)
 })

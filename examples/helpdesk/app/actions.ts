@@ -1,5 +1,6 @@
 'use server'
 import { redirect } from 'next/navigation'
+import { requireUser } from '../lib/auth.ts'
 import { TAGS } from '../lib/store.ts'
 import { createTicket, decide } from '../lib/tickets.ts'
 
@@ -11,6 +12,7 @@ function textOf(form: FormData, name: string, maxLength: number): string {
 }
 
 export async function submitTicket(form: FormData): Promise<void> {
+  await requireUser()
   const file = form.get('attachment')
   const attachment = file instanceof File && file.size > 0 ? file : undefined
   const tags = TAGS.filter((tag) => form.getAll('tags').includes(tag))
@@ -19,5 +21,6 @@ export async function submitTicket(form: FormData): Promise<void> {
 }
 
 export async function submitVerdict(form: FormData): Promise<void> {
+  await requireUser()
   await decide(textOf(form, 'ticket', 20), form.get('verdict') === 'approved' ? 'approved' : 'rejected')
 }

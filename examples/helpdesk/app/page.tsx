@@ -1,14 +1,17 @@
 import Link from 'next/link'
 import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
+import { requireUser } from '../lib/auth.ts'
 import { listsFor } from '../lib/lists.ts'
 import { account, FREE_CREDITS, TAGS } from '../lib/store.ts'
+import { LogOut } from './account.tsx'
 import { submitTicket } from './actions.ts'
 import { Live } from './live.tsx'
 
 type Props = { searchParams: Promise<{ list?: string; after?: string }> }
 
 export default async function Tickets({ searchParams }: Props): Promise<ReactNode> {
+  const user = await requireUser()
   const { list = 'all', after = '' } = await searchParams
   const pages = await Promise.all(
     listsFor(list, after).map(async ({ name, query, options }) => ({ name, page: await query.page(options) })),
@@ -58,6 +61,7 @@ export default async function Tickets({ searchParams }: Props): Promise<ReactNod
         </label>
         <button type="submit">Submit</button>
         <p>{credits} credits left</p>
+        <LogOut name={user.name} />
       </form>
     </>
   )

@@ -1,10 +1,12 @@
 import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
+import { requireUser } from '../../../lib/auth.ts'
 import { tickets } from '../../../lib/store.ts'
 import { submitVerdict } from '../../actions.ts'
 import { Live } from '../../live.tsx'
 
 export default async function TicketPage({ params }: { params: Promise<{ id: string }> }): Promise<ReactNode> {
+  await requireUser()
   const { id } = await params
   const ticket = (await tickets.get(id))?.value ?? notFound()
   return (

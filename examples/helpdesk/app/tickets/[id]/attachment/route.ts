@@ -1,6 +1,8 @@
+import { requireUser } from '../../../../lib/auth.ts'
 import { attachments } from '../../../../lib/store.ts'
 
 export async function GET(_request: Request, { params }: { params: Promise<{ id: string }> }): Promise<Response> {
+  await requireUser()
   const object = await attachments.get((await params).id)
   if (object === undefined) return new Response('not found', { status: 404 })
   // Never inline: an uploaded page would run with this site's origin.

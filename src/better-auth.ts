@@ -1,0 +1,63 @@
+/** The `skein/better-auth` entry point: a database adapter for better-auth. It loads the client only. Experimental. */
+import type { BetterAuthOptions } from 'better-auth'
+import { createAdapterFactory, type DBAdapter } from 'better-auth/adapters'
+import { createAdapter, Tables, type AdapterHost } from './client/better-auth/index.ts'
+import type { Client } from './client/index.ts'
+import { refuse, unknownOption } from './platform/base/index.ts'
+import { asyncContext } from './platform/world/node/index.ts'
+
+/** The options of `skeinAdapter`. */
+export type SkeinAdapterOptions = {
+  /** The prefix of all keys. A row's key is this, its table, a slash and its id. Default: `auth/`. */
+  readonly prefix?: string
+  /** Called when no index serves a query, which may then read its whole table. Default: nothing is called. */
+  readonly onScan?: (table: string, fields: readonly string[]) => void
+}
+
+const CAPABILITIES = {
+  adapterId: 'skein',
+  adapterName: 'Skein',
+  supportsArrays: true,
+  supportsBooleans: true,
+  supportsJSON: true,
+  supportsNumericIds: true,
+  // ISO strings sort by time.
+  supportsDates: false,
+} as const
+
+/**
+ * Makes better-auth keep its users and sessions in a strong space. It needs no migration.
+ *
+ * ```ts
+ * const auth = betterAuth({ database: skeinAdapter(client), emailAndPassword: { enabled: true } })
+ * ```
+ */
+export function skeinAdapter(client: Client, given: SkeinAdapterOptions = {}): (options: BetterAuthOptions) => DBAdapter {
+  const problem = unknownOption('skeinAdapter', given, ['prefix', 'onScan'])
+  if (problem !== undefined) refuse('invalid-request', problem)
+  if (typeof client?.transact !== 'function') refuse('invalid-request', 'skeinAdapter takes a client, such as skein.client')
+  const { prefix = 'auth/', onScan } = given
+  if (typeof prefix !== 'string' || (onScan !== undefined && typeof onScan !== 'function'))
+    refuse('invalid-request', 'the prefix of skeinAdapter must be a string, and onScan a function')
+
+  return (options) => {
+    const hasSerialIds = options.advanced?.database?.generateId === 'serial'
+    let tables: Tables | undefined
+    const adapterOn = (transact: AdapterHost['transact']): DBAdapter =>
+      createAdapterFactory({
+        config: {
+          ...CAPABILITIES,
+          async transaction(body) {
+            // The application's hooks run in `body`, but have no `tx`. So `strict` must not refuse their own calls.
+            const outside = asyncContext.capture()
+            return transact(async (tx) => outside(async () => body(adapterOn(async (inner) => inner(tx)))))
+          },
+        },
+        adapter({ schema, getDefaultModelName }) {
+          tables ??= new Tables(client, prefix, schema)
+          return createAdapter({ tables, transact, modelKeyOf: getDefaultModelName, hasSerialIds, onScan })
+        },
+      })(options)
+    return adapterOn(async (body) => client.transact(body))
+  }
+}

@@ -1,0 +1,183 @@
+/** The calls that better-auth makes of a database, after its factory has renamed the fields and encoded the dates. */
+import { refuse } from '../../platform/base/index.ts'
+import type { Tx } from '../index.ts'
+import { matcherOf, type AuthCondition, type AuthOrder, type AuthRow } from './conditions.ts'
+import { planLookup } from './plan.ts'
+import { selectRows, type RowSelection, type ScanListener } from './select.ts'
+import { keyOfId, type AuthTable, type Tables } from './tables.ts'
+
+export type AdapterHost = {
+  readonly tables: Tables
+  /** Runs a function in a transaction of its own, or in the one that better-auth has begun. */
+  readonly transact: <R>(body: (tx: Tx) => Promise<R>) => Promise<R>
+  /** better-auth's own name of a model, from the database's. */
+  readonly modelKeyOf: (model: string) => string
+  readonly hasSerialIds: boolean
+  readonly onScan: ScanListener | undefined
+}
+
+type Target = { readonly model: string; readonly modelKey?: string | undefined }
+type Filtered = Target & { readonly where?: readonly AuthCondition[] | undefined }
+type Changed = Filtered & { readonly update: AuthRow }
+type Listed = Filtered & {
+  readonly limit: number
+  readonly offset?: number | undefined
+  readonly sortBy?: AuthOrder | undefined
+  readonly select?: readonly string[] | undefined
+}
+type Incremented = Filtered & { readonly increment: Readonly<Record<string, number>>; readonly set?: AuthRow | undefined }
+
+export type StorageAdapter = {
+  create(call: Target & { readonly data: AuthRow }): Promise<AuthRow>
+  findOne(call: Filtered): Promise<AuthRow | null>
+  findMany(call: Listed): Promise<readonly AuthRow[]>
+  count(call: Filtered): Promise<number>
+  update(call: Changed): Promise<AuthRow | null>
+  updateMany(call: Changed): Promise<number>
+  incrementOne(call: Incremented): Promise<AuthRow | null>
+  consumeOne(call: Filtered): Promise<AuthRow | null>
+  delete(call: Filtered): Promise<void>
+  deleteMany(call: Filtered): Promise<number>
+}
+
+/** Changes one row, and resolves with what the call returns for it. */
+type RowChange = (tx: Tx, table: AuthTable, row: AuthRow) => Promise<AuthRow>
+
+/** It fits a transaction at every feature level. */
+const ROWS_PER_BATCH = 50
+
+export function createAdapter(host: AdapterHost): StorageAdapter {
+  const tableOf = ({ model, modelKey }: Target): AuthTable => host.tables.get(modelKey ?? host.modelKeyOf(model))
+  const find = async (call: Filtered, shape: Omit<RowSelection, 'where'>): Promise<readonly AuthRow[]> =>
+    host.transact(async (tx) => selectRows(tx, tableOf(call), { where: call.where ?? [], ...shape }, host.onScan))
+  const remove: RowChange = async (tx, table, row) => removeRow(host, tx, table, row)
+  const consumeOne: StorageAdapter['consumeOne'] = async (call) => changeOne(host, tableOf(call), call.where ?? [], remove)
+  return {
+    create: async (call) => host.transact(async (tx) => createRow(host, tx, tableOf(call), call.data)),
+    findOne: async (call) => (await find(call, { limit: 1 }))[0] ?? null,
+    async findMany(call) {
+      const { sortBy, limit, offset = 0, select = [] } = call
+      const rows = (await find(call, { order: sortBy, limit: offset + limit })).slice(offset)
+      const columns = select.map((field) => tableOf(call).columnOf(field))
+      return columns.length === 0 ? rows : rows.map((row) => Object.fromEntries(columns.map((name) => [name, row[name]])))
+    },
+    async count(call) {
+      if ((call.where ?? []).length > 0) return (await find(call, {})).length
+      return host.transact(async (tx) => tx.count(tableOf(call).view))
+    },
+    update: async (call) => changeOne(host, tableOf(call), call.where ?? [], updating(() => call.update)),
+    updateMany: async (call) => changeAll(host, tableOf(call), call.where ?? [], updating(() => call.update)),
+    async incrementOne(call) {
+      const sumsOf = (row: AuthRow): AuthRow =>
+        Object.fromEntries(Object.entries(call.increment).map(([field, step]) => [field, Number(row[field] ?? 0) + step]))
+      return changeOne(host, tableOf(call), call.where ?? [], updating((row) => ({ ...call.set, ...sumsOf(row) })))
+    },
+    consumeOne,
+    delete: async (call) => void (await consumeOne(call)),
+    deleteMany: async (call) => changeAll(host, tableOf(call), call.where ?? [], remove),
+  }
+}
+
+async function createRow({ tables, hasSerialIds }: AdapterHost, tx: Tx, table: AuthTable, data: AuthRow): Promise<AuthRow> {
+  let { id } = data
+  if (hasSerialIds) {
+    const last = (await tx.get(tables.serials, table.name)) ?? 0
+    id = Number(id ?? last + 1)
+    if (Number(id) > last) tx.do(tables.serials.op.put(table.name, Number(id)))
+  }
+  if (id === undefined || id === null)
+    refuse('invalid-request', 'Skein generates only serial ids: remove generateId: false from better-auth’s options')
+  return insert(tx, table, { ...data, id })
+}
+
+async function insert(tx: Tx, { name, view }: AuthTable, row: AuthRow): Promise<AuthRow> {
+  const key = keyOfId(row['id'])
+  if ((await tx.get(view, key)) !== undefined) refuse('already-exists', `the table ${name} already has a row with this id`)
+  tx.do(view.op.put(key, row))
+  return row
+}
+
+const updating =
+  (changesOf: (row: AuthRow) => AuthRow): RowChange =>
+  async (tx, table, row) => {
+    const next = { ...row, ...changesOf(row) }
+    const key = keyOfId(row['id'])
+    if (keyOfId(next['id']) === key) {
+      tx.do(table.view.op.put(key, next))
+      return next
+    }
+    await insert(tx, table, next)
+    tx.do(table.view.op.delete(key))
+    return next
+  }
+
+/** Applies the foreign keys' `onDelete`, on which plugins rely to remove a deleted user's secrets and memberships. */
+async function removeRow(host: AdapterHost, tx: Tx, table: AuthTable, row: AuthRow): Promise<AuthRow> {
+  // First, so that a cycle of references ends here.
+  tx.do(table.view.op.delete(keyOfId(row['id'])))
+  for (const { model, field, referenced, onDelete } of table.dependents) {
+    const value = row[referenced] ?? undefined
+    const source = host.tables.get(model)
+    const where = [{ field, value, operator: 'eq', connector: 'AND', mode: 'sensitive' } as const]
+    for (const dependent of await selectRows(tx, source, { where }, host.onScan)) {
+      if (onDelete === 'cascade') await removeRow(host, tx, source, dependent)
+      else if (onDelete === 'set null') await updating(() => ({ [field]: null }))(tx, source, dependent)
+      else refuse('invalid-request', `a row of ${table.name} cannot be deleted while ${source.name}.${field} refers to it`)
+    }
+  }
+  return row
+}
+
+/** Without a condition it changes nothing. */
+async function changeOne(
+  host: AdapterHost,
+  table: AuthTable,
+  where: readonly AuthCondition[],
+  change: RowChange,
+): Promise<AuthRow | null> {
+  if (where.length === 0) return null
+  const findIn = async (tx: Tx): Promise<readonly AuthRow[]> => selectRows(tx, table, { where, limit: 1 }, host.onScan)
+  if (planLookup(table, where, undefined) !== undefined) {
+    return host.transact(async (tx) => {
+      const [row] = await findIn(tx)
+      return row === undefined ? null : change(tx, table, row)
+    })
+  }
+  // A commit cannot guard a whole table, so the scan is a transaction of its own.
+  for (let found = await host.transact(findIn); found.length > 0; found = await host.transact(findIn)) {
+    const [changed] = await changeIfMatching(host, table, { where, rows: found }, change)
+    if (changed !== undefined) return changed
+  }
+  return null
+}
+
+async function changeAll(
+  host: AdapterHost,
+  table: AuthTable,
+  where: readonly AuthCondition[],
+  change: RowChange,
+): Promise<number> {
+  const rows = await host.transact(async (tx) => selectRows(tx, table, { where }, host.onScan))
+  // A deletion also reads and writes the dependents.
+  const batchSize = table.dependents.length === 0 ? ROWS_PER_BATCH : 1
+  let count = 0
+  for (let at = 0; at < rows.length; at += batchSize)
+    count += (await changeIfMatching(host, table, { where, rows: rows.slice(at, at + batchSize) }, change)).length
+  return count
+}
+
+/** Reads the rows again, and changes those that still match. */
+async function changeIfMatching(
+  { transact }: AdapterHost,
+  table: AuthTable,
+  { where, rows }: { readonly where: readonly AuthCondition[]; readonly rows: readonly AuthRow[] },
+  change: RowChange,
+): Promise<readonly AuthRow[]> {
+  const matches = matcherOf(where)
+  return transact(async (tx) => {
+    const changed: AuthRow[] = []
+    for (const row of await tx.getMany(table.view, rows.map(({ id }) => keyOfId(id))))
+      if (row !== undefined && matches(row)) changed.push(await change(tx, table, row))
+    return changed
+  })
+}
