@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- indexes [RECORDS]`: records of 200 bytes with three indexes, on one Skein server and in PostgreSQL's
  * jsonb with expression indexes and prepared statements. Both fsync. It reports CPU time, the server's plus the client's.
- * A second table compares the writes with those of 0.10.0.
+ * Further tables compare the writes with those that have a unique field, and with those of 0.10.0.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -45,6 +45,7 @@ export async function benchIndexes(records: number, isSmoke: boolean): Promise<v
   const connections = Array.from({ length: IN_FLIGHT }, () => new pg.Client({ connectionString: postgres.url }))
   try {
     console.log(tableOf(await compare([skeinSide(cluster, client), await postgresSide(connections)], records, isSmoke)))
+    console.log(tableOf(await compareUnique(cluster, client, isSmoke)))
   } finally {
     await Promise.allSettled(connections.map(async (connection) => connection.end()))
     await Promise.all([postgres.close(), cluster.stop()])
@@ -143,6 +144,23 @@ async function compare(sides: readonly Side[], records: number, isSmoke: boolean
   return table
 }
 
+/** The same writes and indexes, with and without `unique` on one of them. */
+async function compareUnique(cluster: Cluster, client: Client, isSmoke: boolean): Promise<string[][]> {
+  const sides = [skeinSide(cluster, client, 'unique/', [['reference']]), skeinSide(cluster, client, 'shared/')]
+  for (const side of sides) await side.build()
+  const writes = isSmoke
+    ? { calls: 50, rounds: 1, settleMs: 0 }
+    : { calls: 4_000, rounds: 6, settleMs: CHECKPOINT_WAIT_MS }
+  const table = [['CPU time in ms', 'with a unique field', 'indexed', 'ratio']]
+  for (const [name, status] of Object.entries({ insert: 'open', 'change the status': 'paid' })) {
+    const samples = await measure(sides, writes, async (side, n, caller) =>
+      side.put(ordersOf(100_000)(n, status), caller),
+    )
+    table.push([name, ...samples.map((side) => shown(medianOf(side))), ratioCell(samples)])
+  }
+  return table
+}
+
 /** The first of several rounds warms up. `settleMs` lets a round include its checkpoint. */
 async function measure(sides: readonly Side[], { calls, rounds, settleMs }: Load, call: Call): Promise<number[][]> {
   const made = new Map<Side, number>()
@@ -162,8 +180,8 @@ async function measure(sides: readonly Side[], { calls, rounds, settleMs }: Load
   return samples.map((side) => side.slice(rounds > 1 ? 1 : 0))
 }
 
-function skeinSide(cluster: Cluster, client: Client): Side {
-  const orders = client.with<Order>({ prefix: 'orders/' })
+function skeinSide(cluster: Cluster, client: Client, prefix = 'orders/', unique?: (keyof Order)[][]): Side {
+  const orders = client.with<Order>({ prefix, ...(unique && { unique }) })
   const [byStatus, byCustomer] = [orders.index(['status', 'createdMs']), orders.index(['customer', 'createdMs'])]
   const valuesOf = async (query: Query<Order>) =>
     (await query.page({ limit: PAGE_SIZE })).entries.map(({ value }) => value)

@@ -32,10 +32,14 @@ const CAPABILITIES = {
  * const auth = betterAuth({ database: skeinAdapter(client), emailAndPassword: { enabled: true } })
  * ```
  */
-export function skeinAdapter(client: Client, given: SkeinAdapterOptions = {}): (options: BetterAuthOptions) => DBAdapter {
+export function skeinAdapter(
+  client: Client,
+  given: SkeinAdapterOptions = {},
+): (options: BetterAuthOptions) => DBAdapter {
   const problem = unknownOption('skeinAdapter', given, ['prefix', 'onScan'])
   if (problem !== undefined) refuse('invalid-request', problem)
-  if (typeof client?.transact !== 'function') refuse('invalid-request', 'skeinAdapter takes a client, such as skein.client')
+  if (typeof client?.transact !== 'function')
+    refuse('invalid-request', 'skeinAdapter takes a client, such as skein.client')
   const { prefix = 'auth/', onScan } = given
   if (typeof prefix !== 'string' || (onScan !== undefined && typeof onScan !== 'function'))
     refuse('invalid-request', 'the prefix of skeinAdapter must be a string, and onScan a function')

@@ -236,7 +236,12 @@ test('the help desk without a volume: overlapping deploys lose nothing, and a ki
   const deploy = async () => {
     const [port, directory] = [await freePortRange(2), emptyDirectory()]
     const address = `127.0.0.1:${port + 1}`
-    const own = { PORT: String(port), STORE_ADDRESS: address, DATA_DIRECTORY: directory, BETTER_AUTH_URL: `http://127.0.0.1:${port}` }
+    const own = {
+      PORT: String(port),
+      STORE_ADDRESS: address,
+      DATA_DIRECTORY: directory,
+      BETTER_AUTH_URL: `http://127.0.0.1:${port}`,
+    }
     const app = run(['server.js'], { ...variables, ...own }, image)
     const client = Skein.connect({ endpoints: [address], timeoutMs: 60_000 })
     t.after(() => client.close())

@@ -42,6 +42,7 @@ import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
 import { TOTAL_INDEX_MUTANTS } from './mutants/total-indexes.ts'
+import { QUERY_MUTANTS } from './mutants/queries.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { CONFLICT_MUTANTS } from './mutants/conflicts.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
@@ -81,6 +82,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...INDEX_MUTANTS,
   ...LIVE_MUTANTS,
   ...TOTAL_INDEX_MUTANTS,
+  ...QUERY_MUTANTS,
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,
   ...FAILOVER_MUTANTS,

@@ -25,7 +25,10 @@ type Listed = Filtered & {
   readonly sortBy?: AuthOrder | undefined
   readonly select?: readonly string[] | undefined
 }
-type Incremented = Filtered & { readonly increment: Readonly<Record<string, number>>; readonly set?: AuthRow | undefined }
+type Incremented = Filtered & {
+  readonly increment: Readonly<Record<string, number>>
+  readonly set?: AuthRow | undefined
+}
 
 export type StorageAdapter = {
   create(call: Target & { readonly data: AuthRow }): Promise<AuthRow>
@@ -51,7 +54,8 @@ export function createAdapter(host: AdapterHost): StorageAdapter {
   const find = async (call: Filtered, shape: Omit<RowSelection, 'where'>): Promise<readonly AuthRow[]> =>
     host.transact(async (tx) => selectRows(tx, tableOf(call), { where: call.where ?? [], ...shape }, host.onScan))
   const remove: RowChange = async (tx, table, row) => removeRow(host, tx, table, row)
-  const consumeOne: StorageAdapter['consumeOne'] = async (call) => changeOne(host, tableOf(call), call.where ?? [], remove)
+  const consumeOne: StorageAdapter['consumeOne'] = async (call) =>
+    changeOne(host, tableOf(call), call.where ?? [], remove)
   return {
     create: async (call) => host.transact(async (tx) => createRow(host, tx, tableOf(call), call.data)),
     findOne: async (call) => (await find(call, { limit: 1 }))[0] ?? null,
@@ -59,18 +63,39 @@ export function createAdapter(host: AdapterHost): StorageAdapter {
       const { sortBy, limit, offset = 0, select = [] } = call
       const rows = (await find(call, { order: sortBy, limit: offset + limit })).slice(offset)
       const columns = select.map((field) => tableOf(call).columnOf(field))
-      return columns.length === 0 ? rows : rows.map((row) => Object.fromEntries(columns.map((name) => [name, row[name]])))
+      return columns.length === 0
+        ? rows
+        : rows.map((row) => Object.fromEntries(columns.map((name) => [name, row[name]])))
     },
     async count(call) {
       if ((call.where ?? []).length > 0) return (await find(call, {})).length
       return host.transact(async (tx) => tx.count(tableOf(call).view))
     },
-    update: async (call) => changeOne(host, tableOf(call), call.where ?? [], updating(() => call.update)),
-    updateMany: async (call) => changeAll(host, tableOf(call), call.where ?? [], updating(() => call.update)),
+    update: async (call) =>
+      changeOne(
+        host,
+        tableOf(call),
+        call.where ?? [],
+        updating(() => call.update),
+      ),
+    updateMany: async (call) =>
+      changeAll(
+        host,
+        tableOf(call),
+        call.where ?? [],
+        updating(() => call.update),
+      ),
     async incrementOne(call) {
       const sumsOf = (row: AuthRow): AuthRow =>
-        Object.fromEntries(Object.entries(call.increment).map(([field, step]) => [field, Number(row[field] ?? 0) + step]))
-      return changeOne(host, tableOf(call), call.where ?? [], updating((row) => ({ ...call.set, ...sumsOf(row) })))
+        Object.fromEntries(
+          Object.entries(call.increment).map(([field, step]) => [field, Number(row[field] ?? 0) + step]),
+        )
+      return changeOne(
+        host,
+        tableOf(call),
+        call.where ?? [],
+        updating((row) => ({ ...call.set, ...sumsOf(row) })),
+      )
     },
     consumeOne,
     delete: async (call) => void (await consumeOne(call)),
@@ -78,7 +103,12 @@ export function createAdapter(host: AdapterHost): StorageAdapter {
   }
 }
 
-async function createRow({ tables, hasSerialIds }: AdapterHost, tx: Tx, table: AuthTable, data: AuthRow): Promise<AuthRow> {
+async function createRow(
+  { tables, hasSerialIds }: AdapterHost,
+  tx: Tx,
+  table: AuthTable,
+  data: AuthRow,
+): Promise<AuthRow> {
   let { id } = data
   if (hasSerialIds) {
     const last = (await tx.get(tables.serials, table.name)) ?? 0
@@ -92,7 +122,8 @@ async function createRow({ tables, hasSerialIds }: AdapterHost, tx: Tx, table: A
 
 async function insert(tx: Tx, { name, view }: AuthTable, row: AuthRow): Promise<AuthRow> {
   const key = keyOfId(row['id'])
-  if ((await tx.get(view, key)) !== undefined) refuse('already-exists', `the table ${name} already has a row with this id`)
+  if ((await tx.get(view, key)) !== undefined)
+    refuse('already-exists', `the table ${name} already has a row with this id`)
   tx.do(view.op.put(key, row))
   return row
 }
@@ -122,7 +153,8 @@ async function removeRow(host: AdapterHost, tx: Tx, table: AuthTable, row: AuthR
     for (const dependent of await selectRows(tx, source, { where }, host.onScan)) {
       if (onDelete === 'cascade') await removeRow(host, tx, source, dependent)
       else if (onDelete === 'set null') await updating(() => ({ [field]: null }))(tx, source, dependent)
-      else refuse('invalid-request', `a row of ${table.name} cannot be deleted while ${source.name}.${field} refers to it`)
+      else
+        refuse('invalid-request', `a row of ${table.name} cannot be deleted while ${source.name}.${field} refers to it`)
     }
   }
   return row
@@ -176,7 +208,10 @@ async function changeIfMatching(
   const matches = matcherOf(where)
   return transact(async (tx) => {
     const changed: AuthRow[] = []
-    for (const row of await tx.getMany(table.view, rows.map(({ id }) => keyOfId(id))))
+    for (const row of await tx.getMany(
+      table.view,
+      rows.map(({ id }) => keyOfId(id)),
+    ))
       if (row !== undefined && matches(row)) changed.push(await change(tx, table, row))
     return changed
   })

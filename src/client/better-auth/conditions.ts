@@ -5,7 +5,18 @@ export type AuthRow = Readonly<Record<string, unknown>>
 
 export type AuthCondition = {
   readonly field: string
-  readonly operator: 'eq' | 'ne' | 'lt' | 'lte' | 'gt' | 'gte' | 'in' | 'not_in' | 'contains' | 'starts_with' | 'ends_with'
+  readonly operator:
+    | 'eq'
+    | 'ne'
+    | 'lt'
+    | 'lte'
+    | 'gt'
+    | 'gte'
+    | 'in'
+    | 'not_in'
+    | 'contains'
+    | 'starts_with'
+    | 'ends_with'
   readonly value: unknown
   readonly connector: 'AND' | 'OR'
   readonly mode: 'sensitive' | 'insensitive'
@@ -19,13 +30,17 @@ export const isAlternative = ({ connector }: AuthCondition): boolean => connecto
 export function matcherOf(where: readonly AuthCondition[]): (row: AuthRow) => boolean {
   const required = where.filter((condition) => !isAlternative(condition)).map(testOf)
   const alternatives = where.filter(isAlternative).map(testOf)
-  return (row) => required.every((test) => test(row)) && (alternatives.length === 0 || alternatives.some((test) => test(row)))
+  return (row) =>
+    required.every((test) => test(row)) && (alternatives.length === 0 || alternatives.some((test) => test(row)))
 }
 
 /** The operands as they would be stored. An undefined one equals nothing, not even a missing field. */
 export function operandsOf({ operator, value }: AuthCondition): readonly unknown[] {
-  const given: readonly unknown[] = (operator === 'in' || operator === 'not_in') && Array.isArray(value) ? value : [value]
-  return given.map((one) => (one instanceof Date ? (one.toJSON() ?? undefined) : one)).filter((one) => one !== undefined && !Number.isNaN(one))
+  const given: readonly unknown[] =
+    (operator === 'in' || operator === 'not_in') && Array.isArray(value) ? value : [value]
+  return given
+    .map((one) => (one instanceof Date ? (one.toJSON() ?? undefined) : one))
+    .filter((one) => one !== undefined && !Number.isNaN(one))
 }
 
 function testOf(condition: AuthCondition): (row: AuthRow) => boolean {
@@ -61,7 +76,8 @@ export const comparatorOf =
   (a: AuthRow, b: AuthRow): number =>
     (direction === 'desc' ? -1 : 1) * compareValues(a[field] ?? null, b[field] ?? null)
 
-const rankOf = (value: unknown): number => (value === null ? 0 : ['boolean', 'number', 'string', 'object'].indexOf(typeof value) + 1)
+const rankOf = (value: unknown): number =>
+  value === null ? 0 : ['boolean', 'number', 'string', 'object'].indexOf(typeof value) + 1
 
 /** The order of an index, so that a result does not depend on its plan. */
 function compareValues(a: unknown, b: unknown): number {

@@ -20,7 +20,10 @@ export function planLookup(
   where: readonly AuthCondition[],
   order: AuthOrder | undefined,
 ): (Lookup & { readonly isSelective: boolean }) | undefined {
-  const required = lookupOf(table, where.filter((condition) => !isAlternative(condition)))
+  const required = lookupOf(
+    table,
+    where.filter((condition) => !isAlternative(condition)),
+  )
   if (required !== undefined) return { ...required, isSelective: true }
   const alternatives = where.filter(isAlternative).map((condition) => lookupOf(table, [condition]))
   if (alternatives.length > 0 && alternatives.every((lookup) => lookup !== undefined)) {
@@ -74,7 +77,8 @@ function scoreOf({ index, fixed, range }: IndexUse): number {
   return (isOneRow ? 100 : 0) + 3 * specific + fixed.length + (range === undefined ? 0 : 2)
 }
 
-const isScalar = (value: unknown): value is IndexScalar => value === null || ['string', 'number', 'boolean'].includes(typeof value)
+const isScalar = (value: unknown): value is IndexScalar =>
+  value === null || ['string', 'number', 'boolean'].includes(typeof value)
 
 /** The values to which a condition fixes a field. An object, which may come from a request, equals no indexed value. */
 function valuesOf(conditions: readonly AuthCondition[], name: string): readonly IndexScalar[] | undefined {

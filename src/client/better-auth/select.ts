@@ -27,9 +27,16 @@ export async function selectRows(
   const isInOrder = order === undefined || (isSingleQuery && lookup.orderedBy === order.field)
   const stopsEarly = where.length === 0 && isInOrder && limit < Infinity
   if (lookup?.isSelective !== true && !stopsEarly)
-    onScan?.(table.name, [...where, ...(order === undefined ? [] : [order])].map(({ field }) => field))
+    onScan?.(
+      table.name,
+      [...where, ...(order === undefined ? [] : [order])].map(({ field }) => field),
+    )
 
-  const reading = { matches: matcherOf(where), limit: isInOrder ? limit : Infinity, reverse: order?.direction === 'desc' }
+  const reading = {
+    matches: matcherOf(where),
+    limit: isInOrder ? limit : Infinity,
+    reverse: order?.direction === 'desc',
+  }
   const rows = await (lookup === undefined ? scan(tx, table, reading) : lookUp(tx, table, lookup, reading))
   return (order === undefined || isInOrder ? rows : rows.toSorted(comparatorOf(order))).slice(0, limit)
 }

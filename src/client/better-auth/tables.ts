@@ -9,13 +9,17 @@ type AuthField = {
   readonly index?: boolean | undefined
   readonly sortable?: boolean | undefined
   readonly type?: unknown
-  readonly references?: { readonly model: string; readonly field: string; readonly onDelete?: string | undefined } | undefined
+  readonly references?:
+    | { readonly model: string; readonly field: string; readonly onDelete?: string | undefined }
+    | undefined
 }
 
 type AuthModel = {
   readonly modelName: string
   readonly fields: Readonly<Record<string, AuthField>>
-  readonly indexes?: readonly { readonly fields: readonly string[]; readonly unique?: boolean | undefined }[] | undefined
+  readonly indexes?:
+    | readonly { readonly fields: readonly string[]; readonly unique?: boolean | undefined }[]
+    | undefined
 }
 
 /** better-auth's models, by their own names. `modelName` and `fieldName` are the database's. */
@@ -81,7 +85,7 @@ export class Tables {
     const model = this.#schema[key] ?? refuse('invalid-request', `better-auth’s schema has no model ${key}`)
     const declared = indexesOf(key, model)
     const unique = declared.filter(({ isUnique }) => isUnique).map(({ fields }) => fields)
-    const view = this.#client.with<unknown>({ prefix: `${this.#prefix}${model.modelName}/`, unique })
+    const view = this.#client.with({ prefix: `${this.#prefix}${model.modelName}/`, unique })
     return {
       name: model.modelName,
       view: view as View<AuthRow>,
@@ -94,7 +98,8 @@ export class Tables {
   #dependentsOf(key: string, target: AuthModel): readonly Dependents[] {
     return Object.entries(this.#schema).flatMap(([model, source]) =>
       Object.entries(source.fields).flatMap(([field, { references, type }]) => {
-        if (references === undefined || !isScalarType(type) || ![key, target.modelName].includes(references.model)) return []
+        if (references === undefined || !isScalarType(type) || ![key, target.modelName].includes(references.model))
+          return []
         const { onDelete = 'cascade' } = references
         return { model, field: columnOf(source, field), referenced: columnOf(target, references.field), onDelete }
       }),
@@ -108,7 +113,10 @@ const isScalarType = (type: unknown): boolean => type !== 'json' && type !== 'st
 
 function indexesOf(key: string, model: AuthModel): readonly Omit<TableIndex, 'open'>[] {
   const single = Object.entries(model.fields).flatMap(([field, { unique, index, sortable, references, type }]) => {
-    const isLookedUp = [unique, index, sortable].includes(true) || references !== undefined || UNDECLARED_INDEXES[key]?.includes(field) === true
+    const isLookedUp =
+      [unique, index, sortable].includes(true) ||
+      references !== undefined ||
+      UNDECLARED_INDEXES[key]?.includes(field) === true
     return isLookedUp && field !== 'id' && isScalarType(type) ? { fields: [field], unique } : []
   })
   return [...single, ...(model.indexes ?? [])].map(({ fields, unique }) => ({

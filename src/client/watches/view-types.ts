@@ -123,7 +123,6 @@ export interface View<T> extends TransactCalls {
    * Experimental.
    *
    * ```ts
-   * import { startsWith } from 'skein'
    * const byName = users.index(['name'])
    * const { entries, next } = await byName.where({ name: startsWith('A') }).page({ limit: 50 })
    * ```

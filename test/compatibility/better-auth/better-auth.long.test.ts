@@ -38,7 +38,9 @@ test('the guide’s code has better-auth’s types, and runs', async (t) => {
   const guide = readFileSync(join(repository(), 'docs/guides/log-in.md'), 'utf8')
   const snippets = Array.from(guide.matchAll(/^`{3}ts\n([^]*?)^`{3}$/gm), ([, code]) => code).join('\n')
   const [port] = await freePorts(1)
-  const program = snippets.replace('127.0.0.1:7711', `127.0.0.1:${port}`).replace("'data'", JSON.stringify(emptyDirectory()))
+  const program = snippets
+    .replace('127.0.0.1:7711', `127.0.0.1:${port}`)
+    .replace("'data'", JSON.stringify(emptyDirectory()))
   writeFiles(project(), { 'guide.mts': `${program}\nawait skein.stop()` })
   const options = ['--strict', '--ignoreConfig', '--skipLibCheck', '--module', 'nodenext', '--target', 'es2022']
   await run(t, join(repository(), 'node_modules/typescript/bin/tsc'), ...options, 'guide.mts')

@@ -18,7 +18,7 @@ const banned = client.with({ prefix: 'banned/' }).index(['email'])
 const auth = betterAuth({
   baseURL: BASE_URL,
   secret: 'a secret of at least thirty-two characters',
-  database: skeinAdapter(client, { onScan: (table, fields) => scans.push(`${table} by ${fields}`) }),
+  database: skeinAdapter(client, { onScan: (table, fields) => scans.push(`${table} by ${fields.join()}`) }),
   emailAndPassword: { enabled: true, sendResetPassword: mailing('reset'), revokeSessionsOnPasswordReset: true },
   emailVerification: { sendOnSignUp: true, sendVerificationEmail: mailing('verify') },
   user: { deleteUser: { enabled: true } },
@@ -31,7 +31,13 @@ const { api } = auth
 afterEach(() => expect(scans.splice(0)).toEqual([]))
 afterAll(() => skein.stop())
 
-const rowsOf = async (table) => (await client.with({ prefix: `auth/${table}/` }).scan().all()).map(({ value }) => value)
+const rowsOf = async (table) =>
+  (
+    await client
+      .with({ prefix: `auth/${table}/` })
+      .scan()
+      .all()
+  ).map(({ value }) => value)
 
 function headersOf(response) {
   const cookies = response.headers.getSetCookie().map((cookie) => cookie.split(';')[0])
@@ -61,7 +67,8 @@ test('sign-up, verification, log-in, sessions and log-out', async () => {
 
 test('a link or a reset token works once, also in a race', async () => {
   const { email, headers } = await signUp('bob')
-  const twice = async (call) => (await Promise.allSettled([call(), call()])).filter(({ status }) => status === 'fulfilled')
+  const twice = async (call) =>
+    (await Promise.allSettled([call(), call()])).filter(({ status }) => status === 'fulfilled')
   await api.requestPasswordReset({ body: { email } })
   const body = { token: tokens.get('reset'), newPassword: 'another long password' }
   expect(await twice(() => api.resetPassword({ body }))).toHaveLength(1)
@@ -88,9 +95,15 @@ test('a social account is found by its provider’s id', async () => {
 
 test('organizations, and a deletion that cascades', async () => {
   const [eve, fay] = [await signUp('eve'), await signUp('fay')]
-  const { id: organizationId } = await api.createOrganization({ headers: eve.headers, body: { name: 'Acme', slug: 'acme' } })
+  const { id: organizationId } = await api.createOrganization({
+    headers: eve.headers,
+    body: { name: 'Acme', slug: 'acme' },
+  })
   await api.verifyEmail({ query: { token: tokens.get('verify') } })
-  const invitation = await api.createInvitation({ headers: eve.headers, body: { organizationId, email: fay.email, role: 'member' } })
+  const invitation = await api.createInvitation({
+    headers: eve.headers,
+    body: { organizationId, email: fay.email, role: 'member' },
+  })
   expect(await api.listUserInvitations({ headers: fay.headers })).toHaveLength(1)
   await api.acceptInvitation({ headers: fay.headers, body: { invitationId: invitation.id } })
   expect(await api.listOrganizations({ headers: fay.headers })).toHaveLength(1)
@@ -107,7 +120,8 @@ test('the rate limiter counts in the store', async () => {
   const attempt = async () => {
     const headers = { 'content-type': 'application/json', 'x-forwarded-for': '192.0.2.1', origin: BASE_URL }
     const body = JSON.stringify({ email: 'nobody@example.com', password })
-    return (await auth.handler(new Request(`${BASE_URL}/api/auth/sign-in/email`, { method: 'POST', headers, body }))).status
+    return (await auth.handler(new Request(`${BASE_URL}/api/auth/sign-in/email`, { method: 'POST', headers, body })))
+      .status
   }
   const statuses = await Promise.all(Array.from({ length: 5 }, attempt))
   expect(statuses.toSorted((a, b) => a - b)).toEqual([401, 401, 401, 429, 429])

@@ -77,7 +77,6 @@ export const isOneOf = (condition: unknown): condition is OneOf<unknown> =>
  * A condition of `where`: greater than a value.
  *
  * ```ts
- * import { gt } from 'skein'
  * const later = users.index(['name']).where({ name: gt('Ada') })
  * ```
  */
@@ -89,7 +88,6 @@ export function gt<Value extends NonNullable<IndexScalar>>(value: Value): FieldR
  * A condition of `where`: greater than or equal to a value. Bounds can be chained.
  *
  * ```ts
- * import { gte } from 'skein'
  * const firstHalf = users.index(['name']).where({ name: gte('A').lt('N') })
  * ```
  */
@@ -101,7 +99,6 @@ export function gte<Value extends NonNullable<IndexScalar>>(value: Value): Field
  * A condition of `where`: less than a value.
  *
  * ```ts
- * import { lt } from 'skein'
  * const earlier = users.index(['name']).where({ name: lt('Ada') })
  * ```
  */
@@ -113,7 +110,6 @@ export function lt<Value extends NonNullable<IndexScalar>>(value: Value): FieldR
  * A condition of `where`: less than or equal to a value.
  *
  * ```ts
- * import { lte } from 'skein'
  * const upToAda = users.index(['name']).where({ name: lte('Ada') })
  * ```
  */
@@ -125,7 +121,6 @@ export function lte<Value extends NonNullable<IndexScalar>>(value: Value): Field
  * A condition of `where`: a string with this prefix.
  *
  * ```ts
- * import { startsWith } from 'skein'
  * const withA = users.index(['name']).where({ name: startsWith('A') })
  * ```
  */
@@ -137,7 +132,6 @@ export function startsWith(prefix: string): FieldRange<string> {
  * A condition of `where`: any of these values. The matches are merged in the order of the index's remaining fields.
  *
  * ```ts
- * import { oneOf } from 'skein'
  * const both = users.index(['name']).where({ name: oneOf('Ada', 'Grace') })
  * ```
  */

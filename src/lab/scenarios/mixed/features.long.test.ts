@@ -43,6 +43,16 @@ test('runs race, read in job.transact, and miss no wake-up while an operator und
   await reach({ workloads: ['steps'], operators: ['undo'] }, ['steps completed', 'steps undos'])
 })
 
+test('unique names stay unique, and merged pages agree with their records, beside a restore', async () => {
+  await reach({ workloads: ['queries'], operators: ['restore-cluster'] }, [
+    'queries claims',
+    'queries rejections',
+    'queries swaps',
+    'queries pages',
+    'restore-cluster checked by queries',
+  ])
+})
+
 test('indexes and live queries agree with their records beside an undo and a restore', async () => {
   await reach({ workloads: ['indexes'], operators: ['undo', 'restore-cluster'] }, [
     'indexes pages',

@@ -27,6 +27,7 @@ import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
 import { ERRANDS, IMPERFECT_CLIENTS } from './workload-imperfect.ts'
 import { INDEXES } from './workload-indexes.ts'
+import { QUERIES } from './workload-queries.ts'
 import { LEASE_READS } from './workload-lease-reads.ts'
 import { AUDIT_LOG } from './workload-notary.ts'
 import { JOBS } from './workload-queue.ts'
@@ -126,5 +127,6 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   AUDIT_LOG,
   RUNS,
   INDEXES,
+  QUERIES,
   ARCHIVE,
 ]

@@ -1,0 +1,155 @@
+/** Bugs in the client's queries and unique fields. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const INDEXES = 'src/client/keys/indexes'
+const GUARDS = 'src/client/keys/unique/guards.ts'
+const COMMIT = 'src/client/keys/unique/guarded-commit.ts'
+const SELECTION = `${INDEXES}/selection.ts`
+
+const inQueries = (name: string) => ({ file: `${INDEXES}/queries.long.test.ts`, name })
+const inUnique = (name: string) => ({ file: 'src/client/keys/unique/unique.long.test.ts', name })
+const QUERY_MODEL = {
+  file: `${INDEXES}/query-model.long.test.ts`,
+  name: 'pages, counts and transactions of oneOf and filter agree with a plain model',
+}
+const UNIQUE_MODEL = {
+  file: 'src/client/keys/unique/model.long.test.ts',
+  name: 'a commit is rejected exactly if a put that runs would make a new duplicate',
+}
+const MIXED = {
+  file: 'src/lab/scenarios/mixed/features.long.test.ts',
+  name: 'unique names stay unique, and merged pages agree with their records, beside a restore',
+}
+const CURSORS = inQueries('a cursor belongs to its index and fixed fields, but not to its bounds')
+
+export const QUERY_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'query-accepts-foreign-cursor',
+    bug: 'a cursor’s checksum omits the fixed fields',
+    edits: [
+      {
+        file: `${INDEXES}/cursors.ts`,
+        text: 'crc32c(fromLatin1(head), seed)',
+        replacement: 'crc32c(fromLatin1(head.slice(0, 1)), seed)',
+      },
+    ],
+    test: CURSORS,
+  },
+  {
+    name: 'query-cursor-repeats-in-release',
+    bug: 'a client of 0.10.0 repeats a record after a newer client’s cursor in reverse',
+    edits: [
+      {
+        file: `${INDEXES}/cursors.ts`,
+        text: 'reverse && canDecrement',
+        replacement: "reverse && canDecrement && position === ''",
+      },
+    ],
+    test: CURSORS,
+  },
+  {
+    name: 'query-beside-transaction-unnoticed',
+    bug: 'without strict, a direct query in a transaction function does not warn',
+    edits: [{ file: 'src/client/keys/transact/direct-queries.ts', text: 'this.#isTracking = true', replacement: '' }],
+    test: inQueries('a query beside a transaction warns, and strict refuses it'),
+  },
+  {
+    name: 'query-merges-past-horizon',
+    bug: 'a merge yields items before those that another source has not read yet',
+    edits: [
+      {
+        file: 'src/client/keys/ordered-merge.ts',
+        text: '.toSorted(compare)',
+        replacement: '.toSorted(compare).toReversed()',
+      },
+    ],
+    test: {
+      file: 'src/client/keys/ordered-merge.test.ts',
+      name: 'a merge yields each position once and in order, from the first source that has it',
+    },
+  },
+  {
+    name: 'query-branches-at-own-revisions',
+    bug: 'the branches of a oneOf are read at different revisions',
+    edits: [
+      {
+        file: SELECTION,
+        text: 'branch.read({ ...request, revision }, ',
+        replacement: 'branch.read({ ...request, revision: 0 * revision }, ',
+      },
+    ],
+    test: inQueries('a page of oneOf has one revision, and ends after 4 MiB'),
+  },
+  {
+    name: 'query-counts-record-twice',
+    bug: 'a record counts once for each element that a oneOf matches',
+    edits: [
+      {
+        file: SELECTION,
+        text: 'accepts === undefined && !mayOverlap',
+        replacement: 'accepts === undefined && (mayOverlap || true)',
+      },
+    ],
+    test: QUERY_MODEL,
+  },
+  {
+    name: 'query-short-page-skips-record',
+    bug: 'the cursor of a short page skips a record that was not examined',
+    edits: [{ file: SELECTION, text: ': examined.last, through', replacement: ': row.position, through' }],
+    test: inQueries('a filtered page is short only at its bound, and first and count continue'),
+  },
+  {
+    name: 'query-guards-first-branch',
+    bug: 'a transaction guards only one branch of a oneOf',
+    edits: [
+      { file: `${INDEXES}/transact-queries.ts`, text: ' } of stored) {', replacement: ' } of stored.slice(0, 1)) {' },
+    ],
+    test: QUERY_MODEL,
+  },
+  {
+    name: 'unique-guards-one-side',
+    bug: 'a guard misses the holders whose keys follow its own',
+    edits: [{ file: GUARDS, text: '{ from: own.to, to: all.to }', replacement: '{ from: own.to, to: own.to }' }],
+    test: MIXED,
+  },
+  {
+    name: 'unique-ignores-own-puts',
+    bug: 'two puts of one commit get the same value',
+    edits: [{ file: GUARDS, text: 'this.#writes.puts.length === 1', replacement: 'this.#writes.puts.length >= 1' }],
+    test: UNIQUE_MODEL,
+  },
+  {
+    name: 'unique-released-by-any-put',
+    bug: 'a holder that is written with the same value counts as releasing it',
+    edits: [
+      { file: GUARDS, text: 'write.put.ignoreValue || headsOf', replacement: 'write.put.ignoreValue && headsOf' },
+    ],
+    test: UNIQUE_MODEL,
+  },
+  {
+    name: 'unique-released-by-idle-branch',
+    bug: 'a write in a nested branch that does not run releases a value',
+    edits: [
+      { file: 'src/client/keys/unique/txn-writes.ts', text: 'path.length === 0)', replacement: 'path.length >= 0)' },
+    ],
+    test: UNIQUE_MODEL,
+  },
+  {
+    name: 'unique-trusts-stale-holders',
+    bug: 'a value is taken although another writer has got it since its holders were read',
+    edits: [
+      {
+        file: GUARDS,
+        text: 'hasEntries(claim, all, keys.length, revision)',
+        replacement: 'hasEntries(claim, own, 0, revision)',
+      },
+    ],
+    test: inUnique('of the writers that race for a value, exactly one gets it'),
+  },
+  {
+    name: 'unique-blocks-edit-of-duplicate',
+    bug: 'a record cannot be edited if it is not among the first holders of its value',
+    edits: [{ file: COMMIT, text: '(more && (await', replacement: '(!more && (await' }],
+    test: inUnique('build names the duplicates of other writers and of an undo, which block no other edit'),
+  },
+]
