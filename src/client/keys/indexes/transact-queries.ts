@@ -1,8 +1,15 @@
 /** Queries in transaction functions: they see the run's own writes, and each branch costs the commit one compare. */
 import { equalBytes, latin1 } from '../../../platform/base/index.ts'
 import type { Compare } from '../../../protocol/etcd/index.ts'
-import type { IndexCompare } from '../../../protocol/wire/index.ts'
-import { hasEntry, INDEX_COMPARE, indexedKeys, MAX_PAGE_RECORDS, nameOfIndex } from '../../../protocol/wire/index.ts'
+import type { IndexDefinition } from '../../../protocol/wire/index.ts'
+import {
+  hasEntry,
+  INDEX_COMPARE,
+  INDEX_COUNT_GUARD,
+  indexedKeys,
+  MAX_PAGE_RECORDS,
+  nameOfIndex,
+} from '../../../protocol/wire/index.ts'
 import { neverHolds } from '../messages.ts'
 import { comparePositions, forEachConcurrently, mergeOrdered, type PagedSource } from '../ordered-merge.ts'
 import type { Pair, ReadSet } from '../transact/read-set.ts'
@@ -39,9 +46,11 @@ export async function readQuery(
 ): Promise<readonly Pair[]> {
   const { after, limit, reverse } = range
   let revision = 0
+  const answered = new Map<QueryPlan, IndexDefinition>()
   const send: SendRead = async (branch, read) => {
     const result = await reads.request(async (at, limits) => branch.read({ ...read, revision: at }, limits))
     revision = result.revision
+    answered.set(branch.plan, result.definition)
     return result
   }
   const stored = branches.map((branch) => {
@@ -64,7 +73,8 @@ export async function readQuery(
     for (const { plan, positions } of stored) {
       const covered = coveredBy(plan, range, position)
       const count = positions.filter((one) => hasEntry(covered, plan.head + one)).length
-      guard(reads, plan, { ...covered, count, revision })
+      const definition = answered.get(plan) ?? plan.definition
+      guard(reads, plan, INDEX_COMPARE.encode({ definition, ...covered, count, revision }))
     }
   }
   for await (const run of mergeOrdered(sources, { after, reverse, expected: limit, maxPageItems: MAX_PAGE_RECORDS })) {
@@ -101,16 +111,20 @@ export async function countQuery(reads: ReadSet, { branches }: Selection): Promi
   let sum = 0
   await forEachConcurrently(branches, async ({ plan, read }) => {
     const counting = { ...plan.interval, limit: 0, reverse: false, withCount: true }
-    const { count } = await reads.request(async (revision, limits) => read({ ...counting, revision }, limits))
-    guard(reads, plan, { ...plan.interval, count, revision: undefined })
+    const result = await reads.request(async (revision, limits) => read({ ...counting, revision }, limits))
+    const { definition, count, revision, isTotal } = result
+    const counted = { definition, ...plan.interval, count }
+    const index = isTotal
+      ? INDEX_COUNT_GUARD.encode({ ...counted, revision })
+      : INDEX_COMPARE.encode({ ...counted, revision: undefined })
+    guard(reads, plan, index)
     sum += count
   })
   return sum
 }
 
-function guard(reads: ReadSet, { definition, head }: QueryPlan, read: Omit<IndexCompare, 'definition'>): void {
+function guard(reads: ReadSet, { definition, head }: QueryPlan, index: Uint8Array): void {
   const keys = indexedKeys(definition.prefix)
-  const index = INDEX_COMPARE.encode({ definition, ...read })
   // A repeated query must not count twice towards the limit of compared entries.
   if (reads.ranges.some(({ compare }) => compare?.index !== undefined && equalBytes(compare.index, index))) return
   const compare: Compare = { ...neverHolds(keys), index }
