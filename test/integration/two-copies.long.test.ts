@@ -60,6 +60,15 @@ test('the main calls of a client take the objects of a second copy', async (t) =
     )
   })
 
+  await t.test('a query takes operators, and a commit enforces unique fields', async () => {
+    const named = other.with<{ name: string }>({ prefix: 'named/', unique: [['name']] })
+    await client.writeMany([named.op.put('1', { name: 'ann' }), named.op.put('2', { name: 'bob' })])
+    await assert.rejects(client.writeMany([named.op.put('3', { name: 'ann' })]), { code: 'unique-violation' })
+    const byName = client.with<{ name: string }>({ prefix: 'named/' }).index(['name'])
+    for (const name of [copy.gte('b').lt('c'), copy.oneOf('bob', 'cy')])
+      assert.equal((await byName.where({ name }).first())?.key, '2')
+  })
+
   await t.test('an event stream has its heartbeat', async () => {
     const reader = copy.eventStream(raw.follow('ann')).body?.getReader() ?? assert.fail()
     await reader.read()

@@ -90,6 +90,36 @@ async function checkTransaction(dice: Dice, { clients: [ann, bob] }: Scene, item
   assert.deepEqual(found, { range: keys.slice(0, limit), first: keys[0], count: keys.length }[call])
 }
 
+test('live pages of oneOf and filter catch up with a plain model', async () => {
+  await checkCases({ word: 'query-model', count: 3 }, async (dice) =>
+    runScene(async ({ simulation, clients: [ann, bob] }) => {
+      const items: Items = new Map()
+      const followed = dice.list(8, 8, () => {
+        const { query, keysIn } = drawQuery(dice, itemsOf(ann))
+        const shape = { limit: dice.pick(1, 3), reverse: dice.chance(0.5), count: dice.chance(0.5) }
+        return { live: query.follow(shape), keysIn, ...shape }
+      })
+      for (let round = 0; round < 60; round++) {
+        for (let left = dice.between(1, 3); left > 0; left--)
+          await bob.writeMany([drawWrite(dice, itemsOf(bob), items)])
+        await simulation.sleep(2_000)
+        for (const { live, keysIn, limit, reverse, count } of followed) {
+          const [keys, page] = [keysIn(items, reverse), live.current]
+          assert.deepEqual(
+            [page.entries.map(({ value }) => value), keysOf(page.entries), page.next !== undefined, page.count],
+            [
+              keys.slice(0, limit).map((key) => items.get(key)),
+              keys.slice(0, limit),
+              keys.length > limit,
+              count ? keys.length : undefined,
+            ],
+          )
+        }
+      }
+    }),
+  )
+})
+
 test('pages, counts and transactions of oneOf and filter agree with a plain model', async () => {
   await checkCases({ word: 'query-model', count: 3, reaches: ['conflict', 'no conflict'] }, async (dice, reach) =>
     runScene(async (scene) => {
