@@ -79,11 +79,14 @@ export function createPartitionView<T>(
 ): PartitionView<T> {
   const plainCodec = checkedCodec('a view', of.codec, warn)
   const codec = withWriteCheck(plainCodec, (key, value) => indexes?.declared.checkWrite(of.codec, key, value))
-  const { naming, constraints } = of
+  const { naming } = of
+  const constraints = of.constraints.map(({ name, definition, layout }) => {
+    indexes?.declared.add({ definition, layout })
+    return { name, definition, layout, audit: indexes?.audits.of({ definition, layout }, of.codec) }
+  })
   const { keyOf, newKeyOf, intervalOf, prefix } = naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
   const op = createOperations(codec, naming, { space, warnOnce }, constraints)
-  for (const constraint of constraints) indexes?.declared.add(constraint)
 
   const view: PartitionView<T> = {
     async get(key, options) {

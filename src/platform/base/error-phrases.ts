@@ -13,6 +13,8 @@ export const PHRASE = {
   etcdMissingKey: 'key not found',
   tooManyOperations: 'too many operations',
   operationListTooLong: 'operations in one list',
+  /** It follows the revision. */
+  revisionRequested: 'was asked for',
   watchTooLong: 'the watched names have',
   replicaFull: 'the replica on this server has',
   objectQuota: 'object metadata has reached its quota',

@@ -16,7 +16,7 @@ import { PlainFallback, type InferredIndex } from './plain-fallback.ts'
 import { createQuery, type IndexedView } from './query.ts'
 import { DeclaredIndexes } from './record-checks.ts'
 import { SchemaAudits, type SchemaAudit } from './schema-audit.ts'
-import type { Branch } from './selection.ts'
+import type { QueryBranch } from './selection.ts'
 import type { Index } from './types.ts'
 
 type Mistakes = { readonly warnOnce: WarnOnce; readonly directQueries: DirectQueries }
@@ -98,7 +98,7 @@ function branchOf(
   index: InferredIndex,
   plan: QueryPlan,
   audit: SchemaAudit | undefined,
-): Branch {
+): QueryBranch {
   return {
     plan,
     async read(read, limits) {

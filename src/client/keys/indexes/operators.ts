@@ -3,7 +3,9 @@
  * never taken for one. The symbols are registered, so that a second copy of this package recognises them.
  */
 import { refuse } from '../../../platform/base/index.ts'
-import type { IndexScalar } from './types.ts'
+
+/** What an indexed field can hold. A date is its ISO string, as in JSON. */
+export type IndexScalar = string | number | boolean | Date | null
 
 /** The type of a bound for values of this type. */
 export type BoundValue<Value> = Value extends string

@@ -5,13 +5,14 @@ import { MAX_PAGE_RECORDS } from '../../../protocol/wire/index.ts'
 import type { Codec } from '../../codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { entryOf, type Entry } from '../entry.ts'
+import type { DirectQueries } from '../transact/direct-queries.ts'
 import type { Pair } from '../transact/read-set.ts'
 import { decodeCopy } from '../transact/run.ts'
 import type { Constraint } from '../unique/constraints.ts'
 import { CALL_OPTIONS, checkOptionNames, PAGE_OPTIONS, returnedEntry, shapeOf, type PageShape } from './conditions.ts'
 import { cursorAt, intervalAfter, positionIn } from './cursors.ts'
-import type { IndexHost } from './declare-index.ts'
 import type { IndexResult } from './index-requests.ts'
+import type { LiveQueries } from './live-queries.ts'
 import { liveSpecOf } from './live-spec.ts'
 import {
   atOneRevision,
@@ -19,7 +20,7 @@ import {
   plansOf,
   selectFirst,
   selectPage,
-  type Branch,
+  type QueryBranch,
   type BranchRead,
   type RowRange,
   type Selection,
@@ -35,9 +36,10 @@ export type IndexedView<T> = {
   readonly constraints: readonly Constraint[]
 }
 
+type QueryHost = { readonly live: LiveQueries; readonly directQueries: DirectQueries }
 type PageRequest = PageShape & RowRange
 
-export function createQuery<T>(host: IndexHost, indexed: IndexedView<T>, selection: Selection): Query<T> {
+export function createQuery<T>(host: QueryHost, indexed: IndexedView<T>, selection: Selection): Query<T> {
   const { view, codec, prefix } = indexed
   const plans = plansOf(selection)
   const [only] = plans.length === 1 && selection.accepts === undefined ? selection.branches : []
@@ -46,7 +48,11 @@ export function createQuery<T>(host: IndexHost, indexed: IndexedView<T>, selecti
     ...shapeOf(options),
     after: positionIn(plans, options.after),
   })
-  const pageOf = ({ plan }: Branch, request: PageRequest, { kvs, more, count, revision }: IndexResult): Page<T> => {
+  const pageOf = (
+    { plan }: QueryBranch,
+    request: PageRequest,
+    { kvs, more, count, revision }: IndexResult,
+  ): Page<T> => {
     const last = more ? kvs.at(-1) : undefined
     const next = last && cursorAt(plans, returnedEntry(plan, last).slice(plan.head.length), request.reverse)
     return { entries: kvs.map(entry), next, ...(request.withCount && { count }), revision }
@@ -103,11 +109,11 @@ export function createQuery<T>(host: IndexHost, indexed: IndexedView<T>, selecti
   return withQueryParts(query, { view, ...selection })
 }
 
-function readOf({ plan }: Branch, { after, limit, reverse, withCount }: PageRequest): BranchRead {
+function readOf({ plan }: QueryBranch, { after, limit, reverse, withCount }: PageRequest): BranchRead {
   return { limit, reverse, withCount, ...intervalAfter(plan, after, reverse), revision: 0 }
 }
 
-async function readBranch({ plan, read }: Branch, request: BranchRead, limits: CallOptions): Promise<IndexResult> {
+async function readBranch({ plan, read }: QueryBranch, request: BranchRead, limits: CallOptions): Promise<IndexResult> {
   const isWhole = request.from === plan.interval.from && request.to === plan.interval.to
   if (isWhole || !request.withCount) return read(request, limits)
   // The count includes the earlier pages.

@@ -13,14 +13,14 @@ import type { IndexRead, IndexResult } from './index-requests.ts'
 export type BranchRead = Omit<IndexRead, 'withIncomplete'>
 
 /** One interval of a query. */
-export type Branch = {
+export type QueryBranch = {
   readonly plan: QueryPlan
   readonly read: (read: BranchRead, limits: CallOptions | undefined) => Promise<IndexResult>
 }
 
 /** What a query matches: the records of its branches that its filters accept. */
 export type Selection = {
-  readonly branches: readonly Branch[]
+  readonly branches: readonly QueryBranch[]
   readonly mayOverlap: boolean
   readonly accepts: ((record: Pair) => boolean) | undefined
 }
@@ -28,7 +28,7 @@ export type Selection = {
 export type Row<Record = KeyValue> = { readonly position: string; readonly kv: Record }
 
 /** Sends a branch's read. All those of one call have one revision. */
-export type SendRead = (branch: Branch, read: Omit<BranchRead, 'revision'>) => Promise<IndexResult>
+export type SendRead = (branch: QueryBranch, read: Omit<BranchRead, 'revision'>) => Promise<IndexResult>
 
 export type RowRange = { readonly after: string | undefined; readonly limit: number; readonly reverse: boolean }
 
@@ -47,7 +47,7 @@ const MAX_EXAMINED = { records: 10_000, bytes: 32 * 1_048_576 } as const
 export const plansOf = ({ branches }: Selection): readonly QueryPlan[] => branches.map(({ plan }) => plan)
 
 export const sourceOf =
-  (branch: Branch, reverse: boolean, send: SendRead): PagedSource<Row> =>
+  (branch: QueryBranch, reverse: boolean, send: SendRead): PagedSource<Row> =>
   async (after, limit) => {
     const { plan } = branch
     const { kvs, more } = await send(branch, {
@@ -111,12 +111,12 @@ export const isCountedByServers = ({ accepts, mayOverlap }: Selection): boolean 
 
 export async function countSelected(selection: Selection, send: SendRead): Promise<number> {
   let count = 0
-  const countEntries = async (branch: Branch): Promise<void> => {
+  const countEntries = async (branch: QueryBranch): Promise<void> => {
     const result = await send(branch, { ...branch.plan.interval, limit: 0, reverse: false, withCount: true })
     count += result.count
   }
   const seen = selection.mayOverlap ? new Set<string>() : undefined
-  const countRecords = async (branch: Branch): Promise<void> => {
+  const countRecords = async (branch: QueryBranch): Promise<void> => {
     const range = { after: undefined, limit: Infinity, reverse: false }
     for await (const run of merge({ ...selection, branches: [branch] }, range, send)) {
       for (const { kv } of run) {

@@ -19,7 +19,7 @@ import { intervalAfter } from './cursors.ts'
 import {
   coveredBy,
   sourceOf,
-  type Branch,
+  type QueryBranch,
   type Row,
   type RowRange,
   type Selection,
@@ -96,7 +96,11 @@ export async function readQuery(
   return found.map(({ kv }) => kv)
 }
 
-function matchingPuts(branches: readonly Branch[], own: Overlay, { after, reverse }: RowRange): readonly Row<Pair>[] {
+function matchingPuts(
+  branches: readonly QueryBranch[],
+  own: Overlay,
+  { after, reverse }: RowRange,
+): readonly Row<Pair>[] {
   const plans = branches.map(({ plan }) => ({ ...plan, interval: intervalAfter(plan, after, reverse) }))
   const compare = comparePositions(reverse)
   const rows = own.puts.flatMap((kv) => {

@@ -3,10 +3,9 @@ import type { Bytes } from '../../bytes.ts'
 import type { Entry } from '../entry.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Following, FollowOptions } from '../../following.ts'
-import type { BoundValue, FieldRange, OneOf } from './operators.ts'
+import type { BoundValue, FieldRange, IndexScalar, OneOf } from './operators.ts'
 
-/** What an indexed field can hold. A date is its ISO string, as in JSON. */
-export type IndexScalar = string | number | boolean | Date | null
+export type { IndexScalar }
 
 /** The paths of a record that can be indexed, four levels deep: `status`, `total.cents`, or `tags[]` for an array. */
 export type IndexField<T, Depth extends readonly unknown[] = []> = unknown extends T

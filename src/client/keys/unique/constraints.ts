@@ -13,8 +13,15 @@ import {
   nameOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { codecs, type Codec } from '../../codec.ts'
+import type { SchemaAudit } from '../indexes/schema-audit.ts'
 
-export type Constraint = { readonly name: string; readonly definition: IndexDefinition; readonly layout: IndexLayout }
+export type Constraint = {
+  readonly name: string
+  readonly definition: IndexDefinition
+  readonly layout: IndexLayout
+  /** That of the writing view's schema. */
+  readonly audit?: SchemaAudit | undefined
+}
 
 /** Registered, so that a second copy of this package enforces it too. */
 export const UNIQUE: unique symbol = Symbol.for('skein.unique')

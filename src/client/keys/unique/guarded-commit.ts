@@ -17,7 +17,8 @@ import type { IndexRequests, IndexResult } from '../indexes/index-requests.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
 import type { TxnCall } from '../transaction.ts'
 import { constraintsOf } from './constraints.ts'
-import { entriesWith, entryOfKey, GuardedTxn, type Claim, type Holders } from './guards.ts'
+import { entriesWith, entryOfKey, GuardedTxn, type ClaimedValue, type Holders } from './guards.ts'
+import { hiddenHolderOf } from './schema-check.ts'
 import { branchOf, writesOf, type TxnWrites } from './txn-writes.ts'
 
 /** A sharded space has neither. */
@@ -54,14 +55,20 @@ async function commitGuarded(
   const txn = new GuardedTxn(request, writes)
   if (txn.claims.length === 0) return send(request, options)
   const deadline = new Deadline(transactions, options)
-  const known = new Map<Claim, Holders>()
+  const known = new Map<ClaimedValue, Holders>()
   const limit = holdersToRead(writes)
-  const readHolders = async (claim: Claim): Promise<void> => {
+  const readHolders = async (claim: ClaimedValue): Promise<void> => {
     const query = async (interval: EntryInterval, most: number): Promise<IndexResult> => {
       const read = { ...interval, limit: most, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
       return indexes.requests.query(claim.constraint.definition, read, deadline.limit(options))
     }
     known.set(claim, await holdersOf(claim, limit, query))
+  }
+  for (const claim of txn.claims.filter(({ constraint }) => constraint.audit !== undefined)) {
+    const hidden = await hiddenHolderOf(claim, deadline.limit(options))
+    if (hidden === undefined) continue
+    await readHolders(claim)
+    if (known.get(claim)?.type !== 'own') throw hidden
   }
   let needsRead = txn.claims.some(({ by }, i) => txn.claims[i + MAX_ASSUMED_CLAIMS_PER_PUT]?.by === by)
   return retryConflicts<TxnResponse>({ deadline, action: () => 'check the unique fields of a write' }, async () => {
@@ -85,7 +92,7 @@ function holdersToRead({ puts, deletions }: TxnWrites): number {
 }
 
 async function holdersOf(
-  claim: Claim,
+  claim: ClaimedValue,
   limit: number,
   query: (interval: EntryInterval, limit: number) => Promise<IndexResult>,
 ): Promise<Holders> {

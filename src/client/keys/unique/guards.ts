@@ -5,7 +5,7 @@
  * etcd's transactions have no abort. But a server rejects one, before any write, if a branch that runs reads a future
  * revision. The error names that revision, which so tells the client why it was aborted.
  */
-import { EMPTY, fromLatin1, latin1, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { EMPTY, fromLatin1, latin1, PHRASE, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type Compare, type RequestOp, type TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import { INDEX_COMPARE, indexedKeys, parseIndexedRecord, successor } from '../../../protocol/wire/index.ts'
@@ -24,14 +24,14 @@ import {
   choose,
   conditionsFor,
   mapPuts,
-  type BranchPath,
+  type Decisions,
   type PlacedDeletion,
   type PlacedPut,
   type TxnWrites,
 } from './txn-writes.ts'
 
 /** One value that a put gives a unique field. */
-export type Claim = { readonly constraint: Constraint; readonly head: string; readonly by: PlacedPut }
+export type ClaimedValue = { readonly constraint: Constraint; readonly head: string; readonly by: PlacedPut }
 
 /** The stored records with a claim's value. With `more`, they are only the first. */
 export type Holders =
@@ -49,22 +49,22 @@ const MAX_CONDITIONAL_RIVALS = 64
 
 export const entriesWith = (head: string): EntryInterval => ({ from: head, to: successor(head) })
 
-export function entryOfKey({ constraint, head }: Claim, key: Uint8Array): EntryInterval {
+export function entryOfKey({ constraint, head }: ClaimedValue, key: Uint8Array): EntryInterval {
   const entry = head + keyInEntry(constraint, key)
   return { from: entry, to: `${entry}\0` }
 }
 
 export class GuardedTxn {
-  readonly claims: readonly Claim[]
+  readonly claims: readonly ClaimedValue[]
   readonly #request: TxnRequest
   readonly #writes: TxnWrites
   readonly #records = new Map<PlacedPut, object | undefined>()
   readonly #putsByValue = new Map<string, ReadonlyMap<string, readonly PlacedPut[]>>()
-  readonly #claimsByPut = new Map<PlacedPut, readonly Claim[]>()
+  readonly #claimsByPut = new Map<PlacedPut, readonly ClaimedValue[]>()
   #writesByKey: ReadonlyMap<string, readonly (PlacedPut | PlacedDeletion)[]> | undefined
   #rangeDeletions: readonly PlacedDeletion[] | undefined
   /** What each abort of the last request means. */
-  #duplicates: { readonly claim: Claim; readonly otherKey: Uint8Array }[] = []
+  #duplicates: { readonly claim: ClaimedValue; readonly otherKey: Uint8Array }[] = []
 
   constructor(request: TxnRequest, writes: TxnWrites) {
     this.#request = request
@@ -80,7 +80,7 @@ export class GuardedTxn {
   }
 
   /** The request to send. A claim without known holders is guarded as if no other record had its value. */
-  build(known: ReadonlyMap<Claim, Holders>): TxnRequest {
+  build(known: ReadonlyMap<ClaimedValue, Holders>): TxnRequest {
     this.#duplicates = []
     let next = 0
     return mapPuts(this.#request, (operation) => {
@@ -97,14 +97,14 @@ export class GuardedTxn {
   explain(error: unknown): 'outdated' | SkeinError | undefined {
     if (!(error instanceof SkeinError) || error.code !== 'future-revision') return undefined
     // etcd names no revision. Reading the holders then says that it has no indexes.
-    if (!/\d/.test(error.message)) return 'outdated'
+    if (!error.message.includes(PHRASE.revisionRequested)) return 'outdated'
     const revision = Number(ABORT_REVISION.exec(error.message)?.[0])
     if (revision === OUTDATED) return 'outdated'
     const found = this.#duplicates[revision - OUTDATED - 1]
     return found && violation(found.claim.constraint, found.claim.by.put.key, found.otherKey)
   }
 
-  #guard(claim: Claim, holders: Holders | undefined): Guard {
+  #guard(claim: ClaimedValue, holders: Holders | undefined): Guard {
     const [all, own] = [entriesWith(claim.head), entryOfKey(claim, claim.by.put.key)]
     if (holders === undefined) {
       const aroundOwn = [
@@ -130,10 +130,10 @@ export class GuardedTxn {
   }
 
   /** Aborts if a put of the same value to another key runs too. */
-  #rivalChecks(claim: Claim): readonly RequestOp[] {
+  #rivalChecks(claim: ClaimedValue): readonly RequestOp[] {
     if (this.#writes.puts.length === 1) return []
     const key = latin1(claim.by.put.key)
-    const conditional: { readonly key: Uint8Array; readonly conditions: BranchPath }[] = []
+    const conditional: { readonly key: Uint8Array; readonly conditions: Decisions }[] = []
     for (const rival of this.#putsWith(claim)) {
       const conditions = latin1(rival.put.key) === key ? undefined : conditionsFor(rival, claim.by)
       if (conditions === undefined) continue
@@ -154,7 +154,7 @@ export class GuardedTxn {
   }
 
   /** For each write that takes the value from a holder, what decides whether it runs beside the claim's put. */
-  #releasesOf(claim: Claim, holder: Uint8Array): readonly BranchPath[] {
+  #releasesOf(claim: ClaimedValue, holder: Uint8Array): readonly Decisions[] {
     const { puts, deletions } = this.#writes
     const key = latin1(holder)
     this.#rangeDeletions ??= deletions.filter(({ deletion }) => (deletion.rangeEnd ?? EMPTY).length > 0)
@@ -172,7 +172,7 @@ export class GuardedTxn {
   }
 
   /** Also those of other views, which have no guard of their own. */
-  #putsWith({ constraint, head }: Claim): readonly PlacedPut[] {
+  #putsWith({ constraint, head }: ClaimedValue): readonly PlacedPut[] {
     let byValue = this.#putsByValue.get(constraint.name)
     if (byValue === undefined) {
       const covered = this.#writes.puts.filter(({ put }) => latin1(put.key).startsWith(constraint.layout.prefix))
@@ -187,7 +187,7 @@ export class GuardedTxn {
     return this.#records.get(placed)
   }
 
-  #duplicate(claim: Claim, otherKey: Uint8Array): RequestOp {
+  #duplicate(claim: ClaimedValue, otherKey: Uint8Array): RequestOp {
     return abort(claim.by, OUTDATED + this.#duplicates.push({ claim, otherKey }))
   }
 }
@@ -198,7 +198,12 @@ const abort = ({ put: { key } }: PlacedPut, revision: number): RequestOp => ({
 })
 
 /** It fails too while the index is not ready. */
-function hasEntries({ constraint }: Claim, { from, to }: EntryInterval, count: number, revision?: number): Compare {
+function hasEntries(
+  { constraint }: ClaimedValue,
+  { from, to }: EntryInterval,
+  count: number,
+  revision?: number,
+): Compare {
   const { definition } = constraint
   const index = INDEX_COMPARE.encode({ definition, from, to, count, revision })
   return { ...neverHolds(indexedKeys(definition.prefix)), index }

@@ -2,12 +2,12 @@
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
 
 /** The decisions that lead to an operation, outermost first. */
-export type BranchPath = readonly { readonly txn: TxnRequest; readonly succeeds: boolean }[]
+export type Decisions = readonly { readonly txn: TxnRequest; readonly succeeds: boolean }[]
 
-export type PlacedPut = { readonly put: PutRequest; readonly path: BranchPath }
-export type PlacedDeletion = { readonly deletion: DeleteRangeRequest; readonly path: BranchPath }
+export type PlacedPut = { readonly put: PutRequest; readonly path: Decisions }
+export type PlacedDeletion = { readonly deletion: DeleteRangeRequest; readonly path: Decisions }
 export type TxnWrites = { readonly puts: readonly PlacedPut[]; readonly deletions: readonly PlacedDeletion[] }
-type Placed = { readonly path: BranchPath }
+type Placed = { readonly path: Decisions }
 
 /** JavaScript callers of `txn(request)` may leave out a branch. */
 export const branchOf = (txn: Partial<TxnRequest>, succeeds: boolean): readonly RequestOp[] =>
@@ -16,7 +16,7 @@ export const branchOf = (txn: Partial<TxnRequest>, succeeds: boolean): readonly 
 export function writesOf(request: TxnRequest): TxnWrites {
   const puts: PlacedPut[] = []
   const deletions: PlacedDeletion[] = []
-  const visit = (txn: TxnRequest, outer: BranchPath): void => {
+  const visit = (txn: TxnRequest, outer: Decisions): void => {
     for (const succeeds of [true, false]) {
       const path = [...outer, { txn, succeeds }]
       for (const operation of branchOf(txn, succeeds)) {
@@ -40,7 +40,7 @@ export function mapPuts(txn: TxnRequest, replace: (put: RequestOp) => RequestOp)
 }
 
 /** The decisions on which `other` still depends where `here` runs. Undefined if it cannot run then. */
-export function conditionsFor(other: Placed, here: Placed): BranchPath | undefined {
+export function conditionsFor(other: Placed, here: Placed): Decisions | undefined {
   let shared = 0
   for (const [i, { txn, succeeds }] of other.path.entries()) {
     if (here.path[i]?.txn !== txn) break
@@ -48,7 +48,7 @@ export function conditionsFor(other: Placed, here: Placed): BranchPath | undefin
     shared++
   }
   const open = other.path.slice(shared)
-  const isCertain = ({ txn }: BranchPath[number]): boolean => (txn.compare ?? []).length === 0
+  const isCertain = ({ txn }: Decisions[number]): boolean => (txn.compare ?? []).length === 0
   return open.some((step) => isCertain(step) && !step.succeeds) ? undefined : open.filter((step) => !isCertain(step))
 }
 
@@ -57,7 +57,7 @@ export function conditionsFor(other: Placed, here: Placed): BranchPath | undefin
  * A server decides every compare before the first write, so a repeated compare has the same outcome.
  */
 export function choose(
-  alternatives: readonly BranchPath[],
+  alternatives: readonly Decisions[],
   ifAny: readonly RequestOp[],
   otherwise: readonly RequestOp[],
 ): readonly RequestOp[] {

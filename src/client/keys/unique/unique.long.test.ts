@@ -182,10 +182,28 @@ clusterTest('a schema cannot hide a duplicate', async ({ clients: [ann] }) => {
   const codec = codecs.json(z.object({ email: z.string().toLowerCase() }))
   const users = ann.with({ prefix: 'u/', codec, unique: [['email']] })
   await assert.rejects(users.put('a', { email: 'Bob@x' }), { code: 'codec-failed' })
+  await assert.rejects(users.put('a', { email: 'ann@x' }), { code: 'codec-failed', message: /u\/old/ })
+  await users.put('b', { email: 'bob@x' })
+  await ann.put('u/twin', '{"email":"ann@x"}')
+  await users.put('twin', { email: 'ann@x' })
+  await users.delete('twin')
   await assert.rejects(
     ann.with({ prefix: 'u/', codec, unique: [[lower('email')]] }).put('a', { email: 'ann@x' }),
     TAKEN,
   )
+  await users.update('old', (user) => user)
+  await assert.rejects(users.put('a', { email: 'ann@x' }), TAKEN)
+})
+
+clusterTest('values that differ only beyond the length of an entry are distinct', async ({ clients: [ann] }) => {
+  const users = usersOf(ann)
+  const long = 'x'.repeat(5_000)
+  for (const end of ['a', 'b', '']) await users.put(`key-${end}`, { email: long + end })
+  await users.put('key-a', { email: `${long}a`, visits: 1 })
+  for (const key of ['a', 'z']) await assert.rejects(users.put(key, { email: `${long}B` }), TAKEN)
+  await users.index([lower('email')]).build()
+  const all = users.index([lower('email')]).where()
+  assert.equal((await all.page({ after: (await all.page({ limit: 2 })).next })).entries[0]?.key, 'key-b')
 })
 
 clusterTest(
