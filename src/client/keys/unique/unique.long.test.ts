@@ -105,7 +105,7 @@ clusterTest(
 clusterTest('a duplicate fails only its own job or step', async ({ simulation, clients: [ann] }) => {
   const users = usersOf(ann)
   const queue = ann.queue<{ how: string; email: string }>('sign-ups')
-  const ways = ['returned', 'complete', 'transact']
+  const ways = ['returned', 'complete', 'transact', 'step']
   const signUps = ways.flatMap((how) => ['1', '1', '2', '3', '3'].map((n) => ({ how, email: how + n })))
   await queue.pushMany(signUps, { attempts: 1 })
   const caught: unknown[] = []
@@ -129,7 +129,7 @@ clusterTest('a duplicate fails only its own job or step', async ({ simulation, c
   await worker.stop()
   const emails = (await users.scan().all()).map(({ value }) => value.email ?? '')
   assert.deepEqual(emails.toSorted(), [...new Set(signUps.map(({ email }) => email))].toSorted())
-  assert.deepEqual([(await queue.counts()).dead, caught], [6, []])
+  assert.deepEqual([(await queue.counts()).dead, caught], [6, [TAKEN.code, TAKEN.code]])
 })
 
 clusterTest(
