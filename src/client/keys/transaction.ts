@@ -9,12 +9,14 @@
  * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
 import { EMPTY, refuse, text } from '../../platform/base/index.ts'
-import type { Compare, PutRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
+import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
 import { CONFLICT, retryConflicts } from './conflicts.ts'
 import { Deadline, type DeadlineHost } from './deadline.ts'
 import type { Entry } from './entry.ts'
+import type { Operation } from './operation.ts'
+import { combineSubjects, hasSubjects } from './shared-subjects.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
@@ -26,25 +28,7 @@ export type Comparison = {
   readonly space: string | undefined
 }
 
-/** A transaction operation with result type `R`, built by `view.op`. */
-export type Operation<R> = {
-  /** The operation as etcd's message. */
-  readonly request: RequestOp
-  /** Converts the operation's response to its result. */
-  readonly read: (response: ResponseOp | undefined) => R
-  /** The space of the view that built it. @internal */
-  readonly space: string
-  /** The put that `request` wraps in a transaction because of `keepTtl`. @internal */
-  readonly putKeepingTtl?: PutRequest
-  /** The queues of `default` to which it pushes. @internal */
-  readonly queues?: readonly Uint8Array[]
-  /** Completes `request` before it is sent, with what is known only then, such as the `whole` transaction. @internal */
-  readonly prepare?: (options: CallOptions | undefined, whole?: TxnRequest) => Promise<void>
-  /** What `prepare` has read. If these no longer hold, the commit prepares and tries again. @internal */
-  readonly guards?: () => readonly Compare[]
-  /** The nested transactions of the commit that cannot succeed under those guards. @internal */
-  readonly excludes?: () => readonly RequestOp[]
-}
+export type { Operation }
 
 /** The tuple of the results of a tuple of operations. */
 export type ResultsOf<Operations extends readonly Operation<unknown>[]> = {
@@ -136,8 +120,9 @@ type Tracked = { readonly [IS_COMMITTED]: () => boolean }
 type TransactionHost = SpaceContext & { readonly call: TxnCall }
 
 /** `onUse` is called when this transaction, or one that was built from it, is committed or nested. */
-function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): Transaction<unknown, unknown> {
+function transactionOf(host: TransactionHost, given: Steps, onUse: () => void): Transaction<unknown, unknown> {
   const { call, space, warnOnce } = host
+  const steps = combined(given)
   const request: TxnRequest = {
     compare: steps.compare.map(({ compare }) => compare),
     success: steps.done.map(requestOf),
@@ -152,7 +137,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
   let isExtensionUsed = false
   const extend = (change: Partial<Steps>): never => {
     isExtended = true
-    return transactionOf(host, { ...steps, ...change }, () => {
+    return transactionOf(host, { ...given, ...change }, () => {
       isExtensionUsed = true
       onUse()
     }) as never
@@ -167,20 +152,22 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
   const transaction: Transaction<readonly unknown[], readonly unknown[]> & Tracked = {
     if: (...more) => extend({ compare: [...steps.compare, ...more] }),
     do(...done) {
-      if (dropsAny(steps.done, done)) warnOnce('secondDo')
+      if (dropsAny(given.done, done)) warnOnce('secondDo')
       return extend({ done })
     },
     else(...otherwise) {
-      if (dropsAny(steps.otherwise, otherwise)) warnOnce('secondElse')
+      if (dropsAny(given.otherwise, otherwise)) warnOnce('secondElse')
       return extend({ otherwise })
     },
     nested() {
       use()
       const queues = queuesIn(steps)
+      const readNested = (response: ResponseOp | undefined): never => read(expected(response, 'txn').txn) as never
       return {
         request: { type: 'txn', txn: request },
-        read: (response) => read(expected(response, 'txn').txn),
+        read: readNested,
         space,
+        ...partsIn(host, given, readNested),
         ...(queues.length > 0 && { queues }),
         ...(needsPreparation(steps) && {
           prepare: async (options, whole) => prepareAll(steps, options, whole),
@@ -201,6 +188,21 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
     [IS_COMMITTED]: () => isCommitted,
   }
   return transaction
+}
+
+function combined(steps: Steps): Steps {
+  // An invalid operation is refused by `requestOf`.
+  if (steps.done.length + steps.otherwise.length < 2 || ![...steps.done, ...steps.otherwise].every(Boolean))
+    return steps
+  const [done, otherwise] = [combineSubjects(steps.done), combineSubjects(steps.otherwise)]
+  return done === steps.done && otherwise === steps.otherwise ? steps : { ...steps, done, otherwise }
+}
+
+function partsIn(host: TransactionHost, steps: Steps, read: unknown): Pick<Operation<unknown>, 'parts'> | undefined {
+  if (steps.compare.length > 0 || !hasSubjects(steps.done)) return undefined
+  const rebuild = (done: Steps['done']): Operation<unknown> =>
+    transactionOf(host, { ...steps, done }, () => undefined).nested()
+  return { parts: { operations: steps.done, read, rebuild } }
 }
 
 /** Whether `given` is a transaction that has not been sent, valid or not. Never throws, even for a strict proxy. */

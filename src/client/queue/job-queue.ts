@@ -21,17 +21,17 @@ import { warnUnknownOptions } from '../unknown-options.ts'
 import { checkTypes, CLAIMED, type CallOptions } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
 import { inMilliseconds } from '../durations.ts'
-import { cancelJob, cancelOperation } from './producer/cancel.ts'
+import { cancelJob } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
 import { createLatestWins, type LatestWins } from './contention.ts'
 import { getJob } from './inspection/get-job.ts'
 import { listJobs } from './inspection/list-jobs.ts'
-import { promoteJob, promoteOperation } from './producer/promote.ts'
+import { promoteJob } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
-import { datedPush, inClusterTime, isDelayed } from './producer/due-time.ts'
+import { inClusterTime, isDelayed } from './producer/due-time.ts'
 import { purgeJobs } from './producer/purge.ts'
-import { replaceOperation } from './producer/replace.ts'
+import { changeOperation, pushOperation } from './producer/job-operations.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
 import type { PushOptions, SinglePushOptions } from './producer/push-options.ts'
 import type { Push } from './producer/push-plan.ts'
@@ -62,7 +62,6 @@ import { droppedSuccessor } from './steps/errors.ts'
 import { BODY } from './steps/scopes.ts'
 import { Sweeper } from './steps/sweep.ts'
 import { QUEUE_RECORDS } from './steps/map.ts'
-import { wakeOperation } from './steps/wake.ts'
 import { EagerTakes } from './dispatch/eager-takes.ts'
 import type { JobQueue } from './types.ts'
 import type { Job } from './worker/job-types.ts'
@@ -394,20 +393,12 @@ function operationsOf<T>(
   { records, pusher }: Pick<KnownQueue, 'records' | 'pusher'>,
   encode: (value: T) => Uint8Array,
 ): JobQueue<T>['op'] {
-  const host = { client, records, time, warnSparingly, random: world.random }
-  const ofDefault = records.space === 'default' ? { queues: [records.nameBytes] } : {}
+  const host = { client, records, time, warnSparingly, pusher, random: world.random }
   return {
-    push(value: T, given: SinglePushOptions & WithOutcome = {}) {
-      const options = inMilliseconds(given)
-      const push =
-        options.replace === true
-          ? replaceOperation(host, encode(value), options)
-          : { ...datedPush(time, pusher, encode(value), options), ...ofDefault }
-      const withId: Operation<string> = { ...push, read: (response) => push.read(response).id }
-      return (options.withOutcome === true ? push : withId) as never
-    },
-    cancel: (id) => cancelOperation(host, id),
-    promote: (id) => promoteOperation(host, id),
-    wake: (id) => wakeOperation(host, id),
+    push: (value: T, given?: SinglePushOptions & WithOutcome) =>
+      pushOperation(host, encode(value), given ?? {}) as never,
+    cancel: (id) => changeOperation(host, 'cancel', id),
+    promote: (id) => changeOperation(host, 'promote', id),
+    wake: (id) => changeOperation(host, 'wake', id),
   }
 }

@@ -5,7 +5,7 @@
  * without upper bound ("\0") is compared with nothing. The order of checks is etcd's too. Source: etcd 3.4
  * `checkIntervals` in `etcdserver/api/v3rpc/key.go`.
  */
-import { concatBytes, failure, latin1, toHex, type Failure } from '../../platform/base/index.ts'
+import { concatBytes, excerpt, failure, latin1, strictText, toHex, type Failure } from '../../platform/base/index.ts'
 import type { RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
 import { createDeletions, type Deletions } from './interval-set.ts'
 
@@ -71,6 +71,7 @@ function collectNested(request: TxnRequest, puts: Map<string, Uint8Array>, delet
 }
 
 function duplicate(key: Uint8Array): Failure {
-  const shown = toHex(key.length > 32 ? key.subarray(0, 32) : key)
-  return failure('invalid-request', `the transaction changes key 0x${shown} twice`, { etcd: 'ErrDuplicateKey' })
+  const readable = strictText(key)
+  const shown = readable === undefined ? `0x${toHex(key.subarray(0, 32))}` : excerpt(readable)
+  return failure('invalid-request', `the transaction changes key ${shown} twice`, { etcd: 'ErrDuplicateKey' })
 }

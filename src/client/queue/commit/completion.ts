@@ -10,6 +10,7 @@ import {
   text,
 } from '../../../platform/base/index.ts'
 import { FLUSHING } from '../../keys/deferred-writes.ts'
+import { combineSubjects } from '../../keys/shared-subjects.ts'
 import type { Operation, Transaction } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { CLAIMED } from '../../rpc/index.ts'
@@ -17,6 +18,7 @@ import { isTransient } from '../../wait-scope.ts'
 import type { Claim } from '../claims.ts'
 import { doneRecordOf } from '../completed-jobs.ts'
 import { isKeyTooLong } from '../key-layout.ts'
+import { withoutRedundantOwn } from '../producer/job-operations.ts'
 import { resultRecordOf } from '../results.ts'
 import { withEarlierRecords } from '../reused-ids.ts'
 import { hasCode, type Session } from '../session.ts'
@@ -56,8 +58,10 @@ type CompletionOutcome = {
 export function finishedJobOf(
   session: Session,
   claim: Claim,
-  { operations, result, condition }: Completion,
+  { operations: returned, result, condition }: Completion,
 ): FinishedJob {
+  const needed = withoutRedundantOwn(session.records, claim.job.key, returned, session.world.clock.wallMs())
+  const operations = combineSubjects(needed)
   const kept: KeptRecord[] = []
   const [resultSeconds, doneSeconds] = [secondsOf(claim.about?.value.keepResult), secondsOf(session.settings.keepDone)]
   if (resultSeconds !== undefined)

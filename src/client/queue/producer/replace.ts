@@ -1,5 +1,5 @@
 /** Replaces a waiting or delayed job, or the follow-up of an active one. */
-import { equalBytes, refuse } from '../../../platform/base/index.ts'
+import { equalBytes, failure, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
 import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline } from '../../keys/deadline.ts'
@@ -81,7 +81,10 @@ export function replaceOperation(
   } as const
   return readFirst(change, async (options, siblings) => {
     if (siblings.some((sibling) => isOtherChangeOf(change, sibling)))
-      refuse('invalid-request', `a transaction that replaces the job ${id} cannot also push, promote or cancel it`)
+      refuse(
+        'invalid-request',
+        `a transaction that replaces the job ${id} cannot also push, promote or cancel it under other conditions`,
+      )
     await time.synced(options)
     const [old] = (await commitUnconditionally(client, [observe(host, id)], options)).results
     const owner = await withOwned(host, await replaceable(host, old, job, options), options, siblings)
@@ -119,9 +122,13 @@ async function planReplacement(
 ): Promise<Replacement> {
   const old =
     found.state.type === 'active' && found.resting === undefined ? found : await withDueTime(host, found, options)
-  const hint = 'Its handler has the old value. With afterActive: true, the new one runs afterwards.'
-  return (
-    replace(host.records, old, job, nowMs) ??
-    refuse('already-exists', `the job ${job.id} was not replaced, because it is active`, hint)
-  )
+  const replacement = replace(host.records, old, job, nowMs)
+  if (replacement === undefined) throw activeJobError(job.id)
+  return replacement
 }
+
+export const activeJobError = (id: string): SkeinError =>
+  new SkeinError({
+    ...failure('already-exists', `the job ${id} was not replaced, because it is active`),
+    hint: 'Its handler has the old value. With afterActive: true, the new one runs afterwards.',
+  })

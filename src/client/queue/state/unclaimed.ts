@@ -59,7 +59,7 @@ function beforeAdding({ results }: Records, { id, metadata, hasCustomId, feature
   return mayHaveStaleResult ? [...featureChecks, results.op.delete(id)] : featureChecks
 }
 
-function isUnchanged({ jobs, later, about }: Records, job: ObservedJob): JobTransition['guards'] {
+export function isUnchanged({ jobs, later, about }: Records, job: ObservedJob): JobTransition['guards'] {
   const { id, state } = job
   return [
     ...(job.resting ?? []),
@@ -136,6 +136,11 @@ function addFollowUp(records: Records, { id, value, metadata }: NewJob, nowMs: n
     guards: [exists(claims, id)],
     writes: [branch(records, [exists(later, id)], [later.op.put(id, value)], first)],
   }
+}
+
+/** Gives an active job a follow-up with this due time, in place of any that it has. */
+export function resetFollowUp(records: Records, job: ObservedJob, value: Uint8Array, atMs: number): Writes {
+  return [...dropDue(records, job, atMs), ...delay(records, job.id, value, atMs)]
 }
 
 /** Ends the delay of a job or a follow-up. Without either, it has no writes. */
