@@ -103,7 +103,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
     name: 'index-stamp-misses-oversized',
     bug: 'a large count misses a record with an oversized array',
     edits: [{ file: STAMPS, text: 'if (arrayAt < 0) return own', replacement: 'if (arrayAt < 9) return own' }],
-    test: MODEL,
+    test: { ...CENSUS, name: 'a record with an oversized array conflicts with the large counts of its team' },
   },
   {
     name: 'index-stamps-not-saved',

@@ -4,16 +4,8 @@
  */
 import { failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
-import {
-  describeIndex,
-  encodeRecord,
-  entriesOfRecord,
-  fieldOf,
-  indexedValue,
-  nameOfIndex,
-  parseIndexedRecord,
-} from '../../../protocol/wire/index.ts'
+import type { EncodedRecord, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
+import { describeIndex, encodeRecord, fieldOf, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
 import { hasSchema, type Codec } from '../../codec.ts'
 
 export type Declared = { readonly definition: IndexDefinition; readonly layout: IndexLayout }
@@ -23,9 +15,9 @@ export type MisleadingRecord = {
   readonly key: Uint8Array
   readonly path: FieldPath
   readonly isMissing: boolean
-  readonly storedEntries: readonly string[]
+  readonly stored: EncodedRecord
   /** Where the index would have the schema's output. */
-  readonly outputEntries: readonly string[]
+  readonly output: EncodedRecord
 }
 
 /** More than a space can have. An application may declare indexes that it never uses. */
@@ -89,20 +81,21 @@ export function asMisleading<T>(
   { key, value }: Pick<KeyValue, 'key' | 'value'>,
 ): MisleadingRecord | undefined {
   const [stored, output] = [parseIndexedRecord(value), outputOf(codec, value)]
-  const changed = stored === undefined ? [] : layout.paths.filter((path) => isChanged(path, stored, output))
+  if (stored === undefined) return undefined
+  const changed = layout.paths.filter((path) => isChanged(path, stored, output))
   const [path] = changed
   if (path === undefined) return undefined
   // The indexed fields alone, by their positions.
   const fields = layout.paths.map((one) =>
-    changed.includes(one) ? asJson(fieldOf(output, one)) : fieldOf(stored, one),
+    changed.includes(one) ? asJson(one, fieldOf(output, one)) : fieldOf(stored, one),
   )
   const byPosition = { ...layout, paths: layout.paths.map((one, position) => ({ ...one, steps: [`${position}`] })) }
   return {
     key: key.slice(),
     path,
     isMissing: fieldOf(stored, path) === undefined,
-    storedEntries: entriesOfRecord(layout, latin1(key), stored),
-    outputEntries: entriesOfRecord(byPosition, latin1(key), Object.fromEntries(fields.entries())),
+    stored: encodeRecord(layout, latin1(key), stored),
+    output: encodeRecord(byPosition, latin1(key), Object.fromEntries(fields.entries())),
   }
 }
 
@@ -129,18 +122,26 @@ function outputOf<T>(codec: Codec<T>, value: Uint8Array): T | undefined {
 
 /** A schema that strips the field, as that of another view may, says nothing about it. */
 function isChanged(path: FieldPath, stored: unknown, output: unknown): boolean {
-  const [before, after] = [indexedValue(stored, path), indexedValue(output, path)]
-  if (fieldOf(output, path) === undefined || after === before) return false
-  const missing = path.isArray ? [] : null
-  if (typeof after === 'bigint') return true
-  // A date is its ISO string, which `lower` folds.
-  const json = path.isLower ? indexedValue({ field: asJson(after) }, { ...path, steps: ['field'] }) : asJson(after)
-  return JSON.stringify(json ?? missing) !== JSON.stringify(before ?? missing)
+  const [before, after] = [fieldOf(stored, path), fieldOf(output, path)]
+  if (after === undefined || after === before) return false
+  return encodedAlone(path, before) !== encodedAlone(path, asJson(path, after))
 }
 
-function asJson(value: unknown): unknown {
-  const json = JSON.stringify(value, (_name, part: unknown) => (typeof part === 'bigint' ? Number(part) : part))
-  return JSON.parse(json ?? 'null')
+/** What the index makes of one field's value. */
+function encodedAlone(path: FieldPath, value: unknown): string {
+  const { head, elements } = encodeRecord({ prefix: '', paths: [{ ...path, steps: ['value'] }] }, '', { value })
+  return head + elements.toSorted().join('')
+}
+
+/** A value as JSON would have it, only as deep as an index looks: stringifying a deeply nested one overflows the stack. */
+function asJson({ isArray }: FieldPath, value: unknown): unknown {
+  const scalar = (given: unknown): unknown => {
+    const { toJSON } = (given ?? {}) as { readonly toJSON?: unknown }
+    const json: unknown = typeof toJSON === 'function' ? toJSON.call(given) : given
+    if (typeof json === 'bigint') return Number(json)
+    return Number.isNaN(json) ? null : json
+  }
+  return isArray && Array.isArray(value) ? value.map(scalar) : scalar(value)
 }
 
 const quoted = (key: Uint8Array): string => JSON.stringify(text(key))

@@ -3,14 +3,14 @@
  * schema transforms would be missing from its query. Each client reads the records once, most with its first query, and
  * remembers the misleading ones. Only a query that would miss one of them rejects.
  */
-import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
-import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { EntryInterval } from '../../../protocol/wire/index.ts'
+import { fromLatin1, latin1, SkeinError } from '../../../platform/base/index.ts'
+import type { KeyValue, RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
+import type { EncodedRecord, EntryInterval } from '../../../protocol/wire/index.ts'
 import {
+  encodedWithin,
   encodeField,
   endOfField,
   entriesThrough,
-  hasEntry,
   indexedKeys,
   leadingFields,
   markersOf,
@@ -24,6 +24,8 @@ import { forEachConcurrently } from '../ordered-merge.ts'
 import { returnedEntry, type QueryPlan } from './conditions.ts'
 import type { IndexRead, IndexRequests, IndexResult } from './index-requests.ts'
 import { asMisleading, missedRecord, type Declared, type MisleadingRecord } from './record-checks.ts'
+
+type KeyPage = Pick<RangeRequest, 'key' | 'rangeEnd' | 'limit'>
 
 const RECORDS = { ofFirstQuery: 10_000, ofLaterQuery: 100 } as const
 /** The audit pauses while it remembers as many. */
@@ -80,8 +82,8 @@ export class SchemaAudit {
     const samples = result.incomplete.flatMap((kv) => this.#inspect(kv) ?? [])
     if (this.#misleading.size === 0 && samples.length === 0) return
     const windows = windowsOf(plan, read, result)
-    const isMissed = ({ storedEntries, outputEntries }: MisleadingRecord): boolean =>
-      windows.some((window) => hasAny(window, outputEntries) && !hasAny(window, storedEntries))
+    const isMissed = ({ stored, output }: MisleadingRecord): boolean =>
+      windows.some((window) => hasAny(window, output) && !hasAny(window, stored))
     await this.#rejectAny(isMissed, limits)
     // An older release may still write records without a field, which the audit has passed.
     for (const { path } of samples) {
@@ -145,7 +147,7 @@ export class SchemaAudit {
     const { rangeEnd } = indexedKeys(this.#index.definition.prefix)
     for (let left = count; left > 0 && this.#nextKey !== undefined && this.#misleading.size < MAX_MISLEADING;) {
       const limit = Math.min(left, this.#pageRecords)
-      const { kvs, more } = await this.#requests.range({ key: this.#nextKey, rangeEnd, limit }, limits)
+      const { kvs, more } = await this.#readPage({ key: this.#nextKey, rangeEnd, limit }, limits)
       this.#remember(kvs)
       const last = more ? kvs.at(-1) : undefined
       this.#nextKey = last && fromLatin1(`${latin1(last.key)}\0`)
@@ -155,10 +157,19 @@ export class SchemaAudit {
       this.#pageRecords = Math.min(Math.ceil(PAGE.bytes / largestBytes), MAX_PAGE_RECORDS)
     }
   }
+
+  /** Large records may follow small ones. */
+  async #readPage(keys: KeyPage, limits: CallOptions | undefined): Promise<RangeResponse> {
+    try {
+      return await this.#requests.range(keys, limits)
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code !== 'request-too-large' || keys.limit === 1) throw error
+      return this.#readPage({ ...keys, limit: Math.ceil(keys.limit / PAGE.firstRecords) }, limits)
+    }
+  }
 }
 
-const hasAny = (window: EntryInterval, entries: readonly string[]): boolean =>
-  entries.some((entry) => hasEntry(window, entry))
+const hasAny = (window: EntryInterval, record: EncodedRecord): boolean => encodedWithin(record, window).length > 0
 
 /** The entries that a result has counted, and those that its page spans. */
 function windowsOf(plan: QueryPlan, read: IndexRead, { kvs, more }: IndexResult): readonly EntryInterval[] {

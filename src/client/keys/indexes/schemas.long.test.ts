@@ -196,3 +196,18 @@ clusterTest('a default that is not inferred cannot hide a later record', async (
   await users.update('b', (user) => user)
   assert.equal(await free('b').count(), 1)
 })
+
+clusterTest(
+  'the audit accepts a deeply nested value, and a date that reads as it is stored',
+  async ({ clients: [ann] }) => {
+    const schema = z.object({ at: z.coerce.date(), label: z.unknown() })
+    const depth = 50_000
+    await ann.put('u/deep', `{"at":"2027-01-04T00:00:00.000Z","label":${'['.repeat(depth)}${']'.repeat(depth)}}`)
+    const byTime = ann.with({ prefix: 'u/', codec: codecs.json(schema) }).index(['at', 'label'])
+    await byTime.build()
+    assert.equal(await byTime.where({ at: new Date('2027-01-04') }).count(), 1)
+    await rawOf(ann).put('number', { at: 0, label: 'a' })
+    const fresh = ann.with({ prefix: 'u/', codec: codecs.json(schema) }).index(['at'])
+    await assert.rejects(fresh.where({ at: new Date(0) }).first(), /"u\/number", whose at the schema changes/)
+  },
+)

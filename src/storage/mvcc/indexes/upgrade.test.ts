@@ -100,3 +100,26 @@ test('the counts of one commit share a bound on what they scan, and leave the ot
   assert.equal(replica.holds(guard, guard, guard), false)
   assert.equal(replica.holds(compare, compare, compare), undefined)
 })
+
+test('a record with an oversized array conflicts with the large counts of its team', () => {
+  const tagged = { ...definition, fields: ['team', 'tags[]'] }
+  const replica = new IndexedReplica(tagged)
+  replica.settle('build', 'upgrade')
+  const from = head + encodeField(7)
+  const holdsAfter = (key: string, team: string, firstTag: number, note = ''): boolean | undefined => {
+    const guard = { definition: tagged, from, to: successor(from), count: 1e6, revision: replica.store.revision }
+    const tags = Array.from({ length: 2_001 }, (_, n) => firstTag + n)
+    replica.write([putOp(key, JSON.stringify({ team, tags, note }))])
+    return replica.holds(INDEX_COUNT_GUARD.encode(guard))
+  }
+  assert.deepEqual(
+    [
+      holdsAfter('i/1', 'b', 0),
+      holdsAfter('i/2', 'a', 0),
+      holdsAfter('i/2', 'a', 0, 'edit'),
+      holdsAfter('i/2', 'a', 8),
+    ],
+    [true, false, true, false],
+  )
+  assert.equal(replica.entries().length, 2)
+})
