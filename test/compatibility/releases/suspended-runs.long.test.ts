@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { describe } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import type { Client, connectClient, Tx } from '../../../src/client/index.ts'
+import { recordsOf } from '../../../src/client/queue/key-layout.ts'
 import { stepsTest, type Handler, type StepsScene } from '../../../src/client/queue/steps/steps.testkit.ts'
 import { asyncContext } from '../../../src/platform/world/node/index.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
@@ -80,7 +81,7 @@ function resumeLate(library: Library): void {
     await first.stop()
     await send(7)
     await simulation.sleep(100_000)
-    const { run } = (await scene.client.with<{ run: string }>({ prefix: 'q/about/' }).get('a'))?.value ?? assert.fail()
+    const { run } = (await recordsOf(scene.client, 'q').about.get('a'))?.value ?? assert.fail()
     await queue.configure({ keepDone: '1h' })
     work(handlerOn(scene.clients[0]))
     await result()
