@@ -74,7 +74,7 @@ import { createErrorReporter, type ErrorReporter } from '../background-errors.ts
 import type { StoreCalls } from '../store-calls.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
-type RetryOptions<T> = NonNullable<Parameters<JobQueue<T>['dead']['retry']>[1]>
+type DeadRetryOptions<T> = NonNullable<Parameters<JobQueue<T>['dead']['retry']>[1]>
 
 /** The dependencies shared by all of a client's queues. */
 export type QueueDependencies = {
@@ -365,7 +365,7 @@ function adminCalls<T, R>(
     delayed: async (options) => delayedJobs(client, records, options),
     dead: {
       list: (options) => deadJobs(client, records, codec, options),
-      async retry(id: string, { value, from, dryRun, ...options }: RetryOptions<T> = {}) {
+      async retry(id: string, { value, from, dryRun, ...options }: DeadRetryOptions<T> = {}) {
         const bytes = value === undefined ? undefined : encode(value)
         return retryDeadJob(host, { id, from, dryRun, value: bytes }, options) as Promise<never>
       },

@@ -6,7 +6,7 @@ import type { AttemptOptions } from '../job-metadata.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 import type { EventClock, Occurrence } from './event-clock.ts'
-import { MAX_KEPT_FAILURES, type BranchPath, type StepKind, type StepRecord } from './format.ts'
+import { MAX_KEPT_FAILURES, type EnclosingBranches, type StepKind, type StepRecord } from './format.ts'
 import { Interruption, NO_EFFECTS, type Effects, type Journal, type StepCommit } from './journal.ts'
 import type { RunEvent } from './run.ts'
 
@@ -19,7 +19,7 @@ export type Execution = {
   readonly journal: Journal
   readonly clock: EventClock
   readonly name: string
-  readonly branch: BranchPath | undefined
+  readonly branch: EnclosingBranches | undefined
   /** The stored record without its backoff, or a new one. */
   readonly record: StepRecord
   /** Runs the application's code, inside which no step may be called. */

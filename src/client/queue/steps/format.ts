@@ -32,7 +32,7 @@ export type { StepKind }
 export const isDecision = ({ kind }: { readonly kind: StepKind }): boolean => kind === 'race' || kind === 'all'
 
 /** The name of each `job.race` or `job.all`, and the key of its branch, outermost first. */
-export type BranchPath = readonly (readonly [call: string, key: string])[]
+export type EnclosingBranches = readonly (readonly [call: string, key: string])[]
 
 export type StepRecord = {
   readonly kind: StepKind
@@ -44,7 +44,7 @@ export type StepRecord = {
    */
   readonly order?: number
   /** The branches around the call. */
-  readonly branch?: BranchPath
+  readonly branch?: EnclosingBranches
   readonly startedMs: number
   readonly endedMs?: number
   /** When a prompt worker would have had this outcome, if that is earlier (`event-clock.ts`). */

@@ -1,12 +1,12 @@
 /** Where in a handler a call is made: in which step's body, and in which branch of `job.race` or `job.all`. */
 import { Ambient } from '../../ambient.ts'
-import type { BranchPath } from './format.ts'
+import type { EnclosingBranches } from './format.ts'
 
 export type Body = { readonly name: string; readonly queue: string; readonly id: string }
 
 export type Branch = {
   readonly parent: Branch | undefined
-  readonly path: BranchPath
+  readonly path: EnclosingBranches
   /** A `replaying` branch has lost in an earlier attempt. It gets its stored outcomes, and starts nothing. */
   status: 'open' | 'replaying' | 'ended'
 }
