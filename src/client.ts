@@ -180,6 +180,7 @@ export type {
   Scan,
   ScanOptions,
   Schedule,
+  DeclaredSchedule,
   ScheduleOptions,
   Schedules,
   SchemaIssue,

@@ -229,6 +229,7 @@ export type {
   Scan,
   ScanOptions,
   Schedule,
+  DeclaredSchedule,
   ScheduleOptions,
   Schedules,
   SchemaIssue,

@@ -1,5 +1,6 @@
 /** The valid option names of every client method. `unknown-options.ts` says which methods refuse others. */
 import { reportMistake, withStrictness, isAwaitable, type OptionNames, type Warn } from '../platform/base/index.ts'
+import { SCHEDULE_OPTIONS } from './queue/schedules/declare.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import type {
   AvailableCounter,
@@ -371,7 +372,7 @@ const DEAD: Table<JobQueue<unknown>['dead']> = {
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
 const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
-  set: [3, { ...CALL, ...ATTEMPTS, priority: true, front: true, catchUpMs: true, catchUp: true }, 'rejects'],
+  set: [3, { ...CALL, ...SCHEDULE_OPTIONS }, 'rejects'],
   get: [1, CALL, 'rejects'],
   delete: [1, CALL, 'rejects'],
   list: [0, CALL, 'throws'],

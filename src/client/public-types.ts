@@ -113,7 +113,7 @@ export type { PushManyOptions, PushOptions, PushOutcome, SinglePushOptions } fro
 export type { Repetition } from './queue/schedules/repeat.ts'
 export type { Schedule } from './queue/schedules/schedule.ts'
 export type { KeepTime, QueueSettings } from './queue/settings.ts'
-export type { ScheduleOptions, Schedules, StoredSchedule } from './queue/schedules/stored.ts'
+export type { DeclaredSchedule, ScheduleOptions, Schedules, StoredSchedule } from './queue/schedules/schedule-types.ts'
 export type {
   AsJson,
   ChildOutcome,

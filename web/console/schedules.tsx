@@ -31,13 +31,14 @@ export async function readSchedules(client: AdminClient, name: string, signal: A
     lastMs: job.lastMs || undefined,
     nextMs: job.nextMs,
   }))
-  for await (const { name: stored, schedule, lastMs, nextMs } of queue.schedules.list(options)) {
+  for await (const { name: stored, schedule, lastMs, nextMs, skippedTicks } of queue.schedules.list(options)) {
     if (rows.length === repeated.length + MAX_STORED) return { rows, hasMore: true }
     const when =
       'everyMs' in schedule
         ? `every ${formatDuration(schedule.everyMs)}`
         : `${schedule.cron} (${schedule.zone ?? 'UTC'})`
-    rows.push({ name: stored, when, lastMs, nextMs })
+    const skipped = skippedTicks === undefined ? '' : `, ${skippedTicks} skipped`
+    rows.push({ name: stored, when: when + skipped, lastMs, nextMs })
   }
   return { rows, hasMore: false }
 }

@@ -103,10 +103,12 @@ export async function listSchedules(queue: JobQueue<Uint8Array>, output: Output)
 
 export const scheduleJson = (stored: StoredSchedule<Uint8Array>): object => ({ ...stored, value: text(stored.value) })
 
-export function scheduleCells({ name, schedule, lastMs, nextMs }: StoredSchedule<Uint8Array>): readonly string[] {
+export function scheduleCells(stored: StoredSchedule<Uint8Array>): readonly string[] {
+  const { name, schedule, lastMs, nextMs, skippedTicks } = stored
   const when =
     'everyMs' in schedule ? `every ${durationText(schedule.everyMs)}` : `${schedule.cron} (${schedule.zone ?? 'UTC'})`
-  return [name, when, lastMs === undefined ? 'never' : timeOf(lastMs), timeOf(nextMs)]
+  const skipped = skippedTicks === undefined ? '' : ` (${skippedTicks} skipped)`
+  return [name, when, lastMs === undefined ? 'never' : timeOf(lastMs), timeOf(nextMs) + skipped]
 }
 
 function printRows(

@@ -36,6 +36,8 @@ export type JobMetadata = RunMetadata & {
   readonly keepResult?: string
   /** Whether its worker should expect a follow-up (`state/claimed.ts`). */
   readonly afterActive?: boolean
+  /** Whether it is a tick that may run beside earlier ones of its schedule. */
+  readonly mayOverlap?: boolean
   /** The job's earliest start time, if any. */
   readonly atMs?: number
   /** The last attempt's error, and its time by the worker's clock. */

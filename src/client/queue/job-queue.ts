@@ -42,7 +42,7 @@ import { awaitResult } from './results.ts'
 import { deleteRepeated, repeatJob } from './schedules/repeat.ts'
 import { tickOptions } from './schedules/schedule.ts'
 import { createScheduler, type Scheduler } from './schedules/scheduler.ts'
-import { schedulesOf } from './schedules/stored.ts'
+import { schedulesOf } from './schedules/schedule-calls.ts'
 import { createSession, type Session } from './session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
 import {
@@ -159,7 +159,7 @@ function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment 
 }
 
 function knownOf(
-  { world, client, lastObserved, time, closed, transactions }: QueueDependencies,
+  { world, client, lastObserved, time, closed, transactions, warnSparingly }: QueueDependencies,
   name: Bytes,
   pacer: Pacer,
 ): KnownQueue {
@@ -176,7 +176,7 @@ function knownOf(
   const dispatchers = new Map<string, Dispatcher>()
   const eagerTakes = new EagerTakes(world, dispatchers)
   const pusher = createPusher(world, client, { records, batching, transactions }, lastObserved, eagerTakes)
-  const scheduler = createScheduler({ world, client, time, records, pusher, transactions }, closed)
+  const scheduler = createScheduler({ world, client, time, records, pusher, transactions, warnSparingly }, closed)
   const shared = { records, batching, warnings, pacer, pusher, scheduler, changes: createLatestWins(world) }
   return {
     ...shared,

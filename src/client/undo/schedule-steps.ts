@@ -79,7 +79,7 @@ async function revertedRecord(snapshots: Snapshots, record: Versions): Promise<S
   const wasDeleted = record.old.createRevision !== record.now?.createRevision
   const lastMs = now?.lastMs ?? (wasDeleted ? recordOf(await snapshots.beforeDeletion(record.old)) : old)?.lastMs
   const hasSameTimes = now !== undefined && JSON.stringify(now.schedule) === JSON.stringify(old.schedule)
-  return { ...old, lastMs, nextMs: hasSameTimes ? now.nextMs : old.nextMs }
+  return { ...old, lastMs, skippedTicks: (now ?? old).skippedTicks, nextMs: hasSameTimes ? now.nextMs : old.nextMs }
 }
 
 /** The keys of a `repeat` hold nothing but its progress. So they stay, or return as they were last. */
@@ -122,6 +122,7 @@ export async function isLatestTick(snapshots: Snapshots, { queue, id, own }: Job
   const record = snapshots.get(`${queue}schedules/${name}`)
   const [old, now] = [recordOf(record.old), recordOf(record.now)]
   if (old === undefined || now?.lastMs !== Number(time)) return false
-  const reverted = encodeScheduleRecord({ ...old, lastMs: now.lastMs, nextMs: now.nextMs })
+  const { lastMs, nextMs, skippedTicks } = now
+  const reverted = encodeScheduleRecord({ ...old, lastMs, nextMs, skippedTicks })
   return !differs({ old: { value: reverted, lease: 0n }, now: record.now })
 }

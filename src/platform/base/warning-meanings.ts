@@ -45,6 +45,8 @@ export type WarningCode =
   | 'quota-filling'
   | 'replay-diverged'
   | 'run-dropped'
+  | 'schedule-kept'
+  | 'schedules-outdated'
   | 'server-failed'
   | 'server-hung'
   | 'server-log'
@@ -53,6 +55,7 @@ export type WarningCode =
   | 'snapshot-too-large'
   | 'stale-current'
   | 'step-abandoned'
+  | 'tick-skipped'
   | 'transform-repeats'
 
 type Registry = { readonly [Code in WarningCode]: Code extends MistakeCode ? Required<WarningKind> : WarningKind }
@@ -175,6 +178,15 @@ export const WARNINGS: Registry = {
     meaning: 'A call has removed or replaced a job that had begun its steps.',
     hint: 'See the message for a call that lets the job finish or clean up.',
   },
+  'schedule-kept': {
+    meaning: 'A schedule is no longer declared, but `schedules.set` has changed it since, so it stays and still fires.',
+    hint: 'Remove it with `schedules.delete`, unless it is wanted.',
+  },
+  'schedules-outdated': {
+    meaning:
+      '`schedules.declare` was called with a lower version than the queue has, as by an old instance in a deploy.',
+    hint: 'To go back to earlier schedules, declare them with a higher version.',
+  },
   'server-failed': {
     meaning: 'The server of an opened store has failed, and restarts.',
     hint: 'See the message. If it names the disk, replace that; if it names a bug, report it.',
@@ -213,6 +225,10 @@ export const WARNINGS: Registry = {
       'A job with steps waits longer than it should: an event came without `op.wake`, I/O is outside a step, or names change between replays.',
     hint: 'See the message for the call to change.',
     strict: 'a timestamp for `job.sleep`, and a duration or seconds for `job.sleepUntil`',
+  },
+  'tick-skipped': {
+    meaning: 'A schedule has skipped a tick, because its last job is a run that sleeps or waits for an event.',
+    hint: 'Give the schedule `overlap: true` if every tick needs a job.',
   },
   'transform-repeats': {
     meaning: 'A schema’s transform changes a value each time it is read and written back.',

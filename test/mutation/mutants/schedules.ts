@@ -67,4 +67,73 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: FIRE, text: ' || hasFired', replacement: '' }],
     test: { file: TESTS, name: 'an undo of a deletion repeats no tick' },
   },
+  {
+    name: 'declare-unguarded',
+    bug: 'an older release that starts beside a newer one brings its schedules back',
+    edits: [
+      {
+        file: 'src/client/queue/schedules/declare.ts',
+        text: '{ guards: guards(), limits }',
+        replacement: '{ guards: [], limits }',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/schedules/declare.long.test.ts',
+      name: 'the newest of releases that start at once wins, also after interrupted ones',
+    },
+  },
+  {
+    name: 'declare-deletes-changed',
+    bug: 'declare deletes a schedule that a user has set since',
+    edits: [{ file: 'src/client/queue/schedules/declare.ts', text: ' && declared === checksum', replacement: '' }],
+    test: {
+      file: 'src/client/queue/schedules/declare.long.test.ts',
+      name: 'declare removes only what it has declared, and a lower version nothing',
+    },
+  },
+  {
+    name: 'overlap-deferred',
+    bug: 'a worker puts off a tick that may overlap',
+    edits: [
+      {
+        file: 'src/client/queue/worker/hung-handlers.ts',
+        text: ' || claim.about?.value.mayOverlap === true',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/schedules/declare.long.test.ts',
+      name: 'a suspended run skips ticks with a warning, unless they may overlap',
+    },
+  },
+  {
+    name: 'job-sequence-resets-follow-up',
+    bug: 'a second replacement in one commit postpones a follow-up',
+    edits: [
+      {
+        file: 'src/client/queue/producer/job-sequence.ts',
+        text: 'state.followUp?.dueMs ?? dueMs',
+        replacement: 'dueMs',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/producer/pairs.long.test.ts',
+      name: 'all pairs of job operations act as they would in order',
+    },
+  },
+  {
+    name: 'job-sequence-ignores-claim',
+    bug: 'a commit’s results describe a job that a worker has taken meanwhile',
+    edits: [
+      {
+        file: 'src/client/queue/producer/job-operations.ts',
+        text: '...isUnchanged(records, found), ...ofClaim',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/producer/pairs.long.test.ts',
+      name: 'a sequence is planned again if a worker takes the job meanwhile',
+    },
+  },
 ]

@@ -88,12 +88,16 @@ export const PARENT: unique symbol = Symbol.for('skein.parent')
 /** The option that has a job's nonce, if that is not random. With `false`, the job does without. */
 export const NONCE: unique symbol = Symbol.for('skein.nonce')
 
+/** The option of a tick whose job may run beside those of earlier ticks. */
+export const MAY_OVERLAP: unique symbol = Symbol.for('skein.mayOverlap')
+
 /** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
 export type PushTimes = PushOptions & {
   readonly atMs?: number
   readonly afterActive?: boolean
   readonly [PARENT]?: JobMetadata['parent']
   readonly [NONCE]?: string | false
+  readonly [MAY_OVERLAP]?: boolean
 }
 
 export const MAX_DELAY_MS = 3_155_760_000_000
@@ -130,6 +134,7 @@ export function metadataOfPush(id: string, options: PushTimes, nowMs: number, ra
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),
     ...(options.afterActive === true && { afterActive: true }),
+    ...(options[MAY_OVERLAP] === true && { mayOverlap: true }),
     ...(options[PARENT] && { parent: options[PARENT] }),
   })
 }

@@ -89,6 +89,10 @@ export function tickOptions(records: Records, name: string, atMs: number): PushT
 /** The name of the schedule for whose tick a job was pushed, going by its id. */
 export const scheduleOfJob = (id: string): string | undefined => /^(.*)-00[1-9]\d{12}$/s.exec(id)?.[1]
 
+/** The time of that tick. */
+export const tickOfJob = (id: string): Date | undefined =>
+  scheduleOfJob(id) === undefined ? undefined : new Date(Number(id.slice(id.lastIndexOf('-') + 1)))
+
 function checked(atMs: unknown, afterMs: number): number | undefined {
   if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
   const given = typeof atMs === 'number' ? String(atMs) : atMs === null ? 'null' : `another ${typeof atMs}`

@@ -57,7 +57,8 @@ export class HungHandlers {
         isNextTick || other.job.key === claim.job.key || (group !== undefined && other.about?.value.group === group)
       if (isRelated) return delayMs(sinceMs)
     }
-    const tick = schedule === undefined ? undefined : this.#ticks.get(schedule)
+    const tick =
+      schedule === undefined || claim.about?.value.mayOverlap === true ? undefined : this.#ticks.get(schedule)
     return tick && delayMs(tick.sinceMs)
   }
 

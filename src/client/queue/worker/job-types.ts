@@ -13,6 +13,8 @@ export interface Job<T, R = unknown> extends JobSteps {
   readonly value: T
   /** The group that the job was pushed with, if any. */
   readonly group: string | undefined
+  /** The time for which a schedule has pushed this job, however late it runs. Undefined for any other job. */
+  readonly tick: Date | undefined
   /** The fencing token, greater than that of any earlier claim on this job. */
   readonly token: number
   /** The attempt number, from 1. Attempts whose worker crashed count; `requeue` does not. */

@@ -7,6 +7,7 @@ import { checkTypes } from '../../rpc/index.ts'
 import { warnUnknownOptions } from '../../unknown-options.ts'
 import { attemptOf, maxAttemptsOf, pushTimeField } from '../claims.ts'
 import { pushedMs } from '../key-layout.ts'
+import { tickOfJob } from '../schedules/schedule.ts'
 import { checkBoolean, checkDelay } from '../producer/push-options.ts'
 import { callStep, continueRun, runOf } from '../steps/calls.ts'
 import { planCombination } from '../steps/combinators.ts'
@@ -67,6 +68,7 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     maxAttempts: maxAttemptsOf(claim),
     pushedMs: storedMs === undefined ? pushedMs(job.key) : Math.floor(storedMs),
     group: claim.about?.value.group,
+    tick: tickOfJob(job.key),
     held,
     complete: async (...operations) =>
       attempt.run?.refuseInStep('job.complete') ?? complete(attempt, undefined, operations),
