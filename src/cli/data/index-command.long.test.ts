@@ -25,14 +25,18 @@ test('an operator builds, lists, queries and drops an index', async (t) => {
     await skein(`backup create ${join(directory, 'db')} --as etcd`),
     /warning: .* omits that of "t\/" by status, n/,
   )
-  assert.match(await skein('index list'), /t\/ +status,n +3 +\d+ +ready/)
+  assert.match(await skein('index list'), /t\/ +status,n +3 +\d+ +0 +0 +ready/)
   const [, cursor] = /^t\/3\n.*\nt\/2\n[^]*--after (\S+)/.exec(await skein('index query t/ status,n --limit 2')) ?? []
   assert.match(await skein(`index query t/ status,n --after ${cursor} --json`), /"entries":\[\{"key":"1"/)
   assert.equal(await skein('index query t/ status,n {"status":"open","n":{"lt":-1}} --count'), '2\n')
   assert.equal(await skein(`index query t/ status,n {"status":"${'x'.repeat(5_000)}"} --count`), '0\n')
   assert.match(await skein('index query t/ status,n status=open', false), /JSON object/)
   await skein('put t/4 {"status":{}}')
-  assert.match(await skein('index list t/'), /failed: the record "t\/4" does not fit/)
+  for (const n of [5, 6]) await skein(`put t/${n} text`)
+  assert.match(await skein('index list t/'), / 1 +2 +ready/)
+  const withOptions = 'tags[default="a,b"],[lower]status'
+  await skein(`index build t/ ${withOptions}`)
+  assert.equal(await skein(`index query t/ ${withOptions} {"tags":"a,b","status":"OPEN"} --count`), '3\n')
   await skein('index drop t/ status,n')
   assert.match(await skein('index query t/ status,n', false), /was dropped/)
 })

@@ -112,17 +112,23 @@ clusterTest('an undo of the time since a restore keeps the last writes of the ba
 clusterTest('a restore rebuilds the indexes of the backup and of the empty space', {}, async (it) => {
   const shop = await createShop(it)
   const indexOf = (space: Client, field: string) => space.with({ prefix: 'item/' }).index([field])
-  await shop.put('item/1', '{"saved":1,"early":1,"unfit":{}}')
-  for (const field of ['saved', 'dropped']) await indexOf(shop, field).build()
+  await shop.put('item/1', '{"saved":1,"early":1,"odd":{}}')
+  for (const field of ['saved', 'dropped', '[lower]saved']) await indexOf(shop, field).build()
   await indexOf(shop, 'dropped').drop()
   const file = await backUp(it, shop)
   await clientOf(it).spaces.create('copy')
   const copy = clientOf(it).space('copy')
-  for (const field of ['early', 'unfit']) await indexOf(copy, field).build()
+  for (const field of ['early', 'odd']) await indexOf(copy, field).build()
   await restore(it, file)
   await it.simulation.sleep(2_000)
   const states = (await copy.indexes()).map(({ fields, state, entries }) => `${fields.join()} ${state} ${entries}`)
-  assert.deepEqual(states, ['early ready 1', 'unfit failed 0', 'saved ready 1', 'dropped dropped 0'])
+  assert.deepEqual(states, [
+    'early ready 1',
+    'odd ready 1',
+    'saved ready 1',
+    'dropped dropped 0',
+    '[lower]saved ready 1',
+  ])
 })
 
 clusterTest('a restored space equals its backup despite faults', { server: SERVER }, async (it) => {
