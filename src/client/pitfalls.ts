@@ -41,6 +41,10 @@ const PITFALLS = {
     'unguarded-query',
     'a transaction function runs a query beside its transaction, so the result may be stale at the commit: use tx.first(query), tx.range(query) or tx.count(query)',
   ],
+  directRead: [
+    'unguarded-query',
+    'a transaction function writes a key that it has read beside its transaction, so it can overwrite another’s change: use tx.get(view, key)',
+  ],
   plainBounds: [
     'plain-bounds',
     'where takes a plain object for bounds, so a parsed request in place of a value can match any record: use gt, gte, lt, lte or startsWith, as in gte(1).lt(5)',
@@ -86,6 +90,7 @@ type Pitfall = keyof typeof PITFALLS
 /** These may be intended, or show only after their effect. */
 const ONLY_WARNED = [
   'awaitedOperation',
+  'directRead',
   'discardedStep',
   'numbersByBytes',
   'onePartition',

@@ -87,11 +87,16 @@ export function createPartitionView<T>(
   const { keyOf, newKeyOf, intervalOf, prefix } = naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
   const op = createOperations(codec, naming, { space, warnOnce }, constraints)
+  const directlyRead = (key: Bytes): Uint8Array => {
+    const whole = keyOf(key)
+    transactions.directQueries.onRead(whole)
+    return whole
+  }
 
   const view: PartitionView<T> = {
     async get(key, options) {
       const { kvs } = await client.range(
-        { key: keyOf(key), limit: 1, serializable: options?.serializable ?? false },
+        { key: directlyRead(key), limit: 1, serializable: options?.serializable ?? false },
         options,
       )
       return kvs[0] && entry(kvs[0])
@@ -101,7 +106,10 @@ export function createPartitionView<T>(
       const response = await client.put(whole, bytes, { ...options, ...rest })
       return { revision: response.header?.revision ?? 0, previous: response.prevKv && entry(response.prevKv) }
     },
-    getMany: async (keys, options) => getMany(client, keys, op.get, options),
+    async getMany(keys, options) {
+      for (const key of keys) directlyRead(key)
+      return getMany(client, keys, op.get, options)
+    },
     async delete(key, options) {
       return (await client.deleteRange({ key: keyOf(key) }, options)).deleted > 0
     },

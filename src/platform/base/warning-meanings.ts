@@ -240,8 +240,9 @@ export const WARNINGS: Registry = {
     strict: 'the update',
   },
   'unguarded-query': {
-    meaning: 'A transaction function runs a query directly, so its commit does not check the result.',
-    hint: 'Pass the query to `tx.first`, `tx.range` or `tx.count`.',
+    meaning:
+      'A transaction function runs a query directly, or so reads a key that it writes. Its commit does not check the result.',
+    hint: 'Read through `tx.first`, `tx.range`, `tx.count` or `tx.get`.',
     strict: 'the query',
   },
   'unknown-option': {

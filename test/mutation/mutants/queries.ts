@@ -120,11 +120,9 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'unique-released-by-any-put',
-    bug: 'a holder that is written with the same value counts as releasing it',
-    edits: [
-      { file: GUARDS, text: 'write.put.ignoreValue || headsOf', replacement: 'write.put.ignoreValue && headsOf' },
-    ],
-    test: UNIQUE_MODEL,
+    bug: 'a put that keeps the holder’s value counts as releasing it',
+    edits: [{ file: GUARDS, text: 'write.put.ignoreValue', replacement: 'write.put.prevKv' }],
+    test: inUnique('every write of a view refuses a duplicate, and writes nothing'),
   },
   {
     name: 'unique-released-by-idle-branch',

@@ -55,6 +55,26 @@ clusterTest('a query beside a transaction warns, and strict refuses it', async (
   )
 })
 
+clusterTest('a function warns if it writes a key that it has read only directly', async ({ clients, warnings }) => {
+  const reads = [
+    async ({ tickets }: ReturnType<typeof deskOf>) => tickets.get('1'),
+    async ({ tickets }: ReturnType<typeof deskOf>) => tickets.getMany(['1']),
+  ]
+  for (const [i, client] of clients.entries()) {
+    const desk = deskOf(client)
+    const write = async (key: string, guardedKey: string): Promise<void> =>
+      client.transact(async (tx) => {
+        await Promise.all([reads[i]?.(desk), tx.get(desk.tickets, guardedKey)])
+        tx.do(desk.tickets.op.put(key, { status: 'open', n: 1 }))
+      })
+    await write('2', '3')
+    await write('1', '1')
+    assert.equal(warnings.length, i)
+    await write('1', '3')
+    assert.match(warnings[i] ?? '', /use tx\.get/)
+  }
+})
+
 clusterTest('parsed JSON is never an operator under strict, and warns without it', async (scene) => {
   const [ann] = scene.clients
   await fill(ann, 10)

@@ -1,10 +1,13 @@
-/** Notices a query that a transaction function runs beside its transaction, as with `query.first()`, through its own client. */
+/** Notices what a transaction function reads beside its transaction, as with `query.first()`, through its own client. */
+import { latin1 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { Ambient } from '../../ambient.ts'
 import type { WarnOnce } from '../../pitfalls.ts'
 
-/** The owners of the enclosing functions, which may be nested. */
-const RUNNING = new Ambient<readonly DirectQueries[]>()
+type RunningFunction = { readonly owner: DirectQueries; readonly readKeys: Set<string> }
+
+/** The enclosing functions, which may be nested. */
+const RUNNING = new Ambient<readonly RunningFunction[]>()
 
 export class DirectQueries {
   readonly #world: Pick<World, 'asyncContext'>
@@ -22,15 +25,20 @@ export class DirectQueries {
     this.#isTracking = true
   }
 
-  /** The tracking ends with the function, although timers and sockets keep its context. */
-  during<R>(body: () => Promise<R>): Promise<R> {
+  /** Adds the keys that `body` reads directly to `readKeys`. That ends with it, although timers and sockets keep its context. */
+  during<R>(readKeys: Set<string>, body: () => Promise<R>): Promise<R> {
     if (!this.#isTracking) return body()
-    const running = [...(RUNNING.get(this.#world) ?? []), this]
+    const running = [...(RUNNING.get(this.#world) ?? []), { owner: this, readKeys }]
     return RUNNING.run(this.#world, running, body).finally(() => (running.length = 0))
   }
 
   /** Call it before a query sends a request of its own. */
   check(): void {
-    if (RUNNING.get(this.#world)?.includes(this) === true) this.#warnOnce('directQuery')
+    if (RUNNING.get(this.#world)?.some(({ owner }) => owner === this) === true) this.#warnOnce('directQuery')
+  }
+
+  onRead(key: Uint8Array): void {
+    if (!this.#isTracking) return
+    for (const { owner, readKeys } of RUNNING.get(this.#world) ?? []) if (owner === this) readKeys.add(latin1(key))
   }
 }

@@ -46,6 +46,8 @@ export class Run {
   hasLostUpdate = false
   /** Whether its reads also overlapped. After reads in sequence, the last write may be meant to win. */
   hasParallelUpdate = false
+  /** The keys that the function has read beside the transaction, in Latin-1. */
+  readonly directReads: Set<string> = new Set()
   readonly #accesses = new Map<string, KeyAccess>()
   /** For the keys that were read through a schema. */
   readonly #writeBacks = new Map<string, (next: Uint8Array) => Uint8Array>()
@@ -86,6 +88,12 @@ export class Run {
 
   end(): void {
     this.#isOver = true
+  }
+
+  /** A read-modify-write whose read the commit does not compare. */
+  overwritesDirectRead(): boolean {
+    if (this.directReads.size === 0 || this.reads.ranges.length > 0) return false
+    return [...this.directReads].some((name) => this.writes.keys.has(name) && !this.reads.keys.has(name))
   }
 
   #checkReturn(result: unknown): void {

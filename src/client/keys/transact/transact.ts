@@ -153,6 +153,7 @@ class TransactCall<R> {
     }
     const isRefusable = run.hasParallelUpdate && outcome.type === 'returned'
     if (run.hasLostUpdate) warnOnce(warnOnce.isStrict !== true || isRefusable ? 'lostUpdate' : 'repeatedWrite')
+    if (run.overwritesDirectRead()) warnOnce('directRead')
     return this.#conclude(run, outcome)
   }
 
@@ -164,7 +165,7 @@ class TransactCall<R> {
     }
     const timer = this.#locks.isHolding() ? this.#host.world.clock.setTimer(this.#holdMs, onOverrun) : undefined
     try {
-      return await this.#host.directQueries.during(async () => this.#wait(run.call(this.#body)))
+      return await this.#host.directQueries.during(run.directReads, async () => this.#wait(run.call(this.#body)))
     } finally {
       timer?.cancel()
       run.end()

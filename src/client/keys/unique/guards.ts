@@ -162,10 +162,9 @@ export class GuardedTxn {
       [...puts, ...deletions.filter(({ deletion }) => (deletion.rangeEnd ?? EMPTY).length === 0)],
       (write) => [latin1('put' in write ? write.put.key : write.deletion.key)],
     )
-    const keepsValue = (write: PlacedPut): boolean =>
-      write.put.ignoreValue || headsOf(claim.constraint, this.#recordOf(write)).includes(claim.head)
+    // A put of the same value counts too, because it is a rival.
     const releases = [
-      ...(this.#writesByKey.get(key) ?? []).filter((write) => !('put' in write && keepsValue(write))),
+      ...(this.#writesByKey.get(key) ?? []).filter((write) => !('put' in write && write.put.ignoreValue)),
       ...this.#rangeDeletions.filter(({ deletion }) => contains(spanOf(deletion), key)),
     ]
     return releases.map((write) => conditionsFor(write, claim.by)).filter((conditions) => conditions !== undefined)

@@ -20,6 +20,7 @@ clusterTest('every write of a view refuses a duplicate, and writes nothing', asy
   const put = users.op.put('b', twin)
   const other = ann.with({}).op.put('other', 1)
   const mails = ann.queue<string>('mails')
+  const untouched = { type: 'put', put: { key: 'u/a', value: '', lease: 0n, ignoreValue: true } } as never
   await assert.rejects(users.put('b', twin), { ...TAKEN, details: { field: 'email', key: 'u/b', otherKey: 'u/a' } })
   for (const write of [
     async () => users.put('b', twin, { ttlSeconds: 60 }),
@@ -31,6 +32,7 @@ clusterTest('every write of a view refuses a duplicate, and writes nothing', asy
     async () => ann.txn().do(other, mails.op.push('hello'), put).commit(),
     async () => ann.txn().if(users.when('a').missing()).else(other, put).commit(),
     async () => ann.txn({ compare: [], success: [other.request, put.request], failure: [] }),
+    async () => ann.txn({ compare: [], success: [untouched, put.request], failure: [] }),
     async () => ann.transact((tx) => tx.do(other, put)),
     async () => ann.transact((tx) => tx.do(users.op.put('b', {}), users.op.put('b', twin, { keepTtl: true }))),
     async () => ann.transact((tx) => tx.do(users.op.put('c', { email: 'new' }), users.op.put('d', { email: 'New' }))),
