@@ -226,7 +226,7 @@ clusterTest('strict only warns of what may be intended', async (scene) => {
 clusterTest('the set that strict refuses is frozen', async () => {
   assert.deepEqual(
     Object.entries(WARNINGS).flatMap(([code, { strict }]) => (strict === undefined ? [] : [code])),
-    'data-in-build-output data-not-on-volume lost-update operation-dropped option-ignored prefix-overlap step-delayed ttl-removed unknown-option value-incomplete wrong-space'.split(
+    'data-in-build-output data-not-on-volume lost-update operation-dropped option-ignored plain-bounds prefix-overlap step-delayed ttl-removed unguarded-query unknown-option value-incomplete wrong-space'.split(
       ' ',
     ),
   )
