@@ -1,6 +1,6 @@
 /** Idempotency keys: the same for a job that comes back unbegun, and different for all others. */
 import assert from 'node:assert/strict'
-import type { Job } from '../index.ts'
+import { connectClient, type Job } from '../index.ts'
 import { stepsTest, type StepsScene } from './steps/steps.testkit.ts'
 
 /** Resolves with a function that puts the queue's keys back as they are now. */
@@ -95,3 +95,19 @@ stepsTest(
   },
   { beginsAsOlder: true },
 )
+
+stepsTest('a role that lacks the metadata still pushes a job with an id', async ({ client, cluster, simulation }) => {
+  const { users } = client
+  await users.roles.add('producer')
+  for (const prefix of ['q/jobs/', 'q/later/']) await users.roles.allow('producer', 'readwrite', { prefix })
+  for (const name of ['root', 'producer']) await users.add(name, 'password').then(async () => users.grant(name, name))
+  await users.enable()
+  const auth = { username: 'producer', password: 'password' }
+  const producer = connectClient(simulation.process('producer').world, { endpoints: cluster.endpoints, auth })
+  const queue = producer.queue('q')
+  await queue.push(1, { id: 'a' })
+  await queue.pushMany([2, 3], { each: (value) => ({ id: `b${String(value)}` }) })
+  await assert.rejects(queue.push(4, { id: 'c', attempts: 2 }), { code: 'permission-denied' })
+  assert.equal((await producer.range({ prefix: 'q/jobs/' })).count, 3)
+  producer.close()
+})
