@@ -165,6 +165,11 @@ const FEATURES = {
   totalIndexes: 50,
   /** Transactions beyond etcd's limit of 128 operations. No call raises the cluster to this level. */
   largeTransactions: 51,
+  /**
+   * Text search, indexes with `perPartition`, `under` or `nested`, and indexes in sharded spaces. No call raises the
+   * cluster to this level.
+   */
+  search: 52,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES
