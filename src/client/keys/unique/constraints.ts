@@ -60,9 +60,10 @@ export function headsOf({ layout }: Constraint, record: object | undefined): rea
   let heads = record === undefined ? [] : ['']
   for (const path of layout.paths) {
     const value = indexedValue(record, path)
-    const values: readonly unknown[] = path.isArray ? (Array.isArray(value) ? value : []) : [value]
-    const encoded = new Set(values.filter(isClaimable).flatMap((one) => encodeField(one) ?? []))
-    heads = heads.flatMap((head) => Array.from(encoded, (one) => head + one))
+    if (path.isArray) {
+      const elements = new Set((Array.isArray(value) ? value : []).filter(isClaimable).map(encodeField))
+      heads = heads.flatMap((head) => Array.from(elements, (element) => `${head}${element}`))
+    } else heads = isClaimable(value) ? heads.map((head) => `${head}${encodeField(value)}`) : []
   }
   return heads
 }

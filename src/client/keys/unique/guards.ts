@@ -83,7 +83,7 @@ export class GuardedTxn {
   build(known: ReadonlyMap<ClaimedValue, Holders>): TxnRequest {
     this.#duplicates = []
     let next = 0
-    return mapPuts(this.#request, (operation) => {
+    const guarded = mapPuts(this.#request, (operation) => {
       const placed = this.#writes.puts[next++] as PlacedPut
       const guards = this.#claimsByPut.get(placed)?.map((claim) => this.#guard(claim, known.get(claim)))
       if (guards === undefined) return operation
@@ -91,6 +91,11 @@ export class GuardedTxn {
       const success = [operation, ...guards.flatMap(({ checks }) => checks)]
       return { type: 'txn', txn: { compare, success, failure: [abort(placed, OUTDATED)] } }
     })
+    // The guard of a lone put can be the transaction, which costs less than nesting it.
+    const { compare, success, failure } = this.#request
+    const isLonePut =
+      compare?.length === 0 && failure?.length === 0 && success?.length === 1 && success[0]?.type === 'put'
+    return isLonePut && guarded.success[0]?.type === 'txn' ? { ...guarded, ...guarded.success[0].txn } : guarded
   }
 
   /** Why a guard of the last request has aborted it. Undefined for any other error. */
