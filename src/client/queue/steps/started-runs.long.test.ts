@@ -78,7 +78,7 @@ stepsTest('operations on one run combine while it waits', async (scene) => {
       await reaches('delayed')
       ran.splice(0, ran.length, ...new Set(ran))
     }
-  assert.deepEqual((await client.txn().do(op.wake('a'), op.cancel('a')).commit()).results, [false, true])
+  assert.deepEqual((await client.txn().do(op.wake('a'), op.cancel('a')).commit()).results, [true, true])
 })
 
 stepsTest('a run that an undo returns checks its waits again', async (scene) => {

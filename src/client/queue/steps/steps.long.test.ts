@@ -423,7 +423,7 @@ const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): read
   [
     /exceed one transaction/,
     async (job) =>
-      job.step('a', async (step) => step.transact((tx) => tx.do(...numbers(128).map((key) => data.op.put(key, 1))))),
+      job.step('a', async (step) => step.transact((tx) => tx.do(...numbers(2_100).map((key) => data.op.put(key, 1))))),
   ],
   [/returned before the step a/, async (job) => void note(job, 'a')],
   [/first argument is its name/, async (job) => note(job, '\ud800')],
