@@ -76,7 +76,11 @@ test('its types are complete', () => {
   const tsc = [join(repository(), 'node_modules/typescript/bin/tsc'), '--ignoreConfig', '--strict', '--noEmit']
   // Without --skipLibCheck, which would take a missing declaration for `any`.
   const settings = ['--module', 'nodenext', '--lib', 'es2023,esnext.disposable', '--types', 'node', 'types.ts']
-  node(...tsc, ...settings, join(installed, 'dist/src/edge-web.d.ts'))
+  // The checkout lacks this peer. `compatibility/better-auth` compiles against the real one.
+  const peer = `declare module 'better-auth' { export type BetterAuthOptions = object }
+    declare module 'better-auth/adapters' { export type DBAdapter = object }`
+  writeFileSync(join(application, 'peer.d.ts'), peer)
+  node(...tsc, ...settings, 'peer.d.ts', join(installed, 'dist/src/edge-web.d.ts'))
 })
 
 test('a page can be bundled from it', () => {
