@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- indexes [RECORDS]`: records of 200 bytes with three indexes, on one Skein server and in PostgreSQL's
  * jsonb with expression indexes and prepared statements. Both fsync. It reports CPU time, the server's plus the client's.
- * Further tables compare the writes with those that have a unique field, and with those of 0.10.0.
+ * Further tables compare the writes with those that have a unique field, and with those of 0.10.0, and edits beside a live count.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -21,6 +21,7 @@ const IN_FLIGHT = 16
 const ORDERS_PER_CUSTOMER = 100
 const PAGE_SIZE = 50
 const LOAD_BATCH = 1_000
+const EDIT_GAP_MS = 50
 
 type Order = { status: string; createdMs: number; customer: string; reference: string; cents: number; note: string }
 type Connection = InstanceType<typeof pg.Client>
@@ -46,6 +47,7 @@ export async function benchIndexes(records: number, isSmoke: boolean): Promise<v
   try {
     console.log(tableOf(await compare([skeinSide(cluster, client), await postgresSide(connections)], records, isSmoke)))
     console.log(tableOf(await compareUnique(cluster, client, isSmoke)))
+    console.log(tableOf(await compareLiveCounts(cluster, client, records, isSmoke)))
   } finally {
     await Promise.allSettled(connections.map(async (connection) => connection.end()))
     await Promise.all([postgres.close(), cluster.stop()])
@@ -156,6 +158,39 @@ async function compareUnique(cluster: Cluster, client: Client, isSmoke: boolean)
     const samples = await measure(sides, writes, async (side, n, caller) =>
       side.put(ordersOf(100_000)(n, status), caller),
     )
+    table.push([name, ...samples.map((side) => shown(medianOf(side))), ratioCell(samples)])
+  }
+  return table
+}
+
+/** Edits beside a live list with a count, of all records and of a tenth of them. The aim is a ratio of 1. */
+async function compareLiveCounts(
+  cluster: Cluster,
+  client: Client,
+  records: number,
+  isSmoke: boolean,
+): Promise<string[][]> {
+  const sizes = [records, Math.floor(records / 10)]
+  const orderOf = ordersOf(records)
+  const sides: Side[] = []
+  for (const size of sizes) {
+    const prefix = `live-${size}/`
+    const side = skeinSide(cluster, client, prefix)
+    await loadOrders([side], size, (n) => orderOf(n, 'open'))
+    await side.build()
+    const open = client.with<Order>({ prefix }).index(['status', 'createdMs']).where({ status: 'open' })
+    // It closes with the client.
+    await open.follow({ limit: PAGE_SIZE, reverse: true, count: true }).ready
+    // Spread out, because a burst of edits would share its reads.
+    sides.push({
+      ...side,
+      put: async (order, caller) => pause(caller * EDIT_GAP_MS).then(async () => side.put(order, caller)),
+    })
+  }
+  const edits = isSmoke ? { calls: 4, rounds: 1, settleMs: 0 } : { calls: 100, rounds: 5, settleMs: CHECKPOINT_WAIT_MS }
+  const table = [['CPU time in ms, beside a live count', ...sizes.map((size) => `${size} records`), 'ratio']]
+  for (const [name, status] of Object.entries({ 'edit a record': 'open', 'change its status': 'paid' })) {
+    const samples = await measure(sides, edits, async (side, n, caller) => side.put(orderOf(n, status), caller))
     table.push([name, ...samples.map((side) => shown(medianOf(side))), ratioCell(samples)])
   }
   return table
