@@ -22,7 +22,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { toBytes } from '../../bytes.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
-import type { DeferredWrites } from '../deferred-writes.ts'
+import { isFlush, type DeferredWrites } from '../deferred-writes.ts'
 import { mayRetry } from '../../retry.ts'
 import type { Call, CallOptions } from '../../rpc/index.ts'
 import type { PageShape } from './conditions.ts'
@@ -58,7 +58,7 @@ export class IndexRequests {
   async query(definition: IndexDefinition, read: IndexRead, options: CallOptions | undefined): Promise<IndexResult> {
     const deadline = new Deadline(this.#host, options)
     for (let attempt = 0; ; attempt++) {
-      const result = await this.#queryOnce(definition, read, deadline)
+      const result = await this.#queryOnce(definition, read, deadline, isFlush(options))
       if (result.isReady) return result
       const [index] = recordsIn(result)
       if (index === undefined) await this.#create(definition, deadline.limits())
@@ -158,9 +158,15 @@ export class IndexRequests {
     return this.#isSupported
   }
 
-  async #queryOnce(definition: IndexDefinition, read: IndexRead, deadline: Deadline): Promise<IndexResult> {
+  /** A flush reads the holders of its unique values, and must not wait for itself. */
+  async #queryOnce(
+    definition: IndexDefinition,
+    read: IndexRead,
+    deadline: Deadline,
+    isOfFlush: boolean = false,
+  ): Promise<IndexResult> {
     const range = { ...RANGE_DEFAULTS, ...indexedKeys(definition.prefix) }
-    await this.#deferredWrites.before({ type: 'range', range }, deadline.limits())
+    if (!isOfFlush) await this.#deferredWrites.before({ type: 'range', range }, deadline.limits())
     const message = encodeRequest(definition, read)
     for (;;) {
       try {
