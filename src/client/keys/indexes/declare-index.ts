@@ -83,7 +83,7 @@ export function declareIndex<T, Fields extends readonly string[]>(
       checkOptionNames('index.build', options, CALL_OPTIONS)
       await host.fallback.build(index, options)
       await audit?.complete(options)
-      const constraint = indexed.constraints.find(({ name }) => name === nameOfIndex({ prefix, fields }))
+      const constraint = indexed.constraints.find(({ name }) => [definition, given].map(nameOfIndex).includes(name))
       if (constraint !== undefined) await checkForDuplicates(host.requests, constraint, options)
     },
     async drop(options = {}) {

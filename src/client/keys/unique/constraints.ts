@@ -8,11 +8,13 @@ import type { IndexDefinition, IndexLayout } from '../../../protocol/wire/index.
 import {
   checkIndexDefinition,
   encodeField,
+  fieldOf,
   indexedValue,
   layoutOfIndex,
   nameOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { codecs, type Codec } from '../../codec.ts'
+import { withSchemaDefaults } from '../indexes/inferred-defaults.ts'
 import type { SchemaAudit } from '../indexes/schema-audit.ts'
 
 export type Constraint = {
@@ -33,9 +35,9 @@ const MAX_ELEMENTS = 100
 export const constraintsOf = (put: object): readonly Constraint[] | undefined => (put as Constrained)[UNIQUE]
 
 /** The constraints of the enclosing view, whose index covers this view's keys too, and then its own. */
-export function parseConstraints(
+export function parseConstraints<T>(
   given: unknown,
-  { prefix, codec }: { readonly prefix: Uint8Array; readonly codec: Pick<Codec<unknown>, 'name'> },
+  { prefix, codec }: { readonly prefix: Uint8Array; readonly codec: Codec<T> },
   inherited: readonly Constraint[],
 ): readonly Constraint[] {
   if (given === undefined) return inherited
@@ -44,9 +46,11 @@ export function parseConstraints(
   if (given.length > 0 && codec.name !== codecs.json().name)
     refuse('invalid-request', `unique needs a view of JSON values, not one with the codec ${codec.name}`)
   const own = given.map((fields: readonly string[]): Constraint => {
-    const definition = { prefix, fields: [...fields] }
-    const problem = checkIndexDefinition(definition)
+    const declared = { prefix, fields: [...fields] }
+    const problem = checkIndexDefinition(declared)
     if (problem !== undefined) refuse('invalid-request', `unique: ${problem}`)
+    // An older release may still write records without the field, which the schema reads with its default.
+    const definition = withSchemaDefaults(declared, codec, new WeakMap())
     return { name: nameOfIndex(definition), definition, layout: layoutOfIndex(definition) }
   })
   return [...new Map([...inherited, ...own].map((constraint) => [constraint.name, constraint])).values()]
@@ -73,6 +77,11 @@ const isClaimable = (value: unknown): boolean => value !== undefined && typeof v
 /** Refuses a record whose value the guard cannot compare, which would otherwise be written unchecked. */
 export function checkClaimable({ layout }: Constraint, { key }: PutRequest, record: object | undefined): void {
   for (const path of layout.paths) {
+    // In MongoDB such a path reaches into each element. Here it would count as missing.
+    if (
+      path.steps.some((_, at) => at > 0 && Array.isArray(fieldOf(record, { ...path, steps: path.steps.slice(0, at) })))
+    )
+      refuse('invalid-request', `cannot write ${excerpt(text(key))}: its unique field ${path.name} is inside an array`)
     const value = indexedValue(record, path) ?? null
     const isScalar = (one: unknown): boolean => one === null || isClaimable(one)
     const isList = Array.isArray(value) && value.length <= MAX_ELEMENTS && value.every(isScalar)

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { enableAuth } from '../../../lab/scenarios/mixed/users.ts'
 import type { SkeinError } from '../../../platform/base/index.ts'
 import { codecs, connectClient, lower, type Client, type View } from '../../index.ts'
+import { numbers, queueOf, workOff } from '../../queue/workers.testkit.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 
 type User = { email?: string | null; visits?: number }
@@ -58,6 +59,8 @@ clusterTest('mistakes in unique are refused', async ({ clients: [ann] }) => {
   assert.throws(() => ann.with({ codec: codecs.text, unique: [['a' as never]] }), INVALID)
   assert.throws(() => ann.space('wide', { kind: 'sharded' }).with({ unique: [['a']] }), { code: 'space-kind' })
   for (const email of [['a'], { a: 1 }]) await assert.rejects(usersOf(ann).put('a', { email } as never), INVALID)
+  const nested = ann.with({ prefix: 'n/', unique: [['emails.address']] })
+  await assert.rejects(nested.put('a', { emails: [{ address: 'x' }] }), { ...INVALID, message: /inside an array/ })
   const lists = ann.with<{ ids: number[] }>({ prefix: 'l/', unique: [['ids[]']] })
   const ids = Array.from({ length: 101 }, (_, i) => i)
   await assert.rejects(lists.put('a', { ids }), INVALID)
@@ -103,6 +106,24 @@ clusterTest(
     await Promise.all(editing)
   },
 )
+
+clusterTest('a value that moves to a third record during a transfer is not given twice', async (scene) => {
+  const [ann, bob] = scene.clients
+  const [users, others] = [usersOf(ann), usersOf(bob)]
+  for (let delayMs = 0; delayMs < 8; delayMs += 0.5) {
+    await users.deleteRange({})
+    await users.put('holder', { email: 'x' })
+    const transfer = async ({ op, txn }: View<User>, key: string): Promise<unknown> =>
+      txn()
+        .do(op.delete('holder'), op.put(key, { email: 'x' }))
+        .commit()
+    await Promise.allSettled([
+      transfer(users, 'a'),
+      scene.simulation.sleep(delayMs).then(async () => transfer(others, 'b')),
+    ])
+    assert.match(await emailsOf(ann), /^[ab]=x$/)
+  }
+})
 
 clusterTest('a duplicate fails only its own job or step', async ({ simulation, clients: [ann] }) => {
   const users = usersOf(ann)
@@ -195,6 +216,34 @@ clusterTest('a schema cannot hide a duplicate', async ({ clients: [ann] }) => {
   )
   await users.update('old', (user) => user)
   await assert.rejects(users.put('a', { email: 'ann@x' }), TAKEN)
+})
+
+clusterTest(
+  'a record that an older release writes without a field has its default',
+  async ({ clients: [ann, bob] }) => {
+    const codec = codecs.json(z.object({ tenant: z.string().default('public'), email: z.string() }))
+    const users = ann.with({ prefix: 'u/', codec, unique: [['tenant', 'email']] })
+    await users.put('a', { tenant: 'public', email: 'a' })
+    await bob.put('u/old', '{"email":"x"}')
+    await assert.rejects(users.put('b', { tenant: 'public', email: 'x' }), TAKEN)
+    await assert.rejects(users.with({ codec: codecs.json() }).put('b', { email: 'a' }), TAKEN)
+    await bob.put('u/twin', '{"email":"a"}')
+    await assert.rejects(users.index(['tenant', 'email']).build(), TAKEN)
+    assert.equal((await ann.indexes()).length, 1)
+  },
+)
+
+clusterTest('a handler sees the unique puts that prefetched jobs have returned', async (scene) => {
+  const [ann] = scene.clients
+  const users = usersOf(ann)
+  await ann.put('u/old', '{"email":"x"}')
+  await queueOf(ann).pushMany(numbers(32))
+  const seen: string[] = []
+  const errors = await workOff(scene, async ({ value }) => {
+    if (value === '2') seen.push(await emailsOf(ann))
+    return value === '1' && [users.op.delete('old'), users.op.put('new', { email: 'x' })]
+  })
+  assert.deepEqual([seen, errors], [['new=x'], []])
 })
 
 clusterTest('values that differ only beyond the length of an entry are distinct', async ({ clients: [ann] }) => {
