@@ -21,7 +21,7 @@ export type Operation<R> = {
   /** The nested transactions of the commit that cannot succeed under those guards. @internal */
   readonly excludes?: () => readonly RequestOp[]
   /** What it concerns, if others on the same must be planned with it (`shared-subjects.ts`). @internal */
-  readonly subject?: Subject
+  readonly subject?: OperationSubject
   /** The operations of a nested transaction without conditions, if any has a subject. @internal */
   readonly parts?: {
     readonly operations: readonly Operation<unknown>[]
@@ -31,7 +31,7 @@ export type Operation<R> = {
 }
 
 /** @internal */
-export type Subject = {
+export type OperationSubject = {
   readonly name: string
   /** Returns an operation in place of each that has this subject. Together they act as those would in order. */
   readonly combine: (operations: readonly Operation<unknown>[]) => readonly Operation<unknown>[]

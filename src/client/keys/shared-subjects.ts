@@ -2,18 +2,18 @@
  * Servers decide every condition on the state before a transaction, and let it write a key only once. So operations that
  * concern the same thing, such as one job, are combined before they are sent, to act as they would in order.
  */
-import type { Operation, Subject } from './operation.ts'
+import type { Operation, OperationSubject } from './operation.ts'
 
-type Operations = readonly Operation<unknown>[]
+type OperationList = readonly Operation<unknown>[]
 
-export const hasSubjects = (operations: Operations): boolean =>
+export const hasSubjects = (operations: OperationList): boolean =>
   operations.some(({ subject, parts }) => subject !== undefined || parts !== undefined)
 
 /** Returns an operation for each of one branch, with the same result type. */
-export function combineSubjects(operations: Operations): Operations {
+export function combineSubjects(operations: OperationList): OperationList {
   if (operations.length < 2 || !hasSubjects(operations)) return operations
   const leaves = leavesOf(operations)
-  const groups = new Map<string, { readonly subject: Subject; readonly positions: number[] }>()
+  const groups = new Map<string, { readonly subject: OperationSubject; readonly positions: number[] }>()
   for (const [position, { subject }] of leaves.entries()) {
     if (subject === undefined) continue
     const group = groups.get(subject.name) ?? { subject, positions: [] }
@@ -29,7 +29,7 @@ export function combineSubjects(operations: Operations): Operations {
   return combined.every((leaf, i) => leaf === leaves[i]) ? operations : withLeaves(operations, combined.values())
 }
 
-const leavesOf = (operations: Operations): Operations =>
+const leavesOf = (operations: OperationList): OperationList =>
   operations.flatMap((operation) => {
     const parts = partsOf(operation)
     return parts === undefined ? operation : leavesOf(parts.operations)
@@ -39,7 +39,7 @@ const leavesOf = (operations: Operations): Operations =>
 const partsOf = ({ parts, read }: Operation<unknown>): Operation<unknown>['parts'] =>
   parts?.read === read ? parts : undefined
 
-function withLeaves(operations: Operations, leaves: Iterator<Operation<unknown>, undefined>): Operations {
+function withLeaves(operations: OperationList, leaves: Iterator<Operation<unknown>, undefined>): OperationList {
   return operations.map((operation) => {
     const parts = partsOf(operation)
     if (parts === undefined) return leaves.next().value as Operation<unknown>

@@ -19,7 +19,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
   {
     name: 'schedule-ticks-pile-up',
     bug: 'a tick pushes a job although the last one still waits',
-    edits: [{ file: FIRE, text: ' || (await hasUnfinishedJob(host, name, record))', replacement: '' }],
+    edits: [{ file: FIRE, text: 'overlap === true ? undefined', replacement: 'overlap !== false ? undefined' }],
     ...inMixed,
     check: 'schedule-piles-up',
   },

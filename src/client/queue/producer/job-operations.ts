@@ -6,7 +6,7 @@ import { latin1, refuse } from '../../../platform/base/index.ts'
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import { inMilliseconds } from '../../durations.ts'
-import type { Subject } from '../../keys/operation.ts'
+import type { OperationSubject } from '../../keys/operation.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
@@ -28,7 +28,7 @@ import { activeJobError, replaceOperation } from './replace.ts'
 
 export type JobOperationHost = Parameters<typeof replaceOperation>[0] & { readonly pusher: Pusher }
 
-type JobSubject = Subject & {
+type JobSubject = OperationSubject & {
   readonly call: JobCall
   /** Converts an outcome to the operation's result. */
   readonly present: (outcome: unknown) => unknown

@@ -43,8 +43,8 @@ export const SCHEDULE_OPTIONS: Readonly<Record<keyof ScheduleOptions, true>> = {
 }
 
 /** A name, and the checksum of a definition that was declared under it. */
-type Owned = readonly [name: string, checksum: number]
-type Declaration = { readonly version: number; readonly owned: readonly Owned[] }
+type OwnedSchedule = readonly [name: string, checksum: number]
+type Declaration = { readonly version: number; readonly owned: readonly OwnedSchedule[] }
 type Wanted = { readonly version: number; readonly schedules: ReadonlyMap<string, PreparedSet> }
 
 const checksumOf = ({ schedule, options, value }: Definition): number =>
@@ -123,7 +123,7 @@ async function tryDeclare(
   const guards = (): ScheduleAttempt['guards'] => [
     records.timetable.when(DECLARATION_KEY).modRevision.equals(stored.revision),
   ]
-  const store = async (owned: readonly Owned[]): Promise<boolean> => {
+  const store = async (owned: readonly OwnedSchedule[]): Promise<boolean> => {
     const text = JSON.stringify({ version, owned } satisfies Declaration)
     if (text === stored.text) return true
     const put = records.timetable.op.put(DECLARATION_KEY, text)
@@ -135,7 +135,7 @@ async function tryDeclare(
     stored = { text, revision }
     return succeeded
   }
-  const own = Array.from(schedules, ([name, prepared]): Owned => [name, checksumOf(prepared.wanted)])
+  const own = Array.from(schedules, ([name, prepared]): OwnedSchedule => [name, checksumOf(prepared.wanted)])
   const current = new Set(own.map(String))
   const earlier = (before?.owned ?? []).filter((owned) => !current.has(String(owned)))
 
@@ -153,7 +153,7 @@ async function tryDeclare(
 async function tryRemove(
   host: ScheduleHost,
   name: string,
-  earlier: readonly Owned[],
+  earlier: readonly OwnedSchedule[],
   attempt: ScheduleAttempt,
 ): Promise<unknown> {
   const { records, world } = host
@@ -170,7 +170,7 @@ function declarationIn({ name }: Records, bytes: Uint8Array): Declaration {
   const isOwned = (item: unknown): boolean =>
     Array.isArray(item) && typeof item[0] === 'string' && typeof item[1] === 'number'
   if (typeof version === 'number' && Array.isArray(owned) && owned.every(isOwned))
-    return { version, owned: owned as Owned[] }
+    return { version, owned: owned as OwnedSchedule[] }
   const message = `the key ${name}/timetable/${DECLARATION_KEY} has a value that is not a declaration of schedules`
   return refuse('invalid-request', message, 'Move that value to another key.')
 }

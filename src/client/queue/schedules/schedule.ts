@@ -90,8 +90,11 @@ export function tickOptions(records: Records, name: string, atMs: number): PushT
 export const scheduleOfJob = (id: string): string | undefined => /^(.*)-00[1-9]\d{12}$/s.exec(id)?.[1]
 
 /** The time of that tick. */
-export const tickOfJob = (id: string): Date | undefined =>
-  scheduleOfJob(id) === undefined ? undefined : new Date(Number(id.slice(id.lastIndexOf('-') + 1)))
+export function tickOfJob(id: string): Date | undefined {
+  if (scheduleOfJob(id) === undefined) return undefined
+  const atMs = Number(id.slice(id.lastIndexOf('-') + 1))
+  return new Date(atMs)
+}
 
 function checked(atMs: unknown, afterMs: number): number | undefined {
   if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
