@@ -121,13 +121,14 @@ export interface JobQueue<T, R = unknown> {
   work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions<T, R>): Worker
   /**
    * Pushes one job per tick of the schedule, however many clients use the same `name`. A tick missed while no client
-   * was running is pushed late: see `catchUpMs`. Experimental. Prefer `schedules.set`, which stores the schedule, so
-   * that it outlasts this client.
+   * was running is pushed late: see `catchUpMs`.
    *
    * ```ts
    * reports.repeat('daily', { cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }, { kind: 'daily' })
    * reports.repeat('often', { everyMs: 90_000 }, { kind: 'short' })
    * ```
+   *
+   * @deprecated Use `schedules.declare` or `schedules.set`, with `overlap` if every tick needs a job. This keeps working.
    */
   repeat(name: string, schedule: Schedule, value: T, options?: RepeatOptions): Repetition
   /**
