@@ -50,3 +50,15 @@ test('a link to a page or a heading that is gone is found', () => {
     'docs/x.md: ](glossary.md#none)',
   ])
 })
+
+test('the table of contents, which is the site’s navigation, has every page', () => {
+  const contents = readFileSync(join(repository(), 'docs/README.md'), 'utf8')
+  const isListedByFolder = /^docs\/(?:README\.md|rules\/|reference\/api\/)/
+  const missing = readPages().filter(
+    ({ path }) => !isListedByFolder.test(path) && !contents.includes(`](${`../${path}`.replace('../docs/', '')})`),
+  )
+  assert.deepEqual(
+    missing.map(({ path }) => path),
+    [],
+  )
+})

@@ -1,0 +1,48 @@
+import { defineConfig } from 'vitepress'
+import { navigation, routeOf } from '../pages.mjs'
+
+const sidebarItem = ({ text, path, items }) => ({
+  text,
+  link: routeOf(path),
+  ...(items.length > 0 && { collapsed: true, items: items.map(sidebarItem) }),
+})
+
+/** As on GitHub, so that one link works in both places. */
+const slugify = (heading) =>
+  heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
+    .replaceAll(' ', '-')
+
+/** A page is a Vue template, in which text such as `{{ … }}` or `<T>` would be code. */
+function asPlainMarkdown(markdown) {
+  const { fence, text, code_inline: inlineCode } = markdown.renderer.rules
+  const escapeBraces =
+    (rule) =>
+    (...given) =>
+      rule(...given).replaceAll('{{', '{<!---->{')
+  markdown.renderer.rules.text = escapeBraces(text)
+  markdown.renderer.rules.code_inline = escapeBraces(inlineCode)
+  markdown.renderer.rules.fence = (tokens, at, ...rest) =>
+    tokens[at].info === 'mermaid'
+      ? `<MermaidDiagram source="${encodeURIComponent(tokens[at].content)}" />`
+      : fence(tokens, at, ...rest)
+}
+
+export default defineConfig({
+  title: 'Skein',
+  description: 'An embeddable distributed store for TypeScript',
+  srcDir: '.pages',
+  srcExclude: ['public/**'],
+  head: [['link', { rel: 'icon', href: '/icon.svg' }]],
+  // Those of servers that the reader runs.
+  ignoreDeadLinks: [/^https?:\/\/(?:127\.0\.0\.1|localhost)/],
+  markdown: { html: false, attrs: { disable: true }, anchor: { slugify }, config: asPlainMarkdown },
+  vite: { build: { chunkSizeWarningLimit: 4_096 } },
+  themeConfig: {
+    logo: '/icon.svg',
+    search: { provider: 'local' },
+    outline: [2, 3],
+    sidebar: navigation().map(({ text, items }, i) => ({ text, collapsed: i > 1, items: items.map(sidebarItem) })),
+  },
+})

@@ -1,0 +1,85 @@
+/** `npm run site`, in Chromium. The first run installs the site's packages from npm. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { after, before, describe, test } from 'node:test'
+import type { Browser } from 'playwright-core'
+import { freePorts } from '../../src/platform/world/node/index.ts'
+import { repository } from '../architecture/sources.ts'
+import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { readPages } from '../docs/pages.testkit.ts'
+import { openBrowser, openTab } from './browser.testkit.ts'
+
+describe('the manual’s site', { skip: missing('chromium') }, () => {
+  let host = ''
+  let browser: Browser
+  let stop = (): unknown => undefined
+  before(async () => {
+    const [port] = await freePorts(1)
+    host = `127.0.0.1:${port}`
+    const site = spawn(process.execPath, [join(repository(), 'site/main.mjs'), '--port', `${port}`], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+    stop = () => site.kill()
+    let output = ''
+    await new Promise<void>((resolve, reject) => {
+      site.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()).includes('The manual is at') && resolve())
+      void once(site, 'exit').then(() => reject(new Error(`the site has exited: ${output}`)))
+    })
+    browser = await openBrowser()
+  })
+  after(async () => {
+    stop()
+    await browser?.close()
+  })
+  const textAt = async (path: string): Promise<string> => {
+    const response = await fetch(`http://${host}${path}`)
+    assert.equal(response.status, 200, path)
+    return response.text()
+  }
+
+  test('its links reach every page, and each leads to a file and a heading', async () => {
+    const pages = new Map([['/', await textAt('/')]])
+    for (const [path, html] of pages)
+      for (const [, link = ''] of html.matchAll(/<(?:a [^>]*href|img [^>]*src)="(?!\w+:)([^"]+)"/g)) {
+        const { pathname, hash } = new URL(link, `http://${host}${path}`)
+        const target = pathname.replace(/index\.html$/, '')
+        if (!pages.has(target)) pages.set(target, await textAt(target))
+        const id = `id="${decodeURIComponent(hash.slice(1))}"`
+        assert.ok(hash === '' || pages.get(target)?.includes(id), `${path} links to ${link}`)
+      }
+    const routes = readPages().map(({ path }) => `/${path}`.replace(/README\.md$/, '').replace(/\.md$/, '.html'))
+    assert.deepEqual(
+      routes.filter((route) => !pages.has(route)),
+      [],
+    )
+  })
+
+  test('llms.txt lists every page as Markdown', async () => {
+    const listed = Array.from((await textAt('/llms.txt')).matchAll(/\]\(\/markdown\/(.+)\)/g), ([, path]) => path)
+    for (const { path, text } of readPages().filter((page) => page.path !== 'docs/README.md')) {
+      assert.ok(listed.includes(path), `docs/README.md lacks ${path}`)
+      assert.equal(await textAt(`/markdown/${path}`), text)
+    }
+  })
+
+  test('a reader finds “fencing token” by search, and sees a diagram, without a network', async () => {
+    const { page, complaints } = await openTab(browser, {}, [host])
+    await page.goto(`http://${host}/`)
+    await page.getByRole('button', { name: 'Search' }).click()
+    await page.getByPlaceholder('Search').fill('fencing token')
+    await page.locator('.VPLocalSearchBox a[href*="/guides/locks"]').first().click()
+    await page.getByRole('heading', { name: /Locks and leader election/ }).waitFor()
+    await page
+      .getByRole('button', { name: /Project/ })
+      .first()
+      .click()
+    await page.getByRole('link', { name: 'Architecture', exact: true }).first().click()
+    await page.locator('.diagram svg').getByText('fsync the WAL').first().waitFor()
+    const directory = process.env['SKEIN_PICTURES']
+    if (directory !== undefined) await page.locator('.diagram').scrollIntoViewIfNeeded()
+    if (directory !== undefined) await page.screenshot({ path: join(directory, 'site.png') })
+    assert.deepEqual(complaints, [])
+  })
+})
