@@ -43,6 +43,7 @@ import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
 import { TOTAL_INDEX_MUTANTS } from './mutants/total-indexes.ts'
 import { QUERY_MUTANTS } from './mutants/queries.ts'
+import { LEFTOVER_MUTANTS } from './mutants/leftovers.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { CONFLICT_MUTANTS } from './mutants/conflicts.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
@@ -80,6 +81,7 @@ import { SHARDING_MUTANTS } from './mutants/sharding.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...INDEX_MUTANTS,
+  ...LEFTOVER_MUTANTS,
   ...LIVE_MUTANTS,
   ...TOTAL_INDEX_MUTANTS,
   ...QUERY_MUTANTS,

@@ -117,6 +117,32 @@ test('changes are stored after a failed write, however many there are', () => {
   assert.deepEqual(elect().keys().toSorted(), keys.toSorted())
 })
 
+test('a new leader has the timers of the last one, whichever calls have changed them', () => {
+  const { random, elect, pass } = openGroup()
+  const draw = (below: number): number => Math.floor(random.fraction() * below)
+  const contentsOf = (timers: UptimeTimers) =>
+    timers
+      .keys()
+      .toSorted()
+      .map((key) => [key, timers.note(key)])
+  const changes: Record<Exclude<keyof UptimeTimers, 'keys' | 'ageMs' | 'note'>, (timers: UptimeTimers) => unknown> = {
+    start: (timers) => timers.start(`${draw(6)}`, HOUR_MS),
+    wait: (timers) => timers.wait(`${draw(6)}`, HOUR_MS),
+    save: (timers) => timers.save(`${draw(6)}`, `${draw(3)}`),
+    stop: (timers) => timers.stop(`${draw(6)}`),
+    keepOnly: (timers) => timers.keepOnly(timers.keys().filter(() => draw(3) > 0)),
+  }
+  const calls = Object.values(changes)
+  let timers = elect()
+  for (let tenure = 0; tenure < 200; tenure++) {
+    for (let count = draw(4); count >= 0; count--) calls[draw(calls.length)]?.(timers)
+    pass(MINUTE_MS)
+    const before = contentsOf(timers)
+    timers = elect()
+    assert.deepEqual(contentsOf(timers), before, `tenure ${tenure}`)
+  }
+})
+
 test('below the feature level each process counts by itself, and the leader’s count is then stored', () => {
   const { log, startServer, elect, pass } = openGroup()
   log.isEnabled = false

@@ -1,6 +1,6 @@
 /**
  * Every state of a job against every public call. A cell has the call's result, and the values that run afterwards, in
- * order. In each, all listings must agree after the call, and no key may be left once the queue is drained.
+ * order. In each, all listings must agree after the call, every job keeps its options, and no key may be left once the queue is drained.
  *
  * A new state needs an entry in `STATES`, and is then tried with every call.
  */
@@ -22,7 +22,7 @@ type Cell = {
 }
 type Action = (cell: Cell) => Promise<unknown>
 
-const KEPT = { id: 'a', keepResult: '1h' } as const
+const KEPT = { id: 'a', keepResult: '1h', attempts: 7 } as const
 const LATER = { delay: '1h' } as const
 const DEBOUNCED = { replace: true, afterActive: true } as const
 
@@ -422,6 +422,8 @@ async function drain(cell: Cell): Promise<string> {
     const due = await queue.take({ timeoutMs: 2_500 }).catch(() => undefined)
     if (due === undefined) assert.ok(await queue.promote(id))
     cell.job = due ?? (await queue.take())
+    const hasOptions = id === KEPT.id && cell.job.value !== 'new'
+    assert.ok(!hasOptions || cell.job.maxAttempts === KEPT.attempts, `${cell.job.value} has lost its options`)
     runs.push(`${due === undefined ? '~' : ''}${cell.job.value}`)
   }
 }
