@@ -81,6 +81,7 @@ export type {
   IndexedPath,
   IndexField,
   IndexScalar,
+  IndexOptions,
   IndexStatus,
   IndexValue,
   Page,

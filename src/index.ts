@@ -109,6 +109,7 @@ export type {
   IndexedPath,
   IndexField,
   IndexScalar,
+  IndexOptions,
   IndexStatus,
   IndexValue,
   Page,

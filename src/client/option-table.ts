@@ -66,7 +66,14 @@ const RANGE: OptionNames<ViewRange> = { prefix: true, from: true, to: true }
 const PREVIOUS: OptionNames<DeleteOptions> = { previous: true }
 const EXPIRY = { ttlSeconds: true, keepTtl: true, lease: true, ignoreLease: true } as const
 const PUT: OptionNames<PutOptions> = { ...EXPIRY, previous: true }
-const WITH: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true, keepUnknownFields: true, unique: true }
+const WITH: OptionNames<ViewOptions<unknown>> = {
+  codec: true,
+  prefix: true,
+  keepUnknownFields: true,
+  unique: true,
+  perPartition: true,
+  indexNestedKeys: true,
+}
 const ATTEMPTS = {
   attempts: true,
   maxStalls: true,
@@ -157,6 +164,7 @@ const VIEW: Table<View<unknown>> = {
   follow: [1, { onError: true }],
   followAll: [1, { onError: true }],
   update: [2, { ...CALL, ...EXPIRY, attempts: true }],
+  index: [1, { perPartition: true, under: true, indexNestedKeys: true }, 'throws'],
   transact: CLIENT.transact,
   with: [0, WITH],
 }

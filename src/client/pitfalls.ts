@@ -49,6 +49,10 @@ const PITFALLS = {
     'plain-bounds',
     'where takes a plain object for bounds, so a parsed request in place of a value can match any record: use gt, gte, lt, lte or startsWith, as in gte(1).lt(5)',
   ],
+  indexPerTenant: [
+    'index-per-tenant',
+    'the same index is declared under many prefixes, and a space has at most 64 indexes: if the prefixes are tenants, give their views or indexes the option perPartition, so that all share one',
+  ],
   secondDo: ['operation-dropped', 'a second do() drops the operations of the first: pass them all to one do(a, b)'],
   secondElse: [
     'operation-dropped',
@@ -92,6 +96,7 @@ const ONLY_WARNED = [
   'awaitedOperation',
   'directRead',
   'discardedStep',
+  'indexPerTenant',
   'numbersByBytes',
   'onePartition',
   'repeatedWrite',

@@ -178,6 +178,7 @@ export type {
   IndexedField,
   IndexedPath,
   IndexField,
+  IndexOptions,
   IndexScalar,
   IndexStatus,
   IndexValue,

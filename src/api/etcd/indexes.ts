@@ -1,18 +1,36 @@
 /** skein.v1.Store's calls for secondary indexes: QueryIndex, ListIndexes and ChangeIndex. */
 import type { Requests } from '../../cluster/member/index.ts'
 import { failure } from '../../platform/base/index.ts'
-import { INDEX_COMMAND, INDEX_PATHS, INDEX_REQUEST, indexedKeys, isPlainDefinition } from '../../protocol/wire/index.ts'
+import type { IndexRequest, KeyInterval } from '../../protocol/wire/index.ts'
+import {
+  featureOfIndex,
+  INDEX_COMMAND,
+  INDEX_PATHS,
+  INDEX_REQUEST,
+  indexedKeys,
+  parseScope,
+} from '../../protocol/wire/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import { rejectCall, respondWith, sessionOf, withFeature } from './call.ts'
 import { readOf } from './range.ts'
 
-export function indexHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
+/**
+ * The keys for which a read is authorized. In a strong space only the query of a partition may name fewer than the
+ * prefix has. A shard's users have permissions for the whole space, and name the keys that they expect it to own.
+ */
+function keysOfRead(request: IndexRequest, indexCall: 'query' | 'list', isShard: boolean): KeyInterval {
+  const { key, rangeEnd } = request
+  const isOfPartition = indexCall === 'query' && parseScope(request.fields).scope?.isPerPartition === true
+  return rangeEnd.length > 0 && (isShard || isOfPartition) ? { key, rangeEnd } : indexedKeys(request.prefix)
+}
+
+export function indexHandlers(requests: Requests, isShard: boolean = false): ReadonlyMap<string, UnaryHandler> {
   const reading =
     (indexCall: 'query' | 'list'): UnaryHandler =>
     (bytes, call) => {
       const decoded = INDEX_REQUEST.decode(bytes)
       if (!decoded.ok) return rejectCall(call, decoded.error)
-      const request = { ...decoded.value, ...indexedKeys(decoded.value.prefix), indexCall }
+      const request = { ...decoded.value, ...keysOfRead(decoded.value, indexCall, isShard), indexCall }
       return requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
     }
 
@@ -21,20 +39,21 @@ export function indexHandlers(requests: Requests): ReadonlyMap<string, UnaryHand
     if (!command.ok) return rejectCall(call, command.error)
     if (command.value.type === 'step' || command.value.type === 'upgrade')
       return rejectCall(call, failure('invalid-request', 'only the leader proposes the steps of a build'))
-    if (!isPlainDefinition(command.value.definition) && !requests.hasFeature('totalIndexes'))
-      return withFeature(requests, 'totalIndexes', call, () => change(bytes, call))
+    const needed = featureOfIndex(command.value.definition)
+    if (!requests.hasFeature(needed)) return withFeature(requests, needed, call, () => change(bytes, call))
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
     const write = { kind: 'index', caller: call, bytes, session: session.value, deadlineMs: call.deadlineMs } as const
     return requests.write(write, (result) => respondWith(requests, call, result))
   }
 
+  const feature = isShard ? 'search' : 'indexes'
   const gated =
     (handler: UnaryHandler): UnaryHandler =>
     (bytes, call) =>
-      requests.hasFeature('indexes')
+      requests.hasFeature(feature)
         ? handler(bytes, call)
-        : withFeature(requests, 'indexes', call, () => handler(bytes, call))
+        : withFeature(requests, feature, call, () => handler(bytes, call))
 
   return new Map([
     [INDEX_PATHS.query, gated(reading('query'))],

@@ -2,6 +2,8 @@
 import { concatBytes, isAwaitable, refuse } from '../../platform/base/index.ts'
 import { prefixEnd, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
+import { checkIndexOptions } from '../keys/indexes/scopes.ts'
+import type { IndexOptions } from '../keys/indexes/types.ts'
 import type { Naming } from '../keys/operations.ts'
 import { parseConstraints, type Constraint } from '../keys/unique/constraints.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
@@ -13,6 +15,8 @@ export type ViewScope<T> = {
   readonly prefixes: readonly Bytes[]
   readonly naming: Naming
   readonly constraints: readonly Constraint[]
+  /** The defaults of its indexes. */
+  readonly indexOptions: IndexOptions
   /** Undefined leaves it to `strict`. */
   readonly keepsUnknownFields: boolean | undefined
 }
@@ -30,8 +34,14 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   if (typeof (keepsUnknownFields ?? false) !== 'boolean')
     refuse('invalid-request', 'keepUnknownFields must be true or false')
   const naming = createNaming(prefixes)
-  const constraints = parseConstraints(options.unique, { prefix: naming.prefix, codec }, outer?.constraints ?? [])
-  return { codec, prefixes, keepsUnknownFields, naming, constraints }
+  const indexOptions = {
+    perPartition: options.perPartition ?? outer?.indexOptions.perPartition ?? false,
+    indexNestedKeys: options.indexNestedKeys ?? outer?.indexOptions.indexNestedKeys ?? true,
+  }
+  checkIndexOptions(indexOptions)
+  const indexed = { prefix: naming.prefix, codec, indexOptions }
+  const constraints = parseConstraints(options.unique, indexed, outer?.constraints ?? [])
+  return { codec, prefixes, keepsUnknownFields, naming, constraints, indexOptions }
 }
 
 function createNaming(prefixes: readonly Bytes[]): Naming {

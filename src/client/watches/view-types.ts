@@ -9,7 +9,7 @@ import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
 import type { WatchOptions } from '../types.ts'
-import type { Index, IndexedField, Page, PageOptions } from '../keys/indexes/types.ts'
+import type { Index, IndexedField, IndexOptions, Page, PageOptions } from '../keys/indexes/types.ts'
 import type { Following, FollowOptions } from '../following.ts'
 
 export type { Following, FollowOptions }
@@ -31,6 +31,16 @@ export type ViewOptions<T> = {
    * enclosing view, which always apply.
    */
   readonly unique?: readonly (readonly NoInfer<IndexedField<T>>[])[]
+  /**
+   * Makes the view's indexes and unique fields share one index with those of every other tenant: see `IndexOptions`.
+   * Experimental. Default: as in the enclosing view, and otherwise false.
+   */
+  readonly perPartition?: boolean | string
+  /**
+   * With false, the view's indexes and unique fields skip keys with a further slash, such as `ann/logins/1`. Experimental.
+   * Default: as in the enclosing view, and otherwise true.
+   */
+  readonly indexNestedKeys?: boolean
 }
 
 /** The options of `update`. */
@@ -127,7 +137,7 @@ export interface View<T> extends TransactCalls {
    * const { entries, next } = await byName.where({ name: startsWith('A') }).page({ limit: 50 })
    * ```
    */
-  index<const Fields extends readonly IndexedField<T>[]>(fields: Fields): Index<T, Fields>
+  index<const Fields extends readonly IndexedField<T>[]>(fields: Fields, options?: IndexOptions): Index<T, Fields>
   /** Watches one key or a range, and the whole view if neither is given. */
   watch(options?: ViewWatchOptions): ViewWatch<T>
   /**

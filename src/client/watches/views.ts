@@ -44,13 +44,7 @@ export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>):
       return createScan(client.range, keysAfter(of.naming, interval, after, options.reverse === true), options, entry)
     },
     page: async (options = {}) => readViewPage(client.range, of.naming, options, entry),
-    index: (fields, unexpected?: unknown) =>
-      declareIndex(
-        dependencies.indexes,
-        { view, codec: of.codec, prefix, constraints: of.constraints },
-        fields,
-        unexpected,
-      ),
+    index: (fields, options) => declareIndex(dependencies.indexes, { ...of, view, prefix }, fields, options),
     watch({ key, prefix: under, from, to, ...options } = {}) {
       const interval = key === undefined ? intervalOf(defined({ prefix: under, from, to })) : { key: keyOf(key) }
       return viewWatch(client.watch({ ...options, ...interval }), entry)

@@ -40,6 +40,7 @@ export type WarningCode =
   | 'live-query-failed'
   | 'no-thread'
   | 'not-reloaded'
+  | 'index-per-tenant'
   | 'one-partition'
   | 'quorum-lost'
   | 'quota-filling'
@@ -136,6 +137,10 @@ export const WARNINGS: Registry = {
   'not-reloaded': {
     meaning: 'A hot reload has stopped workers or repeated jobs, and started no successor.',
     hint: 'Start them from the module that opens the store, or from a named hook.',
+  },
+  'index-per-tenant': {
+    meaning: 'A program has declared 30 indexes, many with the same fields under different prefixes. A space has 64.',
+    hint: 'Give the views of tenants the option `perPartition`, so that they share their indexes.',
   },
   'one-partition': {
     meaning: 'A sharded view’s prefix puts all its keys under one partition key.',

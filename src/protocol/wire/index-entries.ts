@@ -4,6 +4,8 @@
  *   entry:  each field as a type tag and order-preserving bytes, then the key without the index's prefix
  *   marker: 0x00, the position of a field that the record lacks, then that key
  *
+ * In an index per partition, the partition is a string field before an entry's others, and after a marker's position.
+ *
  * Both are strings in Latin-1, so string order is byte order. Markers sort before every query's interval.
  *
  * The encoding is total: every JSON object has entries, with whole values. Only the store knows how it keeps those that
@@ -11,11 +13,12 @@
  */
 import { fromLatin1, invariant, latin1, strictText, text, utf8 } from '../../platform/base/index.ts'
 import { indexedValue, parseField, type FieldPath } from './index-fields.ts'
+import { parseScope, partitionFieldCount, scopedKeyOf, type ScopedPrefix } from './index-scopes.ts'
 
 /** An index has no name but its definition. See index-fields.ts for the spelling of a field. */
 export type IndexDefinition = { readonly prefix: Uint8Array; readonly fields: readonly string[] }
 /** A parsed definition. `prefix` is in Latin-1. */
-export type IndexLayout = { readonly prefix: string; readonly paths: readonly FieldPath[] }
+export type IndexLayout = ScopedPrefix & { readonly paths: readonly FieldPath[] }
 /** The entries from `from` up to, but without, `to`. */
 export type EntryInterval = { readonly from: string; readonly to: string }
 
@@ -53,6 +56,14 @@ const COMPOSITE = '\x05'
 /** Sorts after every string in Latin-1. */
 const TOP = '\u0100'
 const NO_ARRAY: readonly string[] = ['']
+const NOT_COVERED: EncodedRecord = {
+  markers: [],
+  head: '',
+  elements: [],
+  tail: '',
+  isOversized: false,
+  oddity: undefined,
+}
 export const STRING_END = '\x00\x01'
 export const ALL_ENTRIES: EntryInterval = { from: NULL, to: '\xff' }
 
@@ -60,8 +71,10 @@ const PRINTABLE_ASCII = /^[ -~]*$/
 const float = new DataView(new ArrayBuffer(8))
 
 /** Says what is wrong with a definition, if anything. */
-export function checkIndexDefinition({ prefix, fields }: IndexDefinition): string | undefined {
-  if (!Array.isArray(fields) || fields.length === 0 || fields.length > MAX_FIELDS)
+export function checkIndexDefinition({ prefix, fields: given }: IndexDefinition): string | undefined {
+  const { scope, fields } = parseScope(Array.isArray(given) ? given : [])
+  if (scope?.isPerPartition === true && prefix.length > 0) return 'an index per partition has no prefix'
+  if (fields.length === 0 || fields.length > MAX_FIELDS)
     return `an index takes a list of 1 to ${MAX_FIELDS} fields, such as ['status', 'createdMs']`
   for (const field of fields as readonly unknown[])
     if (parseField(field) === undefined)
@@ -72,18 +85,26 @@ export function checkIndexDefinition({ prefix, fields }: IndexDefinition): strin
   return prefix.length > MAX_PREFIX_BYTES ? `the prefix of an index has at most ${MAX_PREFIX_BYTES} bytes` : undefined
 }
 
-export function layoutOfIndex({ prefix, fields }: IndexDefinition): IndexLayout {
+export function layoutOfIndex({ prefix, fields: given }: IndexDefinition): IndexLayout {
+  const { scope, fields } = parseScope(given)
   const paths = fields.map((field) => {
     const path = parseField(field)
     invariant(path !== undefined, 'index-definition-checked')
     return path
   })
-  return { prefix: latin1(prefix), paths }
+  return { prefix: latin1(prefix), paths, ...(scope && { scope }) }
 }
 
 /** Whether 0.10.0 knows such a definition. Others need the feature `totalIndexes`. */
 export const isPlainDefinition = (definition: IndexDefinition): boolean =>
+  parseScope(definition.fields).scope === undefined &&
   layoutOfIndex(definition).paths.every(({ isLower, fallback }) => !isLower && fallback === undefined)
+
+/** The feature that a cluster needs for such a definition. */
+export function featureOfIndex(definition: IndexDefinition): 'indexes' | 'totalIndexes' | 'search' {
+  if (layoutOfIndex(definition).scope !== undefined) return 'search'
+  return isPlainDefinition(definition) ? 'indexes' : 'totalIndexes'
+}
 
 /** Equal for equal definitions. */
 export const nameOfIndex = ({ prefix, fields }: IndexDefinition): string => JSON.stringify([latin1(prefix), fields])
@@ -137,22 +158,30 @@ export function parseIndexedRecord(bytes: Uint8Array): object | undefined {
   }
 }
 
-/** The markers of the records that lack the field at this position. */
-export function markersOf(position: number): EntryInterval {
-  return { from: MARKER + String.fromCharCode(position), to: MARKER + String.fromCharCode(position + 1) }
+/** What the entries of a partition begin with. Empty for none. */
+export const headOfPartition = (partition: string): string => (partition === '' ? '' : STRING + partition + STRING_END)
+
+/** The markers of the records that lack the field at this position, in the partition with that head. */
+export function markersOf(position: number, partitionHead: string = ''): EntryInterval {
+  const from = MARKER + String.fromCharCode(position) + partitionHead
+  return { from, to: successor(from) }
 }
 
 /** `key` is the whole key in Latin-1. */
-export function encodeRecord({ prefix, paths }: IndexLayout, key: string, record: object): EncodedRecord {
-  const ownKey = key.slice(prefix.length)
+export function encodeRecord(layout: IndexLayout, key: string, record: object): EncodedRecord {
+  const { paths } = layout
+  const scoped = scopedKeyOf(layout, key)
+  if (scoped === undefined) return NOT_COVERED
+  const { ownKey } = scoped
+  const partitionHead = headOfPartition(scoped.partition)
   const markers: string[] = []
-  let head = ''
+  let head = partitionHead
   let elements = NO_ARRAY
   let tail = ''
   let oddity: string | undefined
   for (const [position, path] of paths.entries()) {
     const value = indexedValue(record, path)
-    if (value === undefined) markers.push(markersOf(position).from + ownKey)
+    if (value === undefined) markers.push(markersOf(position, partitionHead).from + ownKey)
     if (path.isArray) {
       // A lone value stands for an array of one.
       const items: readonly unknown[] = Array.isArray(value)
@@ -238,7 +267,7 @@ export function costOfEntries(indexes: readonly IndexLayout[], keyBytes: Uint8Ar
   const cost = { count: 0, sizeBytes: 0 }
   if (indexes.length === 0) return cost
   const key = latin1(keyBytes)
-  const covering = indexes.filter(({ prefix }) => key.startsWith(prefix))
+  const covering = indexes.filter((index) => scopedKeyOf(index, key) !== undefined)
   const record = covering.length === 0 ? undefined : parseIndexedRecord(value)
   if (record === undefined) return cost
   const add = (entryBytes: number): void => {
@@ -277,8 +306,13 @@ export function leadingFields(entry: string, count: number): string {
 }
 
 /** The whole key of an entry's or a marker's record, in Latin-1. */
-export function keyOfEntry({ prefix, paths }: IndexLayout, entry: string): string {
-  return prefix + entry.slice(entry.startsWith(MARKER) ? 2 : leadingFields(entry, paths.length).length)
+export function keyOfEntry(layout: IndexLayout, entry: string): string {
+  const { prefix, paths, scope } = layout
+  const isMarker = entry.startsWith(MARKER)
+  const fields = isMarker ? entry.slice(2) : entry
+  const ownKey = fields.slice(leadingFields(fields, partitionFieldCount(layout) + (isMarker ? 0 : paths.length)).length)
+  if (scope?.isPerPartition !== true) return prefix + ownKey
+  return fields.slice(STRING.length, fields.indexOf(STRING_END)) + scope.under + ownKey
 }
 
 export const hasEntry = ({ from, to }: EntryInterval, entry: string): boolean => entry >= from && entry < to

@@ -184,6 +184,9 @@ export type IndexRequest = IndexDefinition & {
   readonly withIncomplete: boolean
   /** False from a client of 0.10.0, which cannot decode what the feature `totalIndexes` adds. */
   readonly knowsTotal: boolean
+  /** The keys of one partition or one shard. Without `rangeEnd`, they are all under the prefix. */
+  readonly key: Uint8Array
+  readonly rangeEnd: Uint8Array
 }
 
 export const INDEX_REQUEST: MessageCodec<IndexRequest> = message('IndexRequest', {
@@ -197,6 +200,8 @@ export const INDEX_REQUEST: MessageCodec<IndexRequest> = message('IndexRequest',
   withCount: boolField(8),
   withIncomplete: boolField(9),
   knowsTotal: boolField(10),
+  key: bytesField(14),
+  rangeEnd: bytesField(15),
 })
 
 /** It extends etcd's RangeResponse. */

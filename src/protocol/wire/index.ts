@@ -372,4 +372,5 @@ export { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from 
 export { DROP_RESPONSES, type DropResponses } from './sweep-command.ts'
 export * from './index-entries.ts'
 export * from './index-fields.ts'
+export * from './index-scopes.ts'
 export * from './index-service.ts'

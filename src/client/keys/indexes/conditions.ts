@@ -15,6 +15,7 @@ import {
   successor,
 } from '../../../protocol/wire/index.ts'
 import { checkTypes } from '../../rpc/index.ts'
+import { headOfView } from './scopes.ts'
 import type { PageOptions } from './types.ts'
 
 export type QueryPlan = {
@@ -43,11 +44,13 @@ export function planQuery(
   const refuseFor = (problem: string): never =>
     refuse(
       'invalid-request',
-      `${problem}: a query fixes the first fields of ${definition.fields.join(', ')}, including any array, and may bound the next`,
+      `${problem}: a query fixes the first fields of ${definition.fields.slice(-names.length).join(', ')}, including any array, and may bound the next`,
     )
   for (const name of given) if (!names.includes(name)) refuseFor(`the index has no field ${name}`)
   const arrayAt = layout.paths.findIndex(({ isArray }) => isArray)
-  let head = ''
+  let head = headOfView(definition)
+  if (head === '' && layout.scope?.isPerPartition === true)
+    refuse('invalid-request', 'an index per partition is queried with the prefix of one tenant’s records')
   for (const [position, path] of layout.paths.slice(0, Math.max(given.length, arrayAt + 1)).entries()) {
     const { name } = path
     if (!given.includes(name)) refuseFor(`${name} is missing`)

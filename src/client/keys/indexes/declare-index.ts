@@ -1,6 +1,6 @@
 /** `view.index`. */
 import { refuse } from '../../../platform/base/index.ts'
-import { checkIndexDefinition, layoutOfIndex, nameOfIndex } from '../../../protocol/wire/index.ts'
+import { layoutOfIndex } from '../../../protocol/wire/index.ts'
 import { codecs } from '../../codec.ts'
 import type { WarnOnce } from '../../pitfalls.ts'
 import type { DeferredWrites } from '../deferred-writes.ts'
@@ -8,7 +8,7 @@ import type { Call } from '../../rpc/index.ts'
 import type { DirectQueries } from '../transact/direct-queries.ts'
 import { checkForDuplicates } from '../unique/duplicates.ts'
 import { planBranches } from './branches.ts'
-import { CALL_OPTIONS, checkOptionNames, type QueryPlan } from './conditions.ts'
+import { CALL_OPTIONS, checkOptionNames, isPlain, type QueryPlan } from './conditions.ts'
 import { IndexRequests } from './index-requests.ts'
 import { withSchemaDefaults, type InferredDefaults } from './inferred-defaults.ts'
 import { LiveQueries, type LiveHost } from './live-queries.ts'
@@ -17,7 +17,8 @@ import { createQuery, type IndexedView } from './query.ts'
 import { DeclaredIndexes } from './record-checks.ts'
 import { SchemaAudits, type SchemaAudit } from './schema-audit.ts'
 import type { QueryBranch } from './selection.ts'
-import type { Index } from './types.ts'
+import { defineIndex, INDEX_OPTIONS, nameOfView } from './scopes.ts'
+import type { Index, IndexOptions } from './types.ts'
 
 type Mistakes = { readonly warnOnce: WarnOnce; readonly directQueries: DirectQueries }
 
@@ -35,7 +36,7 @@ export function createIndexHost(call: Call, host: LiveHost & Mistakes, deferredW
   const { warnOnce, directQueries } = host
   const requests = new IndexRequests(call, host, deferredWrites)
   const audits = new SchemaAudits(requests)
-  const declared = new DeclaredIndexes()
+  const declared = new DeclaredIndexes(() => warnOnce('indexPerTenant'))
   const fallback = new PlainFallback(requests, declared, host)
   return {
     requests,
@@ -53,19 +54,16 @@ export function declareIndex<T, Fields extends readonly string[]>(
   host: IndexHost,
   indexed: IndexedView<T>,
   fields: Fields,
-  unexpected: unknown,
+  options: IndexOptions = {},
 ): Index<T, Fields> {
   const { codec, prefix } = indexed
-  if (unexpected !== undefined)
-    refuse(
-      'invalid-request',
-      "index takes only a list of fields. For a unique field, give the view unique: [['email']]",
-    )
+  if (isPlain(options) && 'unique' in options)
+    refuse('invalid-request', "index has no option unique. For a unique field, give the view unique: [['email']]")
+  checkOptionNames('index', options, INDEX_OPTIONS)
   if (codec.name !== codecs.json().name)
     refuse('invalid-request', `an index needs a view of JSON values, not one with the codec ${codec.name}`)
-  const problem = checkIndexDefinition({ prefix, fields })
-  if (problem !== undefined) refuse('invalid-request', problem)
-  const given = { prefix, fields: [...fields] }
+  const ownOptions = Object.entries(options).filter(([, value]) => value !== undefined)
+  const given = defineIndex(prefix, fields, { ...indexed.indexOptions, ...Object.fromEntries(ownOptions) })
   const definition = withSchemaDefaults(given, codec, host.defaults)
   const layout = layoutOfIndex(definition)
   const plain = definition === given ? undefined : { definition: given, layout: layoutOfIndex(given) }
@@ -83,7 +81,7 @@ export function declareIndex<T, Fields extends readonly string[]>(
       checkOptionNames('index.build', options, CALL_OPTIONS)
       await host.fallback.build(index, options)
       await audit?.complete(options)
-      const constraint = indexed.constraints.find(({ name }) => [definition, given].map(nameOfIndex).includes(name))
+      const constraint = indexed.constraints.find(({ name }) => [definition, given].map(nameOfView).includes(name))
       if (constraint !== undefined) await checkForDuplicates(host.requests, constraint, options)
     },
     async drop(options = {}) {

@@ -16,7 +16,6 @@ import {
   INDEX_RECORD,
   INDEX_REQUEST,
   INDEX_RESPONSE,
-  indexedKeys,
   isPlainDefinition,
   layoutOfIndex,
 } from '../../../protocol/wire/index.ts'
@@ -26,6 +25,7 @@ import { isFlush, type DeferredWrites } from '../deferred-writes.ts'
 import { mayRetry } from '../../retry.ts'
 import type { Call, CallOptions } from '../../rpc/index.ts'
 import type { PageShape } from './conditions.ts'
+import { keysOfView, type ViewDefinition } from './scopes.ts'
 import type { IndexCalls, IndexStatus } from './types.ts'
 
 export type IndexRead = PageShape & EntryInterval & { readonly withIncomplete: boolean; readonly revision: number }
@@ -165,7 +165,7 @@ export class IndexRequests {
     deadline: Deadline,
     isOfFlush: boolean = false,
   ): Promise<IndexResult> {
-    const range = { ...RANGE_DEFAULTS, ...indexedKeys(definition.prefix) }
+    const range = { ...RANGE_DEFAULTS, ...keysOfView(definition) }
     if (!isOfFlush) await this.#deferredWrites.before({ type: 'range', range }, deadline.limits())
     const message = encodeRequest(definition, read)
     for (;;) {
@@ -190,7 +190,7 @@ export class IndexRequests {
       // The next poll shows whether it has taken effect.
       if (mayRetry('idempotent', error)) return
       if (!(error instanceof SkeinError) || error.code !== 'permission-denied') throw error
-      const message = `${describeIndex(definition)} does not exist, and only a user who may write its keys can build it`
+      const message = `${describeIndex(definition)} does not exist, and only a user who may write ${definition.prefix.length === 0 ? 'all' : 'its'} keys can build it`
       throw new SkeinError(failure('permission-denied', message), { cause: error })
     }
   }
@@ -214,9 +214,10 @@ export class IndexRequests {
   }
 }
 
-function encodeRequest(definition: IndexDefinition, read: IndexRead): Uint8Array {
+function encodeRequest(definition: ViewDefinition, read: IndexRead): Uint8Array {
   const interval = { from: fromLatin1(read.from), to: fromLatin1(read.to) }
-  return INDEX_REQUEST.encode({ ...definition, ...read, ...interval, knowsTotal: true })
+  const keys = definition.keys ?? { key: EMPTY, rangeEnd: EMPTY }
+  return INDEX_REQUEST.encode({ ...definition, ...keys, ...read, ...interval, knowsTotal: true })
 }
 
 function recordsIn({ indexes }: IndexResponse): readonly IndexRecord[] {
@@ -248,7 +249,7 @@ function unavailable(index: IndexRecord): SkeinError {
 
 function stillBuilding(definition: IndexDefinition, index: IndexRecord | undefined): SkeinError {
   const scannedKeys = index?.phase.type === 'building' ? index.phase.scannedKeys : 0
-  const message = `${describeIndex(definition)} is still being built, and has read ${scannedKeys} keys`
+  const message = `${describeIndex(definition)} is still being built${scannedKeys > 0 ? `, and has read ${scannedKeys} keys` : ''}`
   const hint = 'The build continues. Retry, or await index.build() first.'
   return new SkeinError({ ...failure('timed-out', message), retryable: true, hint })
 }

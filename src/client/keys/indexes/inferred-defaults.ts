@@ -27,11 +27,12 @@ export function withSchemaDefaults<T>(
   if (schema === undefined) return definition
   const known = inferred.get(schema) ?? new Map<string, FieldDefault | undefined>()
   inferred.set(schema, known)
-  const fields = layoutOfIndex(definition).paths.map((path) => {
+  const spelled = layoutOfIndex(definition).paths.map((path) => {
     if (path.isArray || path.fallback !== undefined) return spellField(path)
     if (!known.has(path.name)) known.set(path.name, defaultOf(schema, path))
     return spellField({ ...path, fallback: known.get(path.name) })
   })
+  const fields = [...definition.fields.slice(0, -spelled.length), ...spelled]
   return fields.every((field, at) => field === definition.fields[at]) ? definition : { ...definition, fields }
 }
 

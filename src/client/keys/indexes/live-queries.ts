@@ -2,17 +2,12 @@
 import { latin1 } from '../../../platform/base/index.ts'
 import type { LifetimeHost } from '../../following-lifetime.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { IndexLayout } from '../../../protocol/wire/index.ts'
-import {
-  encodeRecord,
-  entriesOfEncoded,
-  indexedKeys,
-  nameOfIndex,
-  parseIndexedRecord,
-} from '../../../protocol/wire/index.ts'
+import type { IndexLayout, KeyInterval } from '../../../protocol/wire/index.ts'
+import { encodeRecord, entriesOfEncoded, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
 import type { DeadlineHost } from '../deadline.ts'
 import type { WatchBatch, WatchCalls } from '../../types.ts'
 import { IntervalLookup } from './interval-lookup.ts'
+import { keysOfView } from './scopes.ts'
 import { mayRecover, RETRY_MS, SharedQuery, sleepUnlessAborted } from './shared-query.ts'
 import type { LiveSpec, MatchedVersion, Subscriber } from './shared-query.ts'
 
@@ -49,8 +44,9 @@ export class LiveQueries {
 
   /** Returns the function that unsubscribes. */
   add<T>(spec: LiveSpec<T>, subscriber: Subscriber<T>): () => void {
-    const { definition, layout } = spec
-    const feed = this.#feeds.get(layout.prefix) ?? this.#openFeed(definition.prefix)
+    const { definition } = spec
+    const keys = keysOfView(definition)
+    const feed = this.#feeds.get(nameOfFeed(keys)) ?? this.#openFeed(keys)
     const name = nameOfIndex(definition) + spec.name
     const { query, forget } = feed.queries.get(name) ?? this.#share(feed, name, spec)
     query.add(subscriber as Subscriber<unknown>)
@@ -60,7 +56,7 @@ export class LiveQueries {
       forget()
       if (feed.queries.size > 0) return
       feed.closing.abort()
-      this.#feeds.delete(layout.prefix)
+      this.#feeds.delete(nameOfFeed(keys))
     }
   }
 
@@ -79,18 +75,18 @@ export class LiveQueries {
     return { query, forget }
   }
 
-  #openFeed(prefix: Uint8Array): Feed {
+  #openFeed(keys: KeyInterval): Feed {
     const feed: Feed = { queries: new Map(), indexes: new Map(), closing: new AbortController(), isWatching: false }
-    this.#feeds.set(latin1(prefix), feed)
-    this.#watch(feed, prefix).catch((error: unknown) => feed.queries.forEach(({ query }) => query.fail(error)))
+    this.#feeds.set(nameOfFeed(keys), feed)
+    this.#watch(feed, keys).catch((error: unknown) => feed.queries.forEach(({ query }) => query.fail(error)))
     return feed
   }
 
-  async #watch(feed: Feed, prefix: Uint8Array): Promise<void> {
+  async #watch(feed: Feed, keys: KeyInterval): Promise<void> {
     const { signal } = feed.closing
     while (!signal.aborted) {
       try {
-        const watch = this.host.watch({ ...indexedKeys(prefix), prevKv: true, signal })
+        const watch = this.host.watch({ ...keys, prevKv: true, signal })
         // Reads begin after the watch, so no change falls between them.
         await watch.started
         feed.isWatching = true
@@ -104,6 +100,8 @@ export class LiveQueries {
     }
   }
 }
+
+const nameOfFeed = ({ key, rangeEnd }: KeyInterval): string => JSON.stringify([latin1(key), latin1(rangeEnd)])
 
 function reloadAll({ queries }: Feed): void {
   for (const { query } of queries.values()) query.reload()

@@ -27,13 +27,14 @@ import {
 } from './selection.ts'
 import { subscribe } from './subscription.ts'
 import { withQueryParts } from './transact-queries.ts'
-import type { Page, PageOptions, Query } from './types.ts'
+import type { IndexOptions, Page, PageOptions, Query } from './types.ts'
 
 export type IndexedView<T> = {
   readonly view: object
   readonly codec: Codec<T>
   readonly prefix: Uint8Array
   readonly constraints: readonly Constraint[]
+  readonly indexOptions: IndexOptions
 }
 
 type QueryHost = { readonly live: LiveQueries; readonly directQueries: DirectQueries }

@@ -5,7 +5,14 @@
 import { failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EncodedRecord, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
-import { describeIndex, encodeRecord, fieldOf, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
+import {
+  describeIndex,
+  encodeRecord,
+  fieldOf,
+  nameOfIndex,
+  parseIndexedRecord,
+  scopedKeyOf,
+} from '../../../protocol/wire/index.ts'
 import { hasSchema, type Codec } from '../../codec.ts'
 
 export type Declared = { readonly definition: IndexDefinition; readonly layout: IndexLayout }
@@ -23,15 +30,26 @@ export type MisleadingRecord = {
 /** More than a space can have. An application may declare indexes that it never uses. */
 const MAX_DECLARED = 256
 
+/** So many indexes, of which `repeats` have the fields of an earlier one, look like a set for each tenant. */
+const PER_TENANT = { indexes: 30, repeats: 10 } as const
+
 export class DeclaredIndexes {
+  readonly #onPerTenant: () => void
   /** `mayFail`: its last response has shown that an odd record would fail it. */
   readonly #byName = new Map<string, Declared & { readonly mayFail: boolean }>()
+
+  constructor(onPerTenant: () => void) {
+    this.#onPerTenant = onPerTenant
+  }
 
   add({ definition, layout }: Declared, mayFail?: boolean): void {
     const name = nameOfIndex(definition)
     const known = this.#byName.get(name)
     if (known === undefined && this.#byName.size >= MAX_DECLARED) return
     this.#byName.set(name, { definition, layout, mayFail: mayFail ?? known?.mayFail ?? false })
+    if (known !== undefined || this.#byName.size < PER_TENANT.indexes) return
+    const fieldLists = new Set(Array.from(this.#byName.values(), (one) => one.definition.fields.join()))
+    if (this.#byName.size - fieldLists.size >= PER_TENANT.repeats) this.#onPerTenant()
   }
 
   delete(definition: IndexDefinition): void {
@@ -55,7 +73,7 @@ export class DeclaredIndexes {
     const key = latin1(keyBytes)
     const isChecked = hasSchema(codec)
     const covering = [...this.#byName.values()].filter(
-      ({ layout, mayFail }) => (isChecked || mayFail) && key.startsWith(layout.prefix),
+      ({ layout, mayFail }) => (isChecked || mayFail) && scopedKeyOf(layout, key) !== undefined,
     )
     const stored = covering.length === 0 ? undefined : parseIndexedRecord(value)
     if (stored === undefined) return
@@ -80,6 +98,7 @@ export function asMisleading<T>(
   codec: Codec<T>,
   { key, value }: Pick<KeyValue, 'key' | 'value'>,
 ): MisleadingRecord | undefined {
+  if (scopedKeyOf(layout, latin1(key)) === undefined) return undefined
   const [stored, output] = [parseIndexedRecord(value), outputOf(codec, value)]
   if (stored === undefined) return undefined
   const changed = layout.paths.filter((path) => isChanged(path, stored, output))

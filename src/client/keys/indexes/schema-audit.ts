@@ -11,11 +11,10 @@ import {
   encodeField,
   endOfField,
   entriesThrough,
-  indexedKeys,
   leadingFields,
   markersOf,
   MAX_PAGE_RECORDS,
-  nameOfIndex,
+  partitionFieldCount,
   successor,
 } from '../../../protocol/wire/index.ts'
 import { decoderOf, hasSchema, type Codec } from '../../codec.ts'
@@ -24,6 +23,7 @@ import { forEachConcurrently } from '../ordered-merge.ts'
 import { returnedEntry, type QueryPlan } from './conditions.ts'
 import type { IndexRead, IndexRequests, IndexResult } from './index-requests.ts'
 import { asMisleading, missedRecord, type Declared, type MisleadingRecord } from './record-checks.ts'
+import { headOfView, keysOfView, nameOfView } from './scopes.ts'
 
 type KeyPage = Pick<RangeRequest, 'key' | 'rangeEnd' | 'limit'>
 
@@ -33,6 +33,8 @@ const MAX_MISLEADING = 10_000
 /** Pages begin small, because records may be large. */
 const PAGE = { firstRecords: 32, bytes: 4 * 1_048_576 } as const
 const REREAD_RECORDS = 64
+/** For one schema. Each partition of an index has its own. */
+const MAX_AUDITS = 10_000
 
 /** The audits of one client. */
 export class SchemaAudits {
@@ -48,10 +50,13 @@ export class SchemaAudits {
   of<T>(index: Declared, codec: Codec<T>): SchemaAudit | undefined {
     if (!hasSchema(codec)) return undefined
     const audits = this.#audits.get(decoderOf(codec)) ?? new Map<string, SchemaAudit>()
-    const name = nameOfIndex(index.definition)
+    const name = nameOfView(index.definition)
     const inspect = (kv: KeyValue): MisleadingRecord | undefined => asMisleading(index.layout, codec, kv)
     const audit = audits.get(name) ?? new SchemaAudit(this.#requests, index, inspect)
+    // Inserted anew, so that the first is the least recently used.
+    audits.delete(name)
     this.#audits.set(decoderOf(codec), audits.set(name, audit))
+    if (audits.size > MAX_AUDITS) audits.delete(audits.keys().next().value as string)
     return audit
   }
 }
@@ -73,7 +78,7 @@ export class SchemaAudit {
     this.#requests = requests
     this.#index = index
     this.#inspect = inspect
-    this.#nextKey = indexedKeys(index.definition.prefix).key
+    this.#nextKey = keysOfView(index.definition).key
   }
 
   /** Reads the next part of the records, and rejects if the result misses one. */
@@ -144,7 +149,7 @@ export class SchemaAudit {
   }
 
   async #readRecords(count: number, limits: CallOptions | undefined): Promise<void> {
-    const { rangeEnd } = indexedKeys(this.#index.definition.prefix)
+    const { rangeEnd } = keysOfView(this.#index.definition)
     for (let left = count; left > 0 && this.#nextKey !== undefined && this.#misleading.size < MAX_MISLEADING;) {
       const limit = Math.min(left, this.#pageRecords)
       const { kvs, more } = await this.#readPage({ key: this.#nextKey, rangeEnd, limit }, limits)
@@ -180,10 +185,12 @@ function windowsOf(plan: QueryPlan, read: IndexRead, { kvs, more }: IndexResult)
 }
 
 /** Where the records without the field at `position` are, as near to the query as its fixed fields allow. */
-function lackingNear({ head, layout }: QueryPlan, position: number): EntryInterval {
-  const before = leadingFields(head, position)
-  const fixesEarlierFields = position === 0 || endOfField(head, leadingFields(head, position - 1).length) !== undefined
-  if (!fixesEarlierFields || layout.paths[position]?.isArray === true) return markersOf(position)
+function lackingNear({ definition, head, layout }: QueryPlan, position: number): EntryInterval {
+  const earlier = partitionFieldCount(layout) + position
+  const before = leadingFields(head, earlier)
+  const fixesEarlierFields = earlier === 0 || endOfField(head, leadingFields(head, earlier - 1).length) !== undefined
+  if (!fixesEarlierFields || layout.paths[position]?.isArray === true)
+    return markersOf(position, headOfView(definition))
   const from = before + (encodeField(null) ?? '')
   return { from, to: successor(from) }
 }

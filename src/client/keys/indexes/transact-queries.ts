@@ -6,7 +6,6 @@ import {
   hasEntry,
   INDEX_COMPARE,
   INDEX_COUNT_GUARD,
-  indexedKeys,
   MAX_PAGE_RECORDS,
   nameOfIndex,
 } from '../../../protocol/wire/index.ts'
@@ -16,6 +15,7 @@ import type { Pair, ReadSet } from '../transact/read-set.ts'
 import type { Overlay } from '../transact/write-buffer.ts'
 import { positionAmong, type QueryPlan } from './conditions.ts'
 import { intervalAfter } from './cursors.ts'
+import { keysOfView } from './scopes.ts'
 import {
   coveredBy,
   sourceOf,
@@ -128,7 +128,7 @@ export async function countQuery(reads: ReadSet, { branches }: Selection): Promi
 }
 
 function guard(reads: ReadSet, { definition, head }: QueryPlan, index: Uint8Array): void {
-  const keys = indexedKeys(definition.prefix)
+  const keys = keysOfView(definition)
   // A repeated query must not count twice towards the limit of compared entries.
   if (reads.ranges.some(({ compare }) => compare?.index !== undefined && equalBytes(compare.index, index))) return
   const compare: Compare = { ...neverHolds(keys), index }

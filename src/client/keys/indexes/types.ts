@@ -75,6 +75,23 @@ export type IndexConditions<T, Fields extends readonly string[]> = {
         : FieldRange<BoundValue<IndexValue<T, Field>>> | IndexBounds<NonNullable<IndexValue<T, Field>>>)
 }
 
+/** Which keys an index covers. Experimental. */
+export type IndexOptions = {
+  /**
+   * One index serves this view and the same view of every other tenant, and each queries only its own records. With
+   * `true` the tenant is the prefix through its first slash. A string names a longer part of the view's whole prefix,
+   * such as `tenants/7/`. Default: as in the view, and otherwise false.
+   */
+  readonly perPartition?: boolean | string
+  /**
+   * Covers only the keys that continue so after their next slash: `tickets/` gives all tenants' tickets in one order.
+   * Default: all keys of the view.
+   */
+  readonly under?: string
+  /** Whether keys with a further slash, such as `ann/logins/1`, are records. Default: as in the view, and otherwise true. */
+  readonly indexNestedKeys?: boolean
+}
+
 /** Which page to read. */
 export type PageOptions = {
   /** The maximum number of entries, up to 1,000. Default: 100. */

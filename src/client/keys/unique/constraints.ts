@@ -4,22 +4,17 @@
  */
 import { excerpt, failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { PutRequest } from '../../../protocol/etcd/index.ts'
-import type { IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
-import {
-  checkIndexDefinition,
-  encodeField,
-  fieldOf,
-  indexedValue,
-  layoutOfIndex,
-  nameOfIndex,
-} from '../../../protocol/wire/index.ts'
+import type { IndexLayout } from '../../../protocol/wire/index.ts'
+import { encodeField, fieldOf, indexedValue, layoutOfIndex, scopedKeyOf } from '../../../protocol/wire/index.ts'
 import { codecs, type Codec } from '../../codec.ts'
 import { withSchemaDefaults } from '../indexes/inferred-defaults.ts'
 import type { SchemaAudit } from '../indexes/schema-audit.ts'
+import { defineIndex, headOfView, nameOfView, type ViewDefinition } from '../indexes/scopes.ts'
+import type { IndexOptions } from '../indexes/types.ts'
 
 export type Constraint = {
   readonly name: string
-  readonly definition: IndexDefinition
+  readonly definition: ViewDefinition
   readonly layout: IndexLayout
   /** That of the writing view's schema. */
   readonly audit?: SchemaAudit | undefined
@@ -37,7 +32,11 @@ export const constraintsOf = (put: object): readonly Constraint[] | undefined =>
 /** The constraints of the enclosing view, whose index covers this view's keys too, and then its own. */
 export function parseConstraints<T>(
   given: unknown,
-  { prefix, codec }: { readonly prefix: Uint8Array; readonly codec: Codec<T> },
+  {
+    prefix,
+    codec,
+    indexOptions,
+  }: { readonly prefix: Uint8Array; readonly codec: Codec<T>; readonly indexOptions: IndexOptions },
   inherited: readonly Constraint[],
 ): readonly Constraint[] {
   if (given === undefined) return inherited
@@ -46,12 +45,10 @@ export function parseConstraints<T>(
   if (given.length > 0 && codec.name !== codecs.json().name)
     refuse('invalid-request', `unique needs a view of JSON values, not one with the codec ${codec.name}`)
   const own = given.map((fields: readonly string[]): Constraint => {
-    const declared = { prefix, fields: [...fields] }
-    const problem = checkIndexDefinition(declared)
-    if (problem !== undefined) refuse('invalid-request', `unique: ${problem}`)
+    const declared = defineIndex(prefix, fields, indexOptions, 'unique: ')
     // An older release may still write records without the field, which the schema reads with its default.
     const definition = withSchemaDefaults(declared, codec, new WeakMap())
-    return { name: nameOfIndex(definition), definition, layout: layoutOfIndex(definition) }
+    return { name: nameOfView(definition), definition, layout: layoutOfIndex(definition) }
   })
   return [...new Map([...inherited, ...own].map((constraint) => [constraint.name, constraint])).values()]
 }
@@ -60,8 +57,8 @@ export function parseConstraints<T>(
  * The record's values, each encoded as the start of its entry: one, or one per element of an array. It has none if a field
  * is null or missing. An object has no value either, and `checkClaimable` refuses it.
  */
-export function headsOf({ layout }: Constraint, record: object | undefined): readonly string[] {
-  let heads = record === undefined ? [] : ['']
+export function headsOf({ definition, layout }: Constraint, record: object | undefined): readonly string[] {
+  let heads = record === undefined ? [] : [headOfView(definition)]
   for (const path of layout.paths) {
     const value = indexedValue(record, path)
     if (path.isArray) {
@@ -93,7 +90,13 @@ export function checkClaimable({ layout }: Constraint, { key }: PutRequest, reco
 }
 
 /** The key as it ends an entry. */
-export const keyInEntry = ({ layout }: Constraint, key: Uint8Array): string => latin1(key).slice(layout.prefix.length)
+export const keyInEntry = ({ layout }: Constraint, key: Uint8Array): string =>
+  scopedKeyOf(layout, latin1(key))?.ownKey ?? ''
+
+/** Whether the key is one of the records among which the values are unique. */
+export function isConstrainedKey({ definition, layout }: Constraint, key: Uint8Array): boolean {
+  return scopedKeyOf(layout, latin1(key))?.partition === (definition.partition ?? '')
+}
 
 export const fieldNamesOf = ({ layout }: Constraint): string => layout.paths.map(({ name }) => name).join(', ')
 

@@ -11,6 +11,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { IndexRequests, IndexResult } from '../indexes/index-requests.ts'
+import { headOfView } from '../indexes/scopes.ts'
 import { fieldNamesOf, headsOf, keyInEntry, type Constraint } from './constraints.ts'
 import { entriesWith } from './guards.ts'
 
@@ -47,7 +48,8 @@ async function* repeatedHeads(
   constraint: Constraint,
   query: (interval: EntryInterval, limit: number) => Promise<IndexResult>,
 ): AsyncGenerator<string> {
-  let rest = ALL_ENTRIES
+  const ofView = headOfView(constraint.definition)
+  let rest = ofView === '' ? ALL_ENTRIES : entriesWith(ofView)
   let previous: string | undefined
   let reported: string | undefined
   for (let more = true; more;) {

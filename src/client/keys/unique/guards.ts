@@ -8,14 +8,16 @@
 import { EMPTY, fromLatin1, latin1, PHRASE, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type Compare, type RequestOp, type TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
-import { INDEX_COMPARE, indexedKeys, parseIndexedRecord, successor } from '../../../protocol/wire/index.ts'
+import { INDEX_COMPARE, parseIndexedRecord, successor } from '../../../protocol/wire/index.ts'
 import { contains, spanOf } from '../footprint.ts'
+import { keysOfView } from '../indexes/scopes.ts'
 import { neverHolds } from '../messages.ts'
 import {
   checkClaimable,
   constraintsOf,
   fieldNamesOf,
   headsOf,
+  isConstrainedKey,
   keyInEntry,
   violation,
   type Constraint,
@@ -71,6 +73,7 @@ export class GuardedTxn {
     this.#writes = writes
     for (const by of writes.puts) {
       const claims = (constraintsOf(by.put) ?? []).flatMap((constraint) => {
+        if (!isConstrainedKey(constraint, by.put.key)) return []
         checkClaimable(constraint, by.put, this.#recordOf(by))
         return headsOf(constraint, this.#recordOf(by)).map((head) => ({ constraint, head, by }))
       })
@@ -179,7 +182,7 @@ export class GuardedTxn {
   #putsWith({ constraint, head }: ClaimedValue): readonly PlacedPut[] {
     let byValue = this.#putsByValue.get(constraint.name)
     if (byValue === undefined) {
-      const covered = this.#writes.puts.filter(({ put }) => latin1(put.key).startsWith(constraint.layout.prefix))
+      const covered = this.#writes.puts.filter(({ put }) => isConstrainedKey(constraint, put.key))
       byValue = groupBy(covered, (put) => headsOf(constraint, this.#recordOf(put)))
       this.#putsByValue.set(constraint.name, byValue)
     }
@@ -210,7 +213,7 @@ function hasEntries(
 ): Compare {
   const { definition } = constraint
   const index = INDEX_COMPARE.encode({ definition, from, to, count, revision })
-  return { ...neverHolds(indexedKeys(definition.prefix)), index }
+  return { ...neverHolds(keysOfView(definition)), index }
 }
 
 function groupBy<Item>(items: readonly Item[], keysOf: (item: Item) => readonly string[]): Map<string, Item[]> {

@@ -47,7 +47,7 @@ import {
   type RestoreProgress,
   type RestoreRecord,
   INDEX_RECORD,
-  isPlainDefinition,
+  featureOfIndex,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
 import { kindOfRecord, readU64, recordKey } from '../metadata-records.ts'
@@ -115,13 +115,14 @@ export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false
 }
 
 /** The feature that a result of `recordToRestore` needs, if it defines a secondary index. */
-export function indexFeatureOf({ key, value }: BackupPair): 'indexes' | 'totalIndexes' | undefined {
+export function indexFeatureOf({ key, value }: BackupPair): ReturnType<typeof featureOfIndex> | undefined {
   const anySpace = spaceId(0)
   const pair = { key: concatBytes([spaceInterval(anySpace).start, key]), value }
   if (recordKindOf((laterRecord(anySpace, pair) ?? pair).key) !== 'index') return undefined
   const index = INDEX_RECORD.decode(value)
-  const isNewer = index.ok && (index.value.totals !== undefined || !isPlainDefinition(index.value.definition))
-  return isNewer ? 'totalIndexes' : 'indexes'
+  if (!index.ok) return 'indexes'
+  const feature = featureOfIndex(index.value.definition)
+  return feature === 'indexes' && index.value.totals !== undefined ? 'totalIndexes' : feature
 }
 
 function isAuthKey(key: Uint8Array): boolean {

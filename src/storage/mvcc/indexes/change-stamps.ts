@@ -7,7 +7,7 @@
  */
 import { concatBytes, readU53, writeU53, type SpaceId } from '../../../platform/base/index.ts'
 import type { EncodedRecord, EntryInterval, IndexLayout } from '../../../protocol/wire/index.ts'
-import { ALL_ENTRIES, endOfField, leadingFields, successor } from '../../../protocol/wire/index.ts'
+import { ALL_ENTRIES, endOfField, leadingFields, partitionFieldCount, successor } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { indexKey } from '../key-layout.ts'
 import { difference, OVERFLOW } from './stored-entries.ts'
@@ -76,9 +76,10 @@ export class ChangeStamps {
   }
 
   /** No record has entered or left the interval after this revision, as long as the index has been stamped. */
-  lastChange({ id, paths }: StampedIndex, { from, to }: EntryInterval): number {
+  lastChange(index: StampedIndex, { from, to }: EntryInterval): number {
+    const { id, paths } = index
     let head = ''
-    for (let left = paths.length; left > 0; left--) {
+    for (let left = partitionFieldCount(index) + paths.length; left > 0; left--) {
       const end = endOfField(from, head.length)
       if (end === undefined || to > successor(from.slice(0, end))) break
       head = from.slice(0, end)
@@ -88,7 +89,8 @@ export class ChangeStamps {
     const own = this.#read(bucketOf(id, hashOf(head)) + kind)
     const arrayAt = paths.findIndex(({ isArray }) => isArray)
     if (arrayAt < 0) return own
-    return Math.max(own, this.#read(bucketOf(id, hashOf(leadingFields(head, arrayAt) + OVERFLOW)) + ENTRIES))
+    const beforeArray = leadingFields(head, partitionFieldCount(index) + arrayAt)
+    return Math.max(own, this.#read(bucketOf(id, hashOf(beforeArray + OVERFLOW)) + ENTRIES))
   }
 
   /** Call for each change of a record. It takes effect at `commit`. */
@@ -133,10 +135,11 @@ export class ChangeStamps {
   }
 
   /** Stamps every head of an entry. Those within its first `shared` bytes keep their members. */
-  #touch({ id, paths }: StampedIndex, entry: string, shared: number): void {
+  #touch(index: StampedIndex, entry: string, shared: number): void {
+    const { id, paths } = index
     let hash: number = FNV.offset
     let length = 0
-    for (let left = paths.length; ; left--) {
+    for (let left = partitionFieldCount(index) + paths.length; ; left--) {
       const bucket = bucketOf(id, hash)
       this.#touched.add(bucket + ENTRIES)
       if (length > shared) this.#touched.add(bucket + MEMBERS)

@@ -20,6 +20,7 @@ import {
   keyOfEntry,
   layoutOfIndex,
   nameOfIndex,
+  scopedKeyOf,
   type EntriesCost,
 } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
@@ -55,8 +56,10 @@ export const needsSteps = ({ phase, hasGarbage, totals }: IndexRecord): boolean 
 export const needsUpgrade = ({ phase, totals }: IndexRecord): boolean =>
   totals === undefined && phase.type !== 'dropped'
 
-export function covers({ prefix, phase }: FieldIndex, key: string): boolean {
-  return key.startsWith(prefix) && (phase.type === 'ready' || (phase.type === 'building' && key < phase.nextKey))
+export function covers(index: FieldIndex, key: string): boolean {
+  const { prefix, scope, phase } = index
+  if (!key.startsWith(prefix) || (scope !== undefined && scopedKeyOf(index, key) === undefined)) return false
+  return phase.type === 'ready' || (phase.type === 'building' && key < phase.nextKey)
 }
 
 export const isCounted = ({ totals }: FieldIndex, key: string): boolean =>

@@ -3,14 +3,15 @@
  * records is newer than the read, they are the same records. That excludes phantoms without consulting the history, which
  * replicas remove at different times. A count is first checked against the change stamps, whatever its size.
  */
-import { equalBytes, err, failure, ok, type Result } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
 import type { Compare } from '../../../protocol/etcd/index.ts'
-import { INDEX_COMPARE, INDEX_COUNT_GUARD, indexedKeys, MAX_COMPARED_ENTRIES } from '../../../protocol/wire/index.ts'
+import { INDEX_COMPARE, INDEX_COUNT_GUARD, MAX_COMPARED_ENTRIES } from '../../../protocol/wire/index.ts'
 import type { IndexCompare } from '../../../protocol/wire/index.ts'
 import type { Slice, Work } from '../time-slice.ts'
 import { stepsOf, storedMain } from '../version-encoding.ts'
 import { PARSED_BYTES_PER_STEP, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
 import { IndexScan } from './index-scan.ts'
+import { isIntervalOfKeys } from './permitted-entries.ts'
 
 const CHUNK = 128
 
@@ -39,10 +40,9 @@ export function* indexCompareHolds(
   if (!decoded.ok) return undefined
   const read = decoded.value
   const index = indexes.find(read.definition)
-  const { key, rangeEnd } = indexedKeys(read.definition.prefix)
   // An older version's restore keeps definitions, but builds none.
   if (index?.phase.type !== 'ready') return undefined
-  if (!equalBytes(key, compare.key) || !equalBytes(rangeEnd, compare.rangeEnd)) return undefined
+  if (!isIntervalOfKeys(index, compare, read)) return undefined
   const { compared } = comparing
   if (guard.ok) {
     if (index.totals === undefined) return undefined

@@ -1,9 +1,10 @@
 /** Serves queries and listings of indexes, in time slices. */
 import { concatBytes, err, failure, invariant, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import { RangeBody, type KeyValue } from '../../../protocol/etcd/index.ts'
-import type { IndexRequest, IndexResponse } from '../../../protocol/wire/index.ts'
+import type { IndexRecord, IndexRequest, IndexResponse } from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
+  headOfPartition,
   INDEX_RECORD,
   INDEX_RESPONSE,
   isPlainDefinition,
@@ -15,8 +16,9 @@ import { revisionCompacted, revisionInFuture } from '../revision-errors.ts'
 import { STORED_HEADER_BYTES, storedKeyValue } from '../version-encoding.ts'
 import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
 import { IndexScan } from './index-scan.ts'
+import { isIntervalOfKeys, isWholeIndex, partitionOfKeys, withStateOnly } from './permitted-entries.ts'
 
-/** `key` and `rangeEnd` are the keys under the prefix, which the caller must be permitted to read. */
+/** `key` and `rangeEnd` are the keys under the prefix, or those of a partition or a shard, which the caller must be permitted to read. */
 export type IndexRead = IndexRequest & {
   readonly indexCall: 'query' | 'list'
   readonly key: Uint8Array
@@ -82,7 +84,7 @@ export class IndexCursor implements RangeCursor {
     return this.#describe(listed.filter(({ definition }) => this.#request.knowsTotal || isPlainDefinition(definition)))
   }
 
-  #describe(indexes: readonly FieldIndex[]): IndexReadResult {
+  #describe(indexes: readonly IndexRecord[]): IndexReadResult {
     const records = this.#request.knowsTotal ? indexes : indexes.map((index) => ({ ...index, totals: undefined }))
     const body = INDEX_RESPONSE.encode({ ...NO_RESULT, indexes: records.map((index) => INDEX_RECORD.encode(index)) })
     return ok({ body, revision: this.#store.revision })
@@ -91,7 +93,12 @@ export class IndexCursor implements RangeCursor {
   #query(maxRecords: number): IndexReadResult | undefined {
     const [store, request] = [this.#store, this.#request]
     const index = this.#progress?.index ?? this.#indexes.find(request)
-    if (index?.phase.type !== 'ready') return this.#describe(index === undefined ? [] : [index])
+    if (index === undefined) return this.#describe([])
+    const isOfTenant = index.scope?.isPerPartition === true && !isWholeIndex(index, request)
+    if (index.phase.type !== 'ready') return this.#describe([isOfTenant ? withStateOnly(index) : index])
+    const interval = { from: latin1(request.from), to: latin1(request.to) }
+    if (isOfTenant && interval.from < interval.to && !isIntervalOfKeys(index, request, interval))
+      return err(failure('invalid-request', `a query of ${describeIndex(index.definition)} must stay in its partition`))
     if (!this.#indexes.host.isWhole()) return undefined
     if (isOlderAudit(request) && (index.totals?.oddCount ?? 0) > 0)
       return ok({ body: INDEX_RESPONSE.encode({ ...NO_RESULT, isReady: true }), revision: store.revision })
@@ -135,7 +142,10 @@ export class IndexCursor implements RangeCursor {
   }
 
   #incomplete({ index, scan }: Progress): readonly KeyValue[] {
-    const markers = index.paths.flatMap((_path, position) => this.#indexes.readEntries(index, markersOf(position), 1))
+    const partition = partitionOfKeys(index, this.#request)
+    if (partition === undefined && index.scope?.isPerPartition === true) return []
+    const head = headOfPartition(partition ?? '')
+    const markers = index.paths.flatMap((_path, at) => this.#indexes.readEntries(index, markersOf(at, head), 1))
     return markers.flatMap((marker) => scan.versionOf(marker) ?? []).map(storedKeyValue)
   }
 }

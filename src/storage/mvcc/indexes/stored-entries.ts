@@ -16,6 +16,8 @@ import {
   leadingFields,
   MAX_ENTRY_BYTES,
   parseIndexedRecord,
+  partitionFieldCount,
+  scopedKeyOf,
   successor,
 } from '../../../protocol/wire/index.ts'
 import { isTombstone, STORED_HEADER_BYTES, storedValue } from '../version-encoding.ts'
@@ -34,7 +36,7 @@ export type Contribution = {
 
 export const OVERFLOW = '\xfe'
 const OVERFLOW_HEAD_BYTES = 1_800
-/** No other entry is as long. A marker has at most two bytes more than a key. */
+/** No other entry is as long. A marker has at most five bytes more than a key. */
 const CUT_BYTES = MAX_ENTRY_BYTES + STORED_HEADER_BYTES
 const NOTHING: Contribution = { stored: [], encoded: undefined, oddity: undefined, isUnreadable: false }
 const UNREADABLE: Contribution = { ...NOTHING, isUnreadable: true }
@@ -53,7 +55,7 @@ export function contributionOf(
   key: string,
   version: ParsedVersion | undefined,
 ): Contribution {
-  if (version === undefined) return NOTHING
+  if (version === undefined || (index.scope !== undefined && scopedKeyOf(index, key) === undefined)) return NOTHING
   if (version.record === undefined) return UNREADABLE
   const encoded = encodeRecord(index, key, version.record)
   const { oddity } = encoded
@@ -86,10 +88,11 @@ export function storedInterval({ from, to }: EntryInterval): EntryInterval {
 }
 
 /** The overflow entries of the records that may have an entry in the interval. */
-export function overflowInterval({ paths }: IndexLayout, { from, to }: EntryInterval): EntryInterval {
-  const arrayAt = paths.findIndex(({ isArray }) => isArray)
+export function overflowInterval(layout: IndexLayout, { from, to }: EntryInterval): EntryInterval {
+  const arrayAt = layout.paths.findIndex(({ isArray }) => isArray)
   if (arrayAt < 0 || from >= to) return NO_ENTRIES
-  const start = (bound: string): string => OVERFLOW + leadingFields(bound, arrayAt).slice(0, OVERFLOW_HEAD_BYTES)
+  const earlierFields = partitionFieldCount(layout) + arrayAt
+  const start = (bound: string): string => OVERFLOW + leadingFields(bound, earlierFields).slice(0, OVERFLOW_HEAD_BYTES)
   return { from: start(from), to: successor(start(to)) }
 }
 
