@@ -28,6 +28,7 @@ import type { ObservedRevision } from './queue/producer/push.ts'
 import { revisionAt } from './keys/history.ts'
 import type { Interval } from './bytes.ts'
 import { createIndexHost, type IndexHost } from './keys/indexes/declare-index.ts'
+import { IndexRequests } from './keys/indexes/index-requests.ts'
 import { attachInternals, type Persist } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import type { KeyCalls } from './keys/key-types.ts'
@@ -190,7 +191,8 @@ function createViewContext(
   }
   const transactions = transactHostOf(calls, closed, inOwnSpace, store)
   const deferredWrites = new DeferredWrites(transactions)
-  const indexes: IndexHost = createIndexHost(calls.call, { ...transactions, watch, warn }, deferredWrites)
+  const requests = new IndexRequests(calls.call, transactions, deferredWrites)
+  const indexes: IndexHost<IndexRequests> = createIndexHost(requests, { ...transactions, watch, warn })
   return {
     ...inOwnSpace,
     indexes,

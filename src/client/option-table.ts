@@ -269,6 +269,8 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   update: VIEW.update,
   with: VIEW.with,
   scan: [0, SHARDED_SCAN],
+  index: VIEW.index,
+  indexes: [0, { ...CALL, prefix: true }, 'rejects'],
   snapshot: [0, CALL, 'rejects'],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }

@@ -14,9 +14,10 @@ import {
 import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import type { ValueUsers } from '../../cluster/spaces/index.ts'
-import { DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { DESCRIBE_PATH, INDEX_PATHS } from '../../protocol/wire/index.ts'
 import { crossShardHandlers, type CrossShardAccess } from './cross-shard.ts'
 import { toStatus } from './errors.ts'
+import { indexHandlers } from './indexes.ts'
 
 export type ShardServices = {
   readonly unary: ReadonlyMap<string, UnaryHandler>
@@ -36,6 +37,9 @@ const NEEDS: ReadonlyMap<string, (message: Uint8Array) => readonly Access[]> = n
   (message: Uint8Array) => readonly Access[]
 >([
   [DESCRIBE_PATH, () => []],
+  [INDEX_PATHS.query, () => READS],
+  [INDEX_PATHS.list, () => READS],
+  [INDEX_PATHS.change, () => BOTH],
   ['/etcdserverpb.KV/Range', () => READS],
   ['/etcdserverpb.KV/Put', (message) => needOf(PUT_REQUEST.decode(message))],
   ['/etcdserverpb.KV/DeleteRange', (message) => needOf(DELETE_RANGE_REQUEST.decode(message))],
@@ -99,7 +103,7 @@ export function shardServices(services: ShardServices, requests: Requests, acces
     guarded(() => rejectionOf(users, needed, call), serve)(EMPTY, call)
   return {
     unary: new Map([
-      ...Array.from(services.unary).flatMap(([path, handler]) => {
+      ...Array.from(new Map([...services.unary, ...indexHandlers(requests, true)])).flatMap(([path, handler]) => {
         const guardedHandler = guard(path, handler)
         return guardedHandler === undefined ? [] : [[path, guardedHandler] as const]
       }),

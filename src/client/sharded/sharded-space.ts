@@ -4,22 +4,30 @@
  */
 import { EMPTY, throttleWarnings, refuse } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { rejectCrossPartition } from '../../protocol/wire/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { checkTypes, type CallOptions, type Calls, type ClientOptions, type ReadOptions } from '../rpc/index.ts'
 import { codecs } from '../codec.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
+import { createIndexHost, declareIndex, type IndexHost } from '../keys/indexes/declare-index.ts'
+import type { LiveHost } from '../keys/indexes/live-queries.ts'
+import type { Index, IndexCalls, IndexedField, IndexOptions } from '../keys/indexes/types.ts'
+import type { Constraint } from '../keys/unique/constraints.ts'
+import { keysOfView } from '../keys/indexes/scopes.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import type { AwaitedOperations } from '../keys/transact/awaited-operations.ts'
 import { DirectWrites } from '../keys/transact/direct-writes.ts'
-import { transact, transactHostOf } from '../keys/transact/transact.ts'
+import { transact, transactHostOf, type TransactHost } from '../keys/transact/transact.ts'
 import type { TransactionFunction } from '../keys/transact/types.ts'
 import { createTransaction, type Transaction } from '../keys/transaction.ts'
 import type { ViewEvent, ViewOptions } from '../watches/view-types.ts'
 import { createPartitionView, defined, viewBatch, type PartitionView } from '../watches/views.ts'
 import { scopeOf, type ViewScope } from '../watches/view-scope.ts'
 import { createWarnOnce } from '../pitfalls.ts'
+import type { ShardedCalls } from './cross-shard-calls.ts'
 import { readAcrossPartitions } from './cross-shard-read.ts'
 import { commitAcrossPartitions } from './cross-shard-txn.ts'
+import { ShardedIndexRequests } from './sharded-indexes.ts'
 import { createShardMap } from './shard-map.ts'
 import { createRouting } from './routing.ts'
 import { createShardedScan, currentShards, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
@@ -44,9 +52,17 @@ export type PartitionOptions = {
  * for await (const { key, value } of users.scan({ prefix: 'a' })) console.log(key, value)
  * ```
  */
-export interface ShardedSpace<T = string> extends PartitionView<T> {
-  /** @internal Throws `space-kind`. */
-  index(fields: never): never
+export interface ShardedSpace<T = string> extends PartitionView<T>, IndexCalls {
+  /**
+   * Declares a secondary index, as `View.index` does. Each shard indexes its own keys. A query within one partition key
+   * asks one shard, and any other asks every shard of the view's prefix. Experimental.
+   *
+   * ```ts
+   * const tickets = client.space('desk', { kind: 'sharded' }).with({ prefix: 'acme/tickets/' })
+   * const { entries } = await tickets.index(['status'], { perPartition: true }).where({ status: 'open' }).page()
+   * ```
+   */
+  index<const Fields extends readonly IndexedField<T>[]>(fields: Fields, options?: IndexOptions): Index<T, Fields>
   /**
    * Begins a transaction. With `acrossPartitions` it is atomic and strictly serializable across shards, by two-phase
    * commit. It then takes only compares of single keys, `op.put` and `op.delete`, and no `else`. Its `revision` is that
@@ -125,12 +141,37 @@ export type OpenedShardedSpace = {
   readonly close: () => void
 }
 
+function indexHostOf(
+  { calls, map, routing }: ShardedCalls,
+  requests: ShardedIndexRequests,
+  { transactions, warn }: { readonly transactions: TransactHost; readonly warn: LiveHost['warn'] },
+): IndexHost {
+  const watch: LiveHost['watch'] = ({ key, rangeEnd, ...options }) =>
+    openShardedWatch({ world: calls.world, map, routing }, { key, rangeEnd }, options, (batch) => batch)
+  return createIndexHost(requests, { ...transactions, watch, warn })
+}
+
+function checkWithinPartition({ definition }: Constraint): void {
+  if (rejectCrossPartition([keysOfView(definition)]) !== undefined)
+    refuse(
+      'space-kind',
+      'in a sharded space, unique needs a view within one partition key',
+      'Across partition keys, claim a key such as email:ann@example.com in a transaction with acrossPartitions.',
+    )
+}
+
 export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedShardedSpace {
   const map = createShardMap(calls, name)
   const warnOnce = createWarnOnce(calls.world.warn)
   const inSpace = { space: name, warnOnce, directWrites: new DirectWrites(calls.world) }
-  const routing = createRouting(calls, map, onCall, inSpace)
   const closing = new AbortController()
+  const deadlines = { world: calls.world, signals: calls.signals, deadlineOf: calls.deadlineOf, closed: closing.signal }
+  const requests: ShardedIndexRequests = new ShardedIndexRequests(
+    map,
+    { open: (shard) => routing.open(shard) },
+    deadlines,
+  )
+  const routing = createRouting(calls, map, onCall, { ...inSpace, transactions: deadlines, indexes: { requests } })
   const context = { calls, map, routing, closed: closing.signal }
   const onClose = new Set([() => closing.abort(), routing.close])
   const dependencies = {
@@ -140,6 +181,7 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     space: name,
     transactions: transactHostOf(calls, closing.signal, inSpace, storeOfPartition(context, name)),
   }
+  const indexes = indexHostOf(context, requests, dependencies)
   const txnAcross = (): Transaction =>
     createTransaction(async (request, given) => {
       const operation = { type: 'txn', txn: request } as const
@@ -149,17 +191,23 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const across = { ...dependencies.transactions, store: storeAcrossPartitions(context, txnAcross) }
 
   const root: ViewScope<unknown> = scopeOf({ codec: codecs.text })
+  let hasTenants = false
 
   /** Releases up to 0.5.0 required a codec and did not nest, so a chain that they accepted must keep its keys. */
-  const viewOf = <T>(scope: ViewScope<T>, allNameCodecs: boolean): ShardedView<T> => {
+  const viewOf = <T>(scope: ViewScope<T>, allNameCodecs: boolean, meansOnePartition = false): ShardedView<T> => {
     const { prefix, intervalOf, keyOf } = scope.naming
     const entry = (kv: KeyValue): Entry<T> => entryOf(scope.codec, prefix.length, kv)
-    // A leading slash does not end a partition key.
-    if (prefix.includes(SLASH, 1)) warnOnce('onePartition')
-    const inPartition = createPartitionView(dependencies, scope)
+    // A leading slash does not end a partition key. The view's index may yet show that one partition key is intended.
+    if (prefix.includes(SLASH, 1) && !meansOnePartition && scope.indexOptions.perPartition === false)
+      void Promise.resolve().then(() => hasTenants || warnOnce('onePartition'))
+    const inPartition = createPartitionView({ ...dependencies, indexes }, scope)
     return {
       ...inPartition,
-      index: () => refuse('space-kind', 'a sharded space has no indexes: keep these records in a strong space'),
+      index(fields, options) {
+        hasTenants ||= Boolean(options?.perPartition)
+        return declareIndex(indexes, { ...scope, view: inPartition, prefix }, fields, options)
+      },
+      indexes: requests.list,
       txn: (options) => (options?.acrossPartitions === true ? txnAcross() : inPartition.txn()),
       transact: async (body, options) =>
         options?.acrossPartitions === true ? transact(across, body, options) : inPartition.transact(body, options),
@@ -185,14 +233,11 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
       },
       with(options) {
         const nested = scopeOf(options, scope === root ? undefined : scope)
-        if (nested.constraints.length > 0)
-          refuse(
-            'space-kind',
-            'a sharded space has no indexes, so no unique fields: keep these records in a strong space',
-          )
-        if (!allNameCodecs || options.codec === undefined) return viewOf(nested, false)
-        if (prefix.length > 0) warnOnce('replacedPrefix')
-        return viewOf(scopeOf(options), true)
+        const isNested = !allNameCodecs || options.codec === undefined
+        if (!isNested && prefix.length > 0) warnOnce('replacedPrefix')
+        const inner = isNested ? nested : scopeOf(options)
+        inner.constraints.forEach(checkWithinPartition)
+        return viewOf(inner, !isNested, options.perPartition !== undefined)
       },
     }
   }

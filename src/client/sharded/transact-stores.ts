@@ -38,6 +38,7 @@ export function storeOfPartition({ routing }: ShardedCalls, space: string): Stor
     ...store,
     // Revisions are per shard, so even a function that only reads must stay within one partition key.
     checkReads: (intervals) => throwIf(rejectCrossPartition(intervals)),
+    firstRevision: async (key, limits) => (await readFirst(key, [], limits)).revision,
     async read(keys, at, limits) {
       const [first = EMPTY] = keys
       if (at === 0 && keys.length < MAX_TXN_ITEMS) return readFirst(first, keys, limits)

@@ -71,6 +71,8 @@ export type IndexRecord = {
   readonly sizeBytes: number
   /** Absent until the command `upgrade`. Until then, an odd record fails the index, as it does in 0.10.0. */
   readonly totals?: IndexTotals | undefined
+  /** After a shard split, the stored entries from this one on may belong to moved keys. */
+  readonly trimFrom?: string | undefined
 }
 
 export type IndexCommand =
@@ -109,7 +111,9 @@ const definition = checked(
   'malformed definition',
 )
 
-const RECORD_FIELDS: Fields<Omit<IndexRecord, 'totals'>> = {
+type FirstIndexRecord = Omit<IndexRecord, 'totals' | 'trimFrom'>
+
+const RECORD_FIELDS: Fields<FirstIndexRecord> = {
   id: u32,
   definition,
   phase: oneOf<IndexPhase>('phase', {
@@ -122,28 +126,40 @@ const RECORD_FIELDS: Fields<Omit<IndexRecord, 'totals'>> = {
   entryCount: count,
   sizeBytes: count,
 }
-const FIRST_RECORD = format('an index', 1, record<Omit<IndexRecord, 'totals'>>(RECORD_FIELDS))
+const FIRST_RECORD = format('an index', 1, record<FirstIndexRecord>(RECORD_FIELDS))
+const TOTALS = record<IndexTotals>({
+  oddCount: count,
+  unreadableCount: count,
+  uncountedFrom: optional(latin1Text),
+  stampedAfter: count,
+})
 const UPGRADED_VERSION = 2
 const UPGRADED_RECORD = format(
   'an index',
   UPGRADED_VERSION,
-  record<Omit<IndexRecord, 'totals'> & { readonly totals: IndexTotals }>({
+  record<FirstIndexRecord & { readonly totals: IndexTotals }>({ ...RECORD_FIELDS, totals: TOTALS }),
+)
+const TRIMMING_VERSION = 3
+const TRIMMING_RECORD = format(
+  'an index',
+  TRIMMING_VERSION,
+  record<FirstIndexRecord & { readonly totals: IndexTotals | undefined; readonly trimFrom: string }>({
     ...RECORD_FIELDS,
-    totals: record<IndexTotals>({
-      oddCount: count,
-      unreadableCount: count,
-      uncountedFrom: optional(latin1Text),
-      stampedAfter: count,
-    }),
+    totals: optional(TOTALS),
+    trimFrom: latin1Text,
   }),
 )
 
 export const INDEX_RECORD: Format<IndexRecord> = {
-  encode: (index) =>
-    index.totals === undefined
-      ? FIRST_RECORD.encode(index)
-      : UPGRADED_RECORD.encode({ ...index, totals: index.totals }),
-  decode: (encoded) => (encoded[0] === UPGRADED_VERSION ? UPGRADED_RECORD : FIRST_RECORD).decode(encoded),
+  encode(index) {
+    const { totals, trimFrom } = index
+    if (trimFrom !== undefined) return TRIMMING_RECORD.encode({ ...index, totals, trimFrom })
+    return totals === undefined ? FIRST_RECORD.encode(index) : UPGRADED_RECORD.encode({ ...index, totals })
+  },
+  decode(encoded) {
+    if (encoded[0] === TRIMMING_VERSION) return TRIMMING_RECORD.decode(encoded)
+    return (encoded[0] === UPGRADED_VERSION ? UPGRADED_RECORD : FIRST_RECORD).decode(encoded)
+  },
 }
 
 export const INDEX_COMMAND: Format<IndexCommand> = format(

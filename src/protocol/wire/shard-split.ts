@@ -5,7 +5,7 @@
  * Little-endian: version u8 (1), for an entry its kind u8, then the fields in table order. Byte strings and lists have
  * a u32 length prefix.
  */
-import type { GroupId, Result } from '../../platform/base/index.ts'
+import { ok, type GroupId, type Result } from '../../platform/base/index.ts'
 import { BOUNDS, withBounds, type ShardBounds } from './shard-bounds.ts'
 import { getU8 } from './reader-writer.ts'
 import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u32, word, type Codec } from './codec.ts'
@@ -42,11 +42,16 @@ export type SplitEntry =
       readonly from: SplitPosition
       readonly to: SplitPosition
       readonly pairs: readonly SplitPair[]
+      /** The parent's `INDEX_RECORD`s, if it has any. */
+      readonly indexes?: readonly Uint8Array[]
     }
   /**
    * Opens the child shard to clients. A no-op until it has caught up to `revision`, the parent's last with these keys.
    */
-  | { readonly type: 'open'; readonly revision: number }
+  | { readonly type: 'open'; readonly revision: number; readonly indexes?: readonly Uint8Array[] }
+
+/** The entries of the first version of the format. */
+type PlainSplitEntry = SplitEntry extends infer Entry ? (Entry extends unknown ? Omit<Entry, 'indexes'> : never) : never
 
 /**
  * - `closed`: the parent shard rejects the moved keys, and the child shard may not be open to clients yet.
@@ -83,7 +88,7 @@ const POSITION = oneOf<SplitPosition>('position', {
 const ENTRY = format(
   'an entry of a cut',
   VERSION,
-  oneOf<SplitEntry>('entry of a cut', {
+  oneOf<PlainSplitEntry>('entry of a cut', {
     begin: [1, { child: group, at: ownBytes }],
     drop: [2, { child: group }],
     give: [3, { child: group }],
@@ -92,6 +97,17 @@ const ENTRY = format(
     receive: [6, {}],
     take: [7, { from: POSITION, to: POSITION, pairs: list(record<SplitPair>({ key: bytes, stored: bytes })) }],
     open: [8, { revision: count }],
+  }),
+)
+
+/** The second version wraps an entry of the first. Only a cluster with the feature `search` has indexes in shards. */
+const WITH_INDEXES_VERSION = 2
+const ENTRY_WITH_INDEXES = format(
+  'an entry of a split',
+  WITH_INDEXES_VERSION,
+  record<{ readonly entry: Uint8Array; readonly indexes: readonly Uint8Array[] }>({
+    entry: bytes,
+    indexes: list(bytes),
   }),
 )
 
@@ -118,7 +134,19 @@ const SPLITS = format(
   }),
 )
 
-export const encodeSplitEntry = (entry: SplitEntry): Uint8Array => ENTRY.encode(entry)
-export const decodeSplitEntry = (encoded: Uint8Array): Result<SplitEntry> => ENTRY.decode(encoded)
+export function encodeSplitEntry(entry: SplitEntry): Uint8Array {
+  const indexes = ('indexes' in entry && entry.indexes) || []
+  return indexes.length === 0 ? ENTRY.encode(entry) : ENTRY_WITH_INDEXES.encode({ entry: ENTRY.encode(entry), indexes })
+}
+
+export function decodeSplitEntry(encoded: Uint8Array): Result<SplitEntry> {
+  if (encoded[0] !== WITH_INDEXES_VERSION) return ENTRY.decode(encoded)
+  const wrapped = ENTRY_WITH_INDEXES.decode(encoded)
+  if (!wrapped.ok) return wrapped
+  const entry = ENTRY.decode(wrapped.value.entry)
+  if (!entry.ok || (entry.value.type !== 'take' && entry.value.type !== 'open')) return entry
+  return ok({ ...entry.value, indexes: wrapped.value.indexes })
+}
+
 export const encodeShardSplits = (splits: ShardSplits): Uint8Array => SPLITS.encode(splits)
 export const decodeShardSplits = (encoded: Uint8Array): Result<ShardSplits> => SPLITS.decode(encoded)

@@ -5,11 +5,13 @@
  *
  * The parent must not remove old versions meanwhile, or it could drop a tombstone that the child has not received.
  */
-import { compareBytes, latin1 } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, latin1 } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../engine/index.ts'
 import type { SplitPair } from '../../protocol/wire/index.ts'
 import type { StoreState } from './apply.ts'
 import { readCompaction, writeCompaction } from './compaction.ts'
+import { declareTotal } from './indexes/index-commands.ts'
+import { beginTrimming, inherit, inheritedRecords, stampFrom } from './indexes/index-splits.ts'
 import type { Interval } from './key-layout.ts'
 import {
   isNewestKey,
@@ -23,7 +25,7 @@ import {
   versionsEnd,
   versionsStart,
 } from './key-layout.ts'
-import { isTombstone, storedMain, storedSub } from './version-encoding.ts'
+import { isTombstone, storedMain, storedSub, storedValue } from './version-encoding.ts'
 
 /** The key range `[start, end)`. An empty `end` means unbounded. */
 export type TransferRange = { readonly start: Uint8Array; readonly end: Uint8Array }
@@ -34,8 +36,18 @@ export type ChangePosition = { readonly main: number; readonly sub: number }
 const MAX_PAIRS = 400
 const MAX_BYTES = 256 * 1024
 const MAX_RECORDS = 4_000
+/** The child indexes a step's records without a pause. */
+const MAX_INDEX_ENTRIES = 2_000
 
 export interface RangeTransfer {
+  /** The parent's indexes, for its child to `inherit`. */
+  indexes(): readonly Uint8Array[]
+  /** Call before `take` and `open`. */
+  inherit(indexes: readonly Uint8Array[], writer: EngineWriter): void
+  /** The keys from `end` on belong to a child shard from now on. */
+  give(end: Uint8Array, writer: EngineWriter): void
+  /** Restores the last `end` after the store is reopened. */
+  resumeEnd(end: Uint8Array): void
   /**
    * Reads one page of the range's newest versions. `next` is the key to resume from, or undefined at the end. No write
    * may be in progress.
@@ -80,20 +92,27 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
   })
   let discarded: readonly Interval[] = []
 
+  const countEntries = (key: Uint8Array, stored: Uint8Array): number =>
+    isTombstone(stored) ? 0 : state.indexes.costOfEntries(key, storedValue(stored)).count
+
   return {
+    ...transferOfIndexes(state),
     page(keys) {
+      let entries = 0
       const { start, end } = intervalOf(keys)
       const pairs: SplitPair[] = []
       let sizeBytes = 0
       const cursor = reader.scan(start, end)
       let isMore = cursor.next()
-      for (let records = 0; isMore && records < MAX_RECORDS; records++) {
+      for (let records = 0; isMore && records < MAX_RECORDS && entries < MAX_INDEX_ENTRIES; records++) {
         const { key: record, value: stored } = cursor
         if (pairs.length >= maxPairs || (pairs.length > 0 && sizeBytes + stored.length > MAX_BYTES)) break
         // Skip tombstones: one written since the first page arrives via `changes`, and an older one hides nothing in
         // the child shard.
         if (!isTombstone(stored)) {
-          pairs.push({ key: userKeyOf(record), stored })
+          const key = userKeyOf(record)
+          pairs.push({ key, stored })
+          entries += countEntries(key, stored)
           sizeBytes += stored.length
         }
         isMore = cursor.seek(versionsAfter(record))
@@ -105,10 +124,11 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
     changes({ start, end }, from) {
       const found = new Map<string, SplitPair>()
       let next = from
+      let entries = 0
       let sizeBytes = 0
       const cursor = reader.scan(revisionKey(space, from.main, from.sub), revisionKey(space, state.revision + 1, 0))
       let isMore = cursor.next()
-      for (let records = 0; isMore && records < MAX_RECORDS; records++) {
+      for (let records = 0; isMore && records < MAX_RECORDS && entries < MAX_INDEX_ENTRIES; records++) {
         next = { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) }
         const key = cursor.value.subarray(1)
         const isHere = compareBytes(key, start) >= 0 && (end.length === 0 || compareBytes(key, end) < 0)
@@ -117,6 +137,7 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
         if (stored !== undefined) {
           if (found.size >= maxPairs || (found.size > 0 && sizeBytes + stored.length > MAX_BYTES)) break
           found.set(name, { key, stored })
+          entries += countEntries(key, stored)
           sizeBytes += stored.length
         }
         isMore = cursor.next()
@@ -127,6 +148,8 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
     },
     take(pairs, writer) {
       for (const pair of pairs) ingestPair(state, pair, writer)
+      // These are no writes of this shard, so they set no change stamps.
+      state.indexes.onRolledBack(writer)
     },
     open(parentRevision, writer) {
       // A restore may have made this shard skip revisions that it had issued in a lost tail.
@@ -135,6 +158,7 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
       const compaction = { compacted: revision, finished: -1, target: revision, main: 0, sub: 0 }
       writeCompaction(writer, space, compaction)
       Object.assign(state, { compaction, compactedRevision: revision, revision })
+      stampFrom(state.indexes, revision, writer)
     },
     discard(keys, revision, writer) {
       discarded = [...discarded, intervalOf(keys)]
@@ -166,6 +190,25 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
   }
 }
 
+function transferOfIndexes(state: StoreState): Pick<RangeTransfer, 'indexes' | 'inherit' | 'give' | 'resumeEnd'> {
+  const { reader, space } = state
+  return {
+    indexes: () => inheritedRecords(state.indexes),
+    inherit(records, writer) {
+      // Replicas agree on this, because a child removes no version until it is open.
+      const versions = reader.scan(versionsStart(space, EMPTY), versionsEnd(space), { keysOnly: true })
+      const hasKeys = versions.next()
+      versions.close()
+      inherit(state.indexes, records, hasKeys, (index) => declareTotal(state.indexes, writer, index))
+    },
+    give(end, writer) {
+      state.indexes.end = latin1(end)
+      beginTrimming(state.indexes, writer)
+    },
+    resumeEnd: (end) => void (state.indexes.end = latin1(end)),
+  }
+}
+
 /** Compacts at a revision that the store may not have reached. It then continues from there. */
 export function compactPast(state: StoreState, revision: number, writer: EngineWriter): void {
   const { reader, space } = state
@@ -180,9 +223,10 @@ function ingestPair(state: StoreState, { key, stored }: SplitPair, writer: Engin
   const record = newestKey(space, key)
   const before = reader.get(record)
   const [main, sub] = [storedMain(stored), storedSub(stored)]
+  const [oldMain, oldSub] = before === undefined ? [-1, -1] : [storedMain(before), storedSub(before)]
+  if (oldMain > main || (oldMain === main && oldSub >= sub)) return
+  state.indexes.follow({ writer, left: Number.POSITIVE_INFINITY }, key, before, stored)
   if (before !== undefined) {
-    const [oldMain, oldSub] = [storedMain(before), storedSub(before)]
-    if (oldMain > main || (oldMain === main && oldSub >= sub)) return
     writer.remove(revisionKey(space, oldMain, oldSub))
     // Delete before the put, so that LMDB releases the pages of a large value that a small one replaces.
     writer.remove(record)

@@ -28,7 +28,7 @@ const HALF_AGE = 10_000
 /** Read budget for one sample, so that large values do not stall the server. */
 const MAX_BYTES = 8 * 1024 * 1024
 
-type Source = Pick<StoreState, 'reader' | 'space' | 'revision'>
+type Source = Pick<StoreState, 'reader' | 'space' | 'revision'> & Partial<Pick<StoreState, 'indexes'>>
 /** An inclusive range of revisions not yet sampled. */
 type UnsampledRange = { readonly from: number; readonly to: number }
 type Drawn = { readonly found: SampledKey | undefined; readonly factor: number }
@@ -132,7 +132,7 @@ function firstIn(reader: EngineReader, start: Uint8Array, end: Uint8Array, rever
 
 /** Samples one key that the revision changed, scaling its size by the revision's number of changes. */
 function keyOfRevision(
-  { reader, space }: Source,
+  { reader, space, indexes }: Source,
   keys: TransferRange,
   main: number,
   fraction: () => number,
@@ -152,9 +152,11 @@ function keyOfRevision(
   const stored = isOld ? undefined : reader.get(newest)
   const isNewest = stored !== undefined && storedMain(stored) === main && storedSub(stored) === sub
   if (!isNewest || isTombstone(stored)) return undefined
-  const isNew = storedKeyValue(stored).version === 1
-  const bytes = newest.length + stored.length + change.length + changed.length
-  return { key, revision: main, isNew, bytes: count * bytes, readBytes: stored.length }
+  const { version, value } = storedKeyValue(stored)
+  // Without its index entries, a shard would fill up before it seems large enough to split.
+  const entryBytes = indexes?.costOfEntries(key, value).sizeBytes ?? 0
+  const bytes = newest.length + stored.length + change.length + changed.length + entryBytes
+  return { key, revision: main, isNew: version === 1, bytes: count * bytes, readBytes: stored.length }
 }
 
 function isWithin({ start, end }: TransferRange, key: Uint8Array): boolean {

@@ -3,13 +3,11 @@ import { refuse } from '../../../platform/base/index.ts'
 import { layoutOfIndex } from '../../../protocol/wire/index.ts'
 import { codecs } from '../../codec.ts'
 import type { WarnOnce } from '../../pitfalls.ts'
-import type { DeferredWrites } from '../deferred-writes.ts'
-import type { Call } from '../../rpc/index.ts'
 import type { DirectQueries } from '../transact/direct-queries.ts'
 import { checkForDuplicates } from '../unique/duplicates.ts'
 import { planBranches } from './branches.ts'
 import { CALL_OPTIONS, checkOptionNames, isPlain, type QueryPlan } from './conditions.ts'
-import { IndexRequests } from './index-requests.ts'
+import type { IndexSource } from './index-requests.ts'
 import { withSchemaDefaults, type InferredDefaults } from './inferred-defaults.ts'
 import { LiveQueries, type LiveHost } from './live-queries.ts'
 import { PlainFallback, type InferredIndex } from './plain-fallback.ts'
@@ -23,8 +21,8 @@ import type { Index, IndexOptions } from './types.ts'
 type Mistakes = { readonly warnOnce: WarnOnce; readonly directQueries: DirectQueries }
 
 /** What the indexes of one client and space share. */
-export type IndexHost = Mistakes & {
-  readonly requests: IndexRequests
+export type IndexHost<Requests extends IndexSource = IndexSource> = Mistakes & {
+  readonly requests: Requests
   readonly live: LiveQueries
   readonly declared: DeclaredIndexes
   readonly audits: SchemaAudits
@@ -32,9 +30,11 @@ export type IndexHost = Mistakes & {
   readonly defaults: InferredDefaults
 }
 
-export function createIndexHost(call: Call, host: LiveHost & Mistakes, deferredWrites: DeferredWrites): IndexHost {
+export function createIndexHost<Requests extends IndexSource>(
+  requests: Requests,
+  host: LiveHost & Mistakes,
+): IndexHost<Requests> {
   const { warnOnce, directQueries } = host
-  const requests = new IndexRequests(call, host, deferredWrites)
   const audits = new SchemaAudits(requests)
   const declared = new DeclaredIndexes(() => warnOnce('indexPerTenant'))
   const fallback = new PlainFallback(requests, declared, host)

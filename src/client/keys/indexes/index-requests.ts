@@ -33,7 +33,8 @@ export type IndexRead = PageShape & EntryInterval & { readonly withIncomplete: b
 export type IndexResult = IndexResponse & { readonly revision: number; readonly definition: IndexDefinition }
 
 const POLL = { firstMs: 5, longestMs: 250 } as const
-const NOTHING: IndexRead = {
+/** It shows only whether the index is ready. */
+export const NO_READ: IndexRead = {
   from: '',
   to: '',
   limit: 0,
@@ -41,6 +42,11 @@ const NOTHING: IndexRead = {
   withCount: false,
   withIncomplete: false,
   revision: 0,
+}
+
+/** What views need of the indexes of a space, strong or sharded. */
+export type IndexSource = Pick<IndexRequests, 'query' | 'queryIfReady' | 'prepare' | 'range' | 'drop'> & {
+  build(definition: IndexDefinition, options: CallOptions): Promise<{ readonly isTotal: boolean }>
 }
 
 export class IndexRequests {
@@ -55,7 +61,7 @@ export class IndexRequests {
     this.#deferredWrites = deferredWrites
   }
 
-  async query(definition: IndexDefinition, read: IndexRead, options: CallOptions | undefined): Promise<IndexResult> {
+  async query(definition: ViewDefinition, read: IndexRead, options: CallOptions | undefined): Promise<IndexResult> {
     const deadline = new Deadline(this.#host, options)
     for (let attempt = 0; ; attempt++) {
       const result = await this.#queryOnce(definition, read, deadline, isFlush(options))
@@ -70,7 +76,7 @@ export class IndexRequests {
 
   /** Neither creates the index nor waits for it. */
   async queryIfReady(
-    definition: IndexDefinition,
+    definition: ViewDefinition,
     read: IndexRead,
     options?: CallOptions,
   ): Promise<IndexResult | undefined> {
@@ -79,9 +85,9 @@ export class IndexRequests {
   }
 
   /** Creates the index if it is missing. Resolves with whether it is being built. */
-  async prepare(definition: IndexDefinition, options: CallOptions | undefined): Promise<boolean> {
+  async prepare(definition: ViewDefinition, options: CallOptions | undefined): Promise<boolean> {
     const deadline = new Deadline(this.#host, options)
-    const result = await this.#queryOnce(definition, NOTHING, deadline)
+    const result = await this.#queryOnce(definition, NO_READ, deadline)
     if (result.isReady) return false
     const [index] = recordsIn(result)
     if (index === undefined) await this.#create(definition, deadline.limits())
@@ -97,24 +103,30 @@ export class IndexRequests {
     )
   }
 
-  async build(definition: IndexDefinition, options: CallOptions): Promise<IndexResponse> {
+  async build(definition: ViewDefinition, options: CallOptions): Promise<IndexResponse> {
     const deadline = options.timeoutMs === undefined ? undefined : new Deadline(this.#host, options)
     const limits = (): CallOptions => deadline?.limits() ?? options
     // Read first: for an existing index, read permission is enough.
-    const found = await this.#send(INDEX_PATHS.query, encodeRequest(definition, NOTHING), limits())
+    const found = await this.#send(INDEX_PATHS.query, encodeRequest(definition, NO_READ), limits())
     if (found.isReady) return found
     if (recordsIn(found)[0]?.phase.type !== 'building') await this.change('build', definition, limits())
     for (let attempt = 0; ; attempt++) {
       try {
-        return await this.query(definition, NOTHING, limits())
+        return await this.query(definition, NO_READ, limits())
       } catch (error) {
-        if (deadline !== undefined || !mayRetry('idempotent', error)) throw error
+        // A shard never regains its keys.
+        const hasMoved = error instanceof SkeinError && error.code === 'part-moved'
+        if (deadline !== undefined || hasMoved || !mayRetry('idempotent', error)) throw error
       }
       await this.#pause(attempt)
     }
   }
 
-  async change(type: 'create' | 'build' | 'drop', definition: IndexDefinition, options?: CallOptions): Promise<void> {
+  async drop(definition: ViewDefinition, options?: CallOptions): Promise<void> {
+    await this.change('drop', definition, options)
+  }
+
+  async change(type: 'create' | 'build' | 'drop', definition: ViewDefinition, options?: CallOptions): Promise<void> {
     try {
       await this.#send(INDEX_PATHS.change, INDEX_COMMAND.encode({ type, definition }), options)
     } catch (error) {
@@ -127,14 +139,14 @@ export class IndexRequests {
   }
 
   readonly list: IndexCalls['indexes'] = async ({ prefix = '', ...options } = {}) =>
-    (await this.#listRecords(toBytes('the prefix', prefix), options)).map(statusOf)
+    (await this.listRecords({ prefix: toBytes('the prefix', prefix), fields: [] }, options)).map(statusOf)
 
   /** The indexes that writes under a prefix maintain, as far as the servers and the user's permissions tell. */
   async maintained(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexLayout[]> {
     // An index may have a shorter prefix, which the user need not be permitted to read.
     for (const listed of [EMPTY, prefix]) {
       try {
-        const records = await this.#listRecords(listed, options)
+        const records = await this.listRecords({ prefix: listed, fields: [] }, options)
         const active = records.filter(({ phase }) => phase.type === 'ready' || phase.type === 'building')
         return active.map(({ definition }) => layoutOfIndex(definition))
       } catch (error) {
@@ -160,7 +172,7 @@ export class IndexRequests {
 
   /** A flush reads the holders of its unique values, and must not wait for itself. */
   async #queryOnce(
-    definition: IndexDefinition,
+    definition: ViewDefinition,
     read: IndexRead,
     deadline: Deadline,
     isOfFlush: boolean = false,
@@ -179,11 +191,12 @@ export class IndexRequests {
     }
   }
 
-  async #listRecords(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexRecord[]> {
-    return recordsIn(await this.#send(INDEX_PATHS.list, encodeRequest({ prefix, fields: [] }, NOTHING), options))
+  /** The indexes under a definition's prefix. */
+  async listRecords(under: ViewDefinition, options: CallOptions | undefined): Promise<readonly IndexRecord[]> {
+    return recordsIn(await this.#send(INDEX_PATHS.list, encodeRequest(under, NO_READ), options))
   }
 
-  async #create(definition: IndexDefinition, options: CallOptions | undefined): Promise<void> {
+  async #create(definition: ViewDefinition, options: CallOptions | undefined): Promise<void> {
     try {
       await this.change('create', definition, options)
     } catch (error) {
@@ -203,7 +216,8 @@ export class IndexRequests {
       )
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
-      const need = 'indexes need Skein 0.10.0 on every server and a finished upgrade, and etcd has none'
+      const need =
+        'indexes need Skein 0.10.0 on every server (0.11.0 in a sharded space) and a finished upgrade, and etcd has none'
       throw new SkeinError(failure('unimplemented', `${need}: ${error.message}`), { cause: error })
     }
   }
@@ -228,7 +242,13 @@ function recordsIn({ indexes }: IndexResponse): readonly IndexRecord[] {
   })
 }
 
-function statusOf({ definition: { prefix, fields }, phase, entryCount, sizeBytes, totals }: IndexRecord): IndexStatus {
+export function statusOf({
+  definition: { prefix, fields },
+  phase,
+  entryCount,
+  sizeBytes,
+  totals,
+}: IndexRecord): IndexStatus {
   const isCounted = phase.type === 'ready' && totals !== undefined && totals.uncountedFrom === undefined
   const counts = isCounted && { oddRecords: totals.oddCount, unreadableRecords: totals.unreadableCount }
   const status = { prefix: text(prefix), fields, state: phase.type, entries: entryCount, sizeBytes, ...counts }

@@ -56,7 +56,6 @@ clusterTest('mistakes are refused, and a forged cursor stays within its query', 
     assert.throws(() => tickets.index(wrong as never), INVALID)
   for (const wrong of [{ limit: 0 }, { limit: 1_001 }, { after: '%' }, { after: ['1'] }, { offset: 5 }])
     await assert.rejects(open.page(wrong as never), INVALID)
-  assert.throws(() => ann.space('wide', { kind: 'sharded' }).index(['a'] as never), { code: 'space-kind' })
   const some = byStatus.where({ status: 'open', n: gte(4).lte(6) })
   assert.equal(keysOf(await some.page({ after: '1AAAA' })), '4,6')
   assert.equal(keysOf(await some.page({ after: '1____', reverse: true })), '6,4')

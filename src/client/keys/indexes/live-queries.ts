@@ -5,13 +5,18 @@ import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { IndexLayout, KeyInterval } from '../../../protocol/wire/index.ts'
 import { encodeRecord, entriesOfEncoded, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
 import type { DeadlineHost } from '../deadline.ts'
-import type { WatchBatch, WatchCalls } from '../../types.ts'
+import type { WatchBatch } from '../../types.ts'
 import { IntervalLookup } from './interval-lookup.ts'
 import { keysOfView } from './scopes.ts'
 import { mayRecover, RETRY_MS, SharedQuery, sleepUnlessAborted } from './shared-query.ts'
 import type { LiveSpec, MatchedVersion, Subscriber } from './shared-query.ts'
 
-export type LiveHost = DeadlineHost & WatchCalls & LifetimeHost
+export type LiveHost = DeadlineHost &
+  LifetimeHost & {
+    readonly watch: (
+      options: KeyInterval & { readonly prevKv: true; readonly signal: AbortSignal },
+    ) => AsyncIterable<WatchBatch> & { readonly started: Promise<unknown> }
+  }
 
 type AnyQuery = SharedQuery<unknown>
 type FollowedIndex = { readonly layout: IndexLayout; readonly queries: IntervalLookup<AnyQuery> }

@@ -7,7 +7,7 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import { fieldOf, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
-import type { IndexRead, IndexRequests, IndexResult } from './index-requests.ts'
+import type { IndexRead, IndexSource, IndexResult } from './index-requests.ts'
 import { missedRecord, type Declared, type DeclaredIndexes } from './record-checks.ts'
 
 /** `plain` is the index as it was declared, if the schema has added defaults. */
@@ -25,13 +25,13 @@ const REFUSALS: readonly string[] = ['unimplemented', 'permission-denied', 'inva
 const isRefusal = (error: unknown): boolean => error instanceof SkeinError && REFUSALS.includes(error.code)
 
 export class PlainFallback {
-  readonly #requests: IndexRequests
+  readonly #requests: IndexSource
   readonly #declared: DeclaredIndexes
   readonly #host: DeadlineHost
   /** By the name of the index with the defaults. */
   readonly #availability = new Map<string, Availability>()
 
-  constructor(requests: IndexRequests, declared: DeclaredIndexes, host: DeadlineHost) {
+  constructor(requests: IndexSource, declared: DeclaredIndexes, host: DeadlineHost) {
     this.#requests = requests
     this.#declared = declared
     this.#host = host
@@ -73,10 +73,10 @@ export class PlainFallback {
 
   async drop({ definition, plain }: InferredIndex, options: CallOptions): Promise<void> {
     if (plain !== undefined) {
-      await this.#requests.change('drop', plain.definition, options)
+      await this.#requests.drop(plain.definition, options)
       this.#declared.delete(plain.definition)
     }
-    await this.#requests.change('drop', definition, options).catch((error: unknown) => {
+    await this.#requests.drop(definition, options).catch((error: unknown) => {
       const cannotExist = plain !== undefined && error instanceof SkeinError && error.code === 'unimplemented'
       if (!cannotExist) throw error
     })

@@ -21,7 +21,7 @@ import { decoderOf, hasSchema, type Codec } from '../../codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
 import { returnedEntry, type QueryPlan } from './conditions.ts'
-import type { IndexRead, IndexRequests, IndexResult } from './index-requests.ts'
+import type { IndexRead, IndexSource, IndexResult } from './index-requests.ts'
 import { asMisleading, missedRecord, type Declared, type MisleadingRecord } from './record-checks.ts'
 import { headOfView, keysOfView, nameOfView } from './scopes.ts'
 
@@ -38,11 +38,11 @@ const MAX_AUDITS = 10_000
 
 /** The audits of one client. */
 export class SchemaAudits {
-  readonly #requests: IndexRequests
+  readonly #requests: IndexSource
   /** By schema and index. A program may make its view in every request. */
   readonly #audits = new WeakMap<object, Map<string, SchemaAudit>>()
 
-  constructor(requests: IndexRequests) {
+  constructor(requests: IndexSource) {
     this.#requests = requests
   }
 
@@ -62,7 +62,7 @@ export class SchemaAudits {
 }
 
 export class SchemaAudit {
-  readonly #requests: IndexRequests
+  readonly #requests: IndexSource
   readonly #index: Declared
   readonly #inspect: (kv: KeyValue) => MisleadingRecord | undefined
   /** By key. */
@@ -74,7 +74,7 @@ export class SchemaAudit {
   /** Resolves with whether the part that is being read has succeeded. */
   #running: Promise<boolean> | undefined
 
-  constructor(requests: IndexRequests, index: Declared, inspect: (kv: KeyValue) => MisleadingRecord | undefined) {
+  constructor(requests: IndexSource, index: Declared, inspect: (kv: KeyValue) => MisleadingRecord | undefined) {
     this.#requests = requests
     this.#index = index
     this.#inspect = inspect

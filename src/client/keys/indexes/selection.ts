@@ -77,13 +77,15 @@ function merge(
 /** Reads up to the first record that does not fit the page, so that the last page has no `next`. */
 export async function selectPage(selection: Selection, range: RowRange, send: SendRead): Promise<SelectedRows> {
   const rows: Row[] = []
+  const taken = new Set<string>()
   let pageBytes = 0
   const examined = { records: 0, bytes: 0, last: range.after }
   for await (const run of merge(selection, { ...range, limit: range.limit + 1 }, send)) {
     for (const row of run) {
       const isFull = rows.length === range.limit || pageBytes >= MAX_PAGE_BYTES
       const isExhausted = examined.records >= MAX_EXAMINED.records || examined.bytes >= MAX_EXAMINED.bytes
-      const isMatch = !isExhausted && selection.accepts?.(row.kv) !== false
+      // Across shards the reads have no one revision, so a record that moves can come twice.
+      const isMatch = !isExhausted && !taken.has(latin1(row.kv.key)) && selection.accepts?.(row.kv) !== false
       if (isExhausted || (isMatch && isFull))
         return { rows, next: isFull ? rows.at(-1)?.position : examined.last, through: row.position }
       const sizeBytes = row.kv.key.length + row.kv.value.length
@@ -92,6 +94,7 @@ export async function selectPage(selection: Selection, range: RowRange, send: Se
       examined.last = row.position
       if (!isMatch) continue
       rows.push(row)
+      taken.add(latin1(row.kv.key))
       pageBytes += sizeBytes
     }
   }

@@ -161,6 +161,8 @@ export class SharedQuery<T> {
     const { page, windows } = await this.#spec.read(known, { signal: this.#closing.signal })
     this.#readRevision = page.revision
     this.#windows = windows
+    // Across shards no revision says which changes a count includes, so each read counts again.
+    if (page.revision === 0) this.#count = { type: 'none' }
     if (this.#count.type === 'counting') {
       const { changes } = this.#count
       this.#count = { type: 'known', countedRevision: page.revision, count: page.count ?? 0 }

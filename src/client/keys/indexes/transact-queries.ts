@@ -48,7 +48,9 @@ export async function readQuery(
   let revision = 0
   const answered = new Map<QueryPlan, IndexDefinition>()
   const send: SendRead = async (branch, read) => {
-    const result = await reads.request(async (at, limits) => branch.read({ ...read, revision: at }, limits))
+    const result = await reads.query(keysOfView(branch.plan.definition), async (at, limits) =>
+      branch.read({ ...read, revision: at }, limits),
+    )
     revision = result.revision
     answered.set(branch.plan, result.definition)
     return result
@@ -115,7 +117,9 @@ export async function countQuery(reads: ReadSet, { branches }: Selection): Promi
   let sum = 0
   await forEachConcurrently(branches, async ({ plan, read }) => {
     const counting = { ...plan.interval, limit: 0, reverse: false, withCount: true }
-    const result = await reads.request(async (revision, limits) => read({ ...counting, revision }, limits))
+    const result = await reads.query(keysOfView(plan.definition), async (revision, limits) =>
+      read({ ...counting, revision }, limits),
+    )
     const { definition, count, revision, isTotal } = result
     const counted = { definition, ...plan.interval, count }
     const index = isTotal

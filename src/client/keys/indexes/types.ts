@@ -112,7 +112,7 @@ export type Page<T> = {
   readonly next: string | undefined
   /** The number of all matches, with the option `count`. */
   readonly count?: number
-  /** The revision that was read. */
+  /** The revision that was read, or 0 across the partition keys of a sharded space. */
   readonly revision: number
 }
 
@@ -174,6 +174,12 @@ export type IndexStatus = {
   readonly scannedKeys?: number
   /** Why it has failed. */
   readonly failure?: string
+  /** In a sharded space, each shard's part, in key order. `state` is the worst of theirs. A query builds a missing part. */
+  readonly shards?: readonly {
+    readonly name: string
+    readonly state: IndexStatus['state'] | 'missing'
+    readonly entries: number
+  }[]
 }
 
 /** The client's calls for indexes. `view.index` declares one. */

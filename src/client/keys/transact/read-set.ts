@@ -1,5 +1,5 @@
 /** The reads of one run: it makes them at one revision, and turns them into the compares of the commit. */
-import { compareBytes, EMPTY, invariant, latin1, SkeinError } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, invariant, latin1, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, type Compare, type KeyValue } from '../../../protocol/etcd/index.ts'
 import { keyAfter, type Interval } from '../../bytes.ts'
 import type { CallOptions } from '../../rpc/index.ts'
@@ -105,6 +105,20 @@ export class ReadSet {
     send: (revision: number, limits: CallOptions | undefined) => Promise<T>,
   ): Promise<T> {
     return this.#atRevision(async (revision) => send(revision, this.#deadline.limits()))
+  }
+
+  /** Like `request`, for a query of an index of these keys. */
+  async query<T extends { readonly revision: number }>(
+    keys: Interval,
+    send: (revision: number, limits: CallOptions | undefined) => Promise<T>,
+  ): Promise<T> {
+    const { hasRevisions, firstRevision } = this.#store
+    if (!hasRevisions) refuse('invalid-request', 'a transaction with acrossPartitions reads single keys, not queries')
+    this.#check(keys)
+    return this.request(async (revision, limits) => {
+      const at = revision === 0 && firstRevision !== undefined ? await firstRevision(keys.key, limits) : revision
+      return send(at, this.#deadline.limits())
+    })
   }
 
   /** They hold as long as every read would give the same result. */

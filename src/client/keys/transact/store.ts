@@ -40,6 +40,8 @@ export type Store = {
   readonly hasRevisions: boolean
   /** Throws unless one transaction may read all of these. */
   readonly checkReads?: (intervals: readonly Interval[]) => void
+  /** The revision for a run that begins with a query under this key's partition key. Without it, the query chooses. */
+  readonly firstRevision?: (key: Uint8Array, limits: CallOptions | undefined) => Promise<number>
   /** Whether the servers can compare a range's count. */
   readonly comparesCounts?: (limits: CallOptions | undefined) => Promise<boolean>
   /** The last revision made by a time, or 0 if that is unknown. The user must be permitted to read `keys`. */

@@ -21,7 +21,7 @@ import { entriesWith, entryOfKey, GuardedTxn, type ClaimedValue, type Holders } 
 import { hiddenHolderOf } from './schema-check.ts'
 import { branchOf, writesOf, type TxnWrites } from './txn-writes.ts'
 
-/** A sharded space has neither. */
+/** The key calls of a snapshot or a backup may have neither. */
 export type UniqueHost = {
   readonly transactions?: DeadlineHost
   readonly indexes?: { readonly requests: Pick<IndexRequests, 'query'> }
@@ -50,7 +50,7 @@ async function commitGuarded(
   options: CallOptions | undefined,
 ): Promise<TxnResponse> {
   if (transactions === undefined || indexes === undefined)
-    refuse('space-kind', 'a sharded space has no indexes, so it cannot commit the put of a view with unique')
+    refuse('space-kind', 'this client cannot commit the put of a view with unique')
   const writes = writesOf(request)
   const txn = new GuardedTxn(request, writes)
   if (txn.claims.length === 0) return send(request, options)

@@ -34,13 +34,14 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { restorePermissions, settingsOfInfo, usersOf } from './available-space.ts'
 import { putMissing } from './missing-keys.ts'
+import { restoreIndexes, saveIndexes } from './sharded-indexes.ts'
 
 /** The space and group ids that mark a backup of a sharded space. No Raft group has both. */
 const SPACE = 0xffff
 const GROUP = 1
 
 const MARKER = utf8(RESTORE_MARKER_KEY)
-const RECORD = { parts: 0, key: 1, users: 2, settings: 3, tear: 4, gap: 5 } as const
+const RECORD = { parts: 0, key: 1, users: 2, settings: 3, tear: 4, gap: 5, indexes: 6 } as const
 
 /** Keys are gathered into blocks of at least this size in the backup file, to amortise block headers. */
 const BLOCK_BYTES = 262_144
@@ -145,7 +146,12 @@ function save(
   }
   const space = bytesOf(client, info.name)
   const pairs = withMarker(space, entriesOf(space, openSnapshot, onNoSnapshot))
-  return encodeShardedSpace(checksums, client, info, { pairs, tear: () => tear, gaps: [] })
+  return encodeShardedSpace(checksums, client, info, {
+    pairs,
+    tear: () => tear,
+    gaps: [],
+    indexes: async () => saveIndexes(space),
+  })
 }
 
 /** A scan without a snapshot could miss the marker of a restore that completes or begins meanwhile. */
@@ -175,6 +181,8 @@ type ShardedContent = {
   readonly pairs: AsyncIterable<BackupPair>
   readonly tear: () => string | undefined
   readonly gaps: readonly ShardBounds[]
+  /** Absent in a rescue, since the listing needs every shard's quorum. */
+  readonly indexes?: () => Promise<Uint8Array | undefined>
 }
 
 export async function* encodeShardedSpace(
@@ -210,6 +218,8 @@ export async function* encodeShardedSpace(
   const tear = content.tear()
   if (tear !== undefined) yield encoder.block([record(RECORD.tear, EMPTY, utf8(tear))])
   for (const { start, end } of content.gaps) yield encoder.block([record(RECORD.gap, start, end)])
+  const indexes = await content.indexes?.()
+  if (indexes !== undefined) yield encoder.block([record(RECORD.indexes, EMPTY, indexes)])
   yield encoder.end()
 }
 
@@ -264,7 +274,7 @@ export function shardsIn({ key, value }: BackupPair): SavedShards | undefined {
   }
 }
 
-/** Restores the missing keys and the permissions among these records. Returns saved users that this cluster lacks. */
+/** Restores the missing keys, the indexes and the permissions among these records. Returns saved users that this cluster lacks. */
 export async function restoreShardedPairs(
   client: Client,
   name: string,
@@ -282,6 +292,8 @@ export async function restoreShardedPairs(
       )
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_TXNS }, worker))
+  const indexes = pairs.find(({ key }) => key[0] === RECORD.indexes)
+  if (indexes !== undefined) await restoreIndexes(client.space(name, { kind: 'wide' }), indexes.value)
   const users = pairs.find(({ key }) => key[0] === RECORD.users)
   return users === undefined ? [] : restorePermissions(client, name, users.value)
 }

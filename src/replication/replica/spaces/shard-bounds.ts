@@ -36,7 +36,11 @@ export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardB
 /** The error if this shard cannot accept the write, otherwise undefined. */
 export function checkWriteInShard(shard: ShardKeys, operation: Operation): Failure | undefined {
   const { type } = operation
-  if (type === 'index') return failure('space-kind', 'a sharded space has no indexes')
+  if (type === 'index') {
+    // A child builds what it has inherited while it is still receiving keys.
+    const isOfLeader = operation.request.type === 'step' || operation.request.type === 'upgrade'
+    return isOfLeader ? undefined : checkShardOpen(shard.splits)
+  }
   if (type === 'crossShard')
     return checkOwnsKeys(shard, 'request' in operation.request ? keysOfTransaction(operation.request.request) : [])
   const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(shard.splits) : undefined
@@ -78,7 +82,11 @@ export function checkReadInShard(shard: ShardKeys, request: ReadRequest): Failur
   const rejection = checkShardOpen(shard.splits)
   if (rejection !== undefined) return rejection
   if ('compare' in request) return checkKeysInShard(shard, keysOfTransaction(request))
-  const bounds = 'nowMs' in request || request.revision <= 0 ? shard.bounds : boundsAt(shard, request.revision)
+  // Index entries have no history, and those of moved keys are trimmed at once.
+  const bounds =
+    'nowMs' in request || 'indexCall' in request || request.revision <= 0
+      ? shard.bounds
+      : boundsAt(shard, request.revision)
   return covers(bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(shard, request)
 }
 

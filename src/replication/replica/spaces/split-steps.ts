@@ -67,7 +67,9 @@ function nextSplitStep({ parent, child, wanted, isStuck, isSlow }: SplitShards):
     const hasAll = receiving.type === 'change' && receiving.main > handoff.revision
     return {
       to: 'child',
-      entry: hasAll ? { type: 'open', revision: handoff.revision } : nextTake(parent, receiving, handoff),
+      entry: hasAll
+        ? { type: 'open', revision: handoff.revision, ...indexesOf(store) }
+        : nextTake(parent, receiving, handoff),
     }
   }
   const isRunning = splits.running?.child === number
@@ -91,7 +93,7 @@ function nextTake({ splits, store }: SplitShards['parent'], from: SplitPosition,
   if (labChecksEnabled()) invariant(store.isWhole(), 'gives-whole-writes')
   if (from.type === 'change') {
     const { pairs, next } = store.handover.changes(keys, from)
-    return { type: 'take', from, to: { type: 'change', ...next }, pairs }
+    return { type: 'take', from, to: { type: 'change', ...next }, pairs, ...indexesOf(store) }
   }
   const { pairs, next } = store.handover.page({ start: from.key, end: keys.end })
   // After the last page of keys is copied to the child shard, replay all changes since the split began, even for keys
@@ -102,5 +104,12 @@ function nextTake({ splits, store }: SplitShards['parent'], from: SplitPosition,
     from,
     to: next === undefined ? { type: 'change', main: first, sub: 0 } : { type: 'key', key: next },
     pairs,
+    ...indexesOf(store),
   }
+}
+
+/** Every entry for the child has them, so that it cannot open without the parent's last definitions. */
+function indexesOf(store: MvccStore): Pick<SplitTake, 'indexes'> {
+  const indexes = store.handover.indexes()
+  return indexes.length === 0 ? {} : { indexes }
 }

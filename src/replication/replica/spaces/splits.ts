@@ -26,8 +26,10 @@ export function loadSplits(
   return splits.value
 }
 
-/** After the store is reopened, resumes removing the key ranges handed to child shards. */
+/** After the store is reopened, tells it which key ranges were handed to child shards, and resumes removing them. */
 export function resumeDiscards({ handoffs }: ShardSplits, { handover }: MvccStore): void {
+  const last = handoffs.at(-1)
+  if (last !== undefined) handover.resumeEnd(last.start)
   for (const handoff of handoffs) if (handoff.phase === 'discarded') handover.resumeDiscard(handoff)
 }
 
@@ -54,6 +56,7 @@ export function applySplit(state: SplitState, space: SpaceId, entry: SplitEntry,
   const next = nextSplits(bounds, splits, store, entry)
   if (next !== undefined) {
     if (labChecksEnabled()) checkSplitEntry(entry, bounds, next, store)
+    if ('indexes' in entry) store.handover.inherit(entry.indexes ?? [], writer)
     if (entry.type === 'take') store.handover.take(entry.pairs, writer)
     if (entry.type === 'open') store.handover.open(entry.revision, writer)
     if (entry.type === 'discard') {
@@ -64,6 +67,7 @@ export function applySplit(state: SplitState, space: SpaceId, entry: SplitEntry,
     if (entry.type === 'give') {
       state.bounds = { start: bounds.start, end: next.handoffs.at(-1)?.start ?? EMPTY }
       writeBounds(writer, space, state.bounds)
+      store.handover.give(state.bounds.end, writer)
     }
     state.splits = next
     writer.put(recordKey(space, 'cuts', EMPTY), encodeShardSplits(next))

@@ -50,8 +50,8 @@ const NO_COST: EntriesCost = { count: 0, sizeBytes: 0 }
 
 export const NO_TOTALS: IndexTotals = { oddCount: 0, unreadableCount: 0, uncountedFrom: undefined, stampedAfter: 0 }
 
-export const needsSteps = ({ phase, hasGarbage, totals }: IndexRecord): boolean =>
-  hasGarbage || phase.type === 'building' || totals?.uncountedFrom !== undefined
+export const needsSteps = ({ phase, hasGarbage, totals, trimFrom }: IndexRecord): boolean =>
+  hasGarbage || trimFrom !== undefined || phase.type === 'building' || totals?.uncountedFrom !== undefined
 
 export const needsUpgrade = ({ phase, totals }: IndexRecord): boolean =>
   totals === undefined && phase.type !== 'dropped'
@@ -81,6 +81,8 @@ export class FieldIndexes {
   readonly stamps: ChangeStamps
   /** How often an index has been added, removed or changed its phase, since the store was opened. */
   changeCount = 0
+  /** The keys from here on have moved to a child shard. */
+  end: string | undefined
   /** In the order of their ids. */
   readonly #byName = new Map<string, FieldIndex>()
   readonly #unsaved = new Set<FieldIndex>()
@@ -100,6 +102,10 @@ export class FieldIndexes {
       this.#load(record.value)
     }
     cursor.close()
+  }
+
+  hasMoved(key: string): boolean {
+    return this.end !== undefined && key >= this.end
   }
 
   all(): readonly FieldIndex[] {
@@ -142,6 +148,7 @@ export class FieldIndexes {
     if (phase.type === 'failed' || phase.type === 'dropped') {
       index.hasGarbage ||= index.entryCount > 0
       index.totals &&= NO_TOTALS
+      index.trimFrom = undefined
     }
     this.#unsaved.add(index)
     this.save(writer)

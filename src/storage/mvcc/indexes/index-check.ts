@@ -32,12 +32,15 @@ export function* checkIndexes(indexes: FieldIndexes): Work<string | undefined> {
 const isMaintained = ({ phase, hasGarbage }: FieldIndex): boolean =>
   !hasGarbage && (phase.type === 'ready' || phase.type === 'building')
 
-function* lacksEntry({ reader, space }: FieldIndexes, index: FieldIndex): Work<boolean> {
+function* lacksEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
+  const { reader, space } = indexes
   const steps = { left: 0 }
   let isLacking = false
   const check = (stored: Uint8Array): boolean => {
     const key = latin1(storedKey(stored))
-    if (!covers(index, key)) return false
+    if (indexes.hasMoved(key)) return false
+    // A scoped index skips keys, and covers later ones.
+    if (!covers(index, key)) return index.scope !== undefined
     const entries = contributionOf(index, key, parseVersion(stored)).stored
     steps.left -= entries.length + stored.length / PARSED_BYTES_PER_STEP
     isLacking = entries.some((entry) => reader.get(fromLatin1(index.head + entry)) === undefined)
@@ -61,7 +64,10 @@ function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean>
     for (const entry of entries) {
       const key = indexes.keyOf(index, entry)
       const stored = liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST)
-      if (!covers(index, key) || !contributionOf(index, key, parseVersion(stored)).stored.includes(entry)) return true
+      const isRight = indexes.hasMoved(key)
+        ? index.trimFrom !== undefined && entry >= index.trimFrom
+        : covers(index, key) && contributionOf(index, key, parseVersion(stored)).stored.includes(entry)
+      if (!isRight) return true
       rest = entriesAfter(rest, entry, false)
       stepsLeft -= (stored?.length ?? 0) / PARSED_BYTES_PER_STEP
       if (stepsLeft <= 0) break

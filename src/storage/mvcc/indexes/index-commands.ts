@@ -3,7 +3,7 @@
  * cooperation from writers. The limits decide the replicated state, and must never change.
  */
 import { err, failure, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
-import type { IndexCommand, IndexDefinition, IndexPhase } from '../../../protocol/wire/index.ts'
+import type { IndexCommand, IndexDefinition, IndexPhase, IndexRecord } from '../../../protocol/wire/index.ts'
 import { describeIndex, INDEX_RECORD, indexedKeys, isPlainDefinition } from '../../../protocol/wire/index.ts'
 import type { EngineWriter } from '../../engine/index.ts'
 import type { Slice, Work } from '../time-slice.ts'
@@ -20,6 +20,7 @@ import {
   type FieldIndex,
   type FieldIndexes,
 } from './field-indexes.ts'
+import { trimStep } from './index-splits.ts'
 import { contributionOf, parseVersion, type Contribution } from './stored-entries.ts'
 
 const MAX_INDEXES = 64
@@ -45,6 +46,7 @@ export function* applyIndexCommand(store: IndexedStore, command: IndexCommand, s
       return ok()
     case 'step':
       if (index?.hasGarbage === true) removeGarbage(indexes, index, slice())
+      else if (index?.trimFrom !== undefined) trimStep(indexes, index, index.trimFrom, slice())
       else if (index !== undefined && phase?.type === 'ready') yield* countStep(store, index, slice)
       else if (index === undefined || phase?.type !== 'building') return ok()
       else if (command.hasRoom) yield* buildStep(store, index, phase, slice)
@@ -77,6 +79,19 @@ function declare(
   return ok()
 }
 
+/** For a child shard, whose cluster has the feature `totalIndexes`: no record that arrives may fail the index. */
+export function declareTotal(
+  indexes: FieldIndexes,
+  writer: EngineWriter,
+  { definition, phase }: Pick<IndexRecord, 'definition' | 'phase'>,
+): void {
+  declare(indexes, writer, definition, phase)
+  const index = indexes.find(definition)
+  if (index === undefined) return
+  index.totals ??= NO_TOTALS
+  indexes.setPhase(writer, index, index.phase)
+}
+
 function removeGarbage(indexes: FieldIndexes, index: FieldIndex, slice: Slice): void {
   const entries = indexes.readEntries(index, ENTRIES_AND_MARKERS, STEP.entries)
   for (const entry of entries) indexes.removeEntry(slice, index, entry)
@@ -107,6 +122,7 @@ function* readStep(store: IndexedStore, index: FieldIndex, fromKey: string, slic
   // Only live keys count towards a step: replicas remove old versions at different times.
   const collect = (stored: Uint8Array): boolean => {
     const key = latin1(storedKey(stored))
+    if (store.indexes.hasMoved(key)) return false
     if (records.length === STEP.keys || entryCount >= STEP.entries || sizeBytes >= STEP.bytes) {
       nextKey = key
       return false
@@ -168,7 +184,15 @@ export function unbuiltIndexRecord(stored: Uint8Array): Uint8Array {
   if (!record.ok) return stored
   const phase = record.value.phase.type === 'dropped' ? record.value.phase : UNBUILT
   const totals = isPlainDefinition(record.value.definition) ? undefined : NO_TOTALS
-  return INDEX_RECORD.encode({ ...record.value, phase, hasGarbage: false, entryCount: 0, sizeBytes: 0, totals })
+  return INDEX_RECORD.encode({
+    ...record.value,
+    phase,
+    hasGarbage: false,
+    entryCount: 0,
+    sizeBytes: 0,
+    totals,
+    trimFrom: undefined,
+  })
 }
 
 /** A restore loads keys without `follow`, so the indexes that were built over the empty store start again. */

@@ -3,7 +3,7 @@
  * records is newer than the read, they are the same records. That excludes phantoms without consulting the history, which
  * replicas remove at different times. A count is first checked against the change stamps, whatever its size.
  */
-import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
+import { err, failure, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { Compare } from '../../../protocol/etcd/index.ts'
 import { INDEX_COMPARE, INDEX_COUNT_GUARD, MAX_COMPARED_ENTRIES } from '../../../protocol/wire/index.ts'
 import type { IndexCompare } from '../../../protocol/wire/index.ts'
@@ -51,20 +51,21 @@ export function* indexCompareHolds(
     // A conflict, and no error: the next run may find the interval unchanged.
     if (compared.counted + read.count > MAX_COMPARED_ENTRIES) return ok(false)
     compared.counted += read.count
-    return yield* hasEntries(indexes, index, { ...read, revision: undefined }, comparing)
+    return yield* hasEntries(indexes, index, { ...read, revision: undefined }, compare, comparing)
   }
   compared.read += read.count
   if (compared.read > MAX_COMPARED_ENTRIES) {
     const limit = `the queries of a transaction that writes match at most ${MAX_COMPARED_ENTRIES} records together`
     return err(failure('invalid-request', `${limit}, not ${compared.read}: narrow them, or give them limits`))
   }
-  return yield* hasEntries(indexes, index, read, comparing)
+  return yield* hasEntries(indexes, index, read, compare, comparing)
 }
 
 function* hasEntries(
   indexes: FieldIndexes,
   index: FieldIndex,
   read: IndexCompare,
+  { key }: Compare,
   { revision, isLogged, slice }: Comparing,
 ): Work<Result<boolean>> {
   const scan = new IndexScan(indexes, index, read, revision, false)
@@ -73,7 +74,7 @@ function* hasEntries(
     // A logged transaction is itself the write in progress, and has changed nothing yet.
     if (slice().left <= 0) yield
     if (!isLogged) while (!indexes.host.isWhole()) yield
-    if (index.phase.type !== 'ready') return ok(false)
+    if (index.phase.type !== 'ready' || indexes.hasMoved(latin1(key))) return ok(false)
     const entries = scan.next(Math.min(CHUNK, read.count + 1))
     if (!entries.ok) return entries
     count += entries.value.length

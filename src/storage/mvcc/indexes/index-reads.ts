@@ -8,6 +8,7 @@ import {
   INDEX_RECORD,
   INDEX_RESPONSE,
   isPlainDefinition,
+  keyOfEntry,
   markersOf,
   MAX_PAGE_RECORDS,
 } from '../../../protocol/wire/index.ts'
@@ -16,6 +17,7 @@ import { revisionCompacted, revisionInFuture } from '../revision-errors.ts'
 import { STORED_HEADER_BYTES, storedKeyValue } from '../version-encoding.ts'
 import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
 import { IndexScan } from './index-scan.ts'
+import { hasMovedKeys } from './index-splits.ts'
 import { isIntervalOfKeys, isWholeIndex, partitionOfKeys, withStateOnly } from './permitted-entries.ts'
 
 /** `key` and `rangeEnd` are the keys under the prefix, or those of a partition or a shard, which the caller must be permitted to read. */
@@ -93,6 +95,8 @@ export class IndexCursor implements RangeCursor {
   #query(maxRecords: number): IndexReadResult | undefined {
     const [store, request] = [this.#store, this.#request]
     const index = this.#progress?.index ?? this.#indexes.find(request)
+    // The shard may have split since the request was admitted, and trims the entries without a new revision.
+    if (hasMovedKeys(this.#indexes, request)) return err(failure('part-moved', 'the shard has split during the query'))
     if (index === undefined) return this.#describe([])
     const isOfTenant = index.scope?.isPerPartition === true && !isWholeIndex(index, request)
     if (index.phase.type !== 'ready') return this.#describe([isOfTenant ? withStateOnly(index) : index])
@@ -129,7 +133,7 @@ export class IndexCursor implements RangeCursor {
 
   #add({ index, scan }: Progress, entries: readonly string[]): Result<void> {
     const limit = Math.min(this.#request.limit, MAX_PAGE_RECORDS)
-    for (const entry of entries) {
+    for (const entry of this.#inRequestedKeys(index, entries)) {
       this.#isPageFull ||= this.#count === limit || this.#body.sizeBytes >= MAX_PAGE_BYTES
       this.#count++
       if (this.#isPageFull) continue
@@ -141,11 +145,23 @@ export class IndexCursor implements RangeCursor {
     return ok()
   }
 
+  /** A shard has the entries of moved keys until it has trimmed them. A partition's interval needs no filter. */
+  #inRequestedKeys(index: FieldIndex, entries: readonly string[]): readonly string[] {
+    if (index.scope?.isPerPartition === true || isWholeIndex(index, this.#request)) return entries
+    const [first, end] = [latin1(this.#request.key), latin1(this.#request.rangeEnd)]
+    return entries.filter((entry) => {
+      const key = keyOfEntry(index, entry)
+      return key >= first && (end === '\0' || key < end)
+    })
+  }
+
   #incomplete({ index, scan }: Progress): readonly KeyValue[] {
     const partition = partitionOfKeys(index, this.#request)
     if (partition === undefined && index.scope?.isPerPartition === true) return []
     const head = headOfPartition(partition ?? '')
     const markers = index.paths.flatMap((_path, at) => this.#indexes.readEntries(index, markersOf(at, head), 1))
-    return markers.flatMap((marker) => scan.versionOf(marker) ?? []).map(storedKeyValue)
+    return this.#inRequestedKeys(index, markers)
+      .flatMap((marker) => scan.versionOf(marker) ?? [])
+      .map(storedKeyValue)
   }
 }

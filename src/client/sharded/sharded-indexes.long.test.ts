@@ -1,0 +1,194 @@
+/** Indexes of a sharded space, in a simulated cluster. */
+import assert from 'node:assert/strict'
+import { oneOf, type Client, type Query, type ShardedView } from '../index.ts'
+import { keysOf, type Ticket } from '../keys/indexes/tickets.testkit.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
+
+const TENANTS = ['a', 'f', 'm', 'r', 'z'] as const
+const EACH = 30
+const FIELDS = ['status', 'n'] as const
+
+const deskOf = (client: Client): ShardedView<Ticket> => client.space('desk', { kind: 'sharded' }).with<Ticket>({})
+
+function tenantOf(client: Client, tenant: string) {
+  const tickets = deskOf(client).with({ prefix: `${tenant}/t/` })
+  return { tickets, byStatus: tickets.index(FIELDS, { perPartition: true }) }
+}
+
+/** Resolves with the keys of the open tickets, in the order of the index. */
+async function createDesk(client: Client, splits: readonly string[], each: number = EACH): Promise<readonly string[]> {
+  await client.spaces.createSharded('desk', { splits })
+  const desk = deskOf(client)
+  const open: (readonly [number, string])[] = []
+  for (const [at, tenant] of TENANTS.entries()) {
+    const puts = Array.from({ length: each }, (_, i) => {
+      // The first tenant has the whole first page, so its shard is read more than once.
+      const [key, n] = [`${tenant}/t/${i}`, at === 0 ? i - each : i * TENANTS.length + at]
+      if (i % 2 === 0) open.push([n, key])
+      return desk.op.put(key, { status: i % 2 === 0 ? 'open' : 'closed', n })
+    })
+    for (let from = 0; from < each; from += 100)
+      await desk
+        .txn()
+        .do(...puts.slice(from, from + 100))
+        .commit()
+  }
+  return open.toSorted(([a], [b]) => a - b).map(([, key]) => key)
+}
+
+async function split({ clients: [client], simulation }: Scene, at: string): Promise<void> {
+  await client.spaces.split('desk', at)
+  while ((await client.spaces.list()).some(({ part }) => part?.cutFrom !== undefined)) await simulation.sleep(5)
+}
+
+async function allPages(query: Query<Ticket>, limit: number, reverse: boolean): Promise<readonly string[]> {
+  const keys: string[] = []
+  let after: string | undefined
+  do {
+    const page = await query.page({ limit, reverse, after })
+    keys.push(...page.entries.map(({ key }) => key))
+    after = page.next
+  } while (after !== undefined)
+  return keys
+}
+
+clusterTest('pages, counts, oneOf and filter merge all shards', async (scene) => {
+  const [ann] = scene.clients
+  const expected = await createDesk(ann, ['c/', 'g/', 'n/', 's/'])
+  const all = deskOf(ann).index(FIELDS, { under: 't/' })
+  const open = all.where({ status: 'open' })
+  for (const limit of [1, 12, 1_000]) {
+    assert.deepEqual(await allPages(open, limit, false), expected)
+    assert.deepEqual(await allPages(open, limit, true), expected.toReversed())
+  }
+  const { count, revision, entries } = await open.page({ limit: 14, count: true })
+  assert.deepEqual([count, revision, entries.length], [expected.length, 0, 14])
+  const either = all.where({ status: oneOf('open', 'closed') })
+  assert.equal(await either.count(), TENANTS.length * EACH)
+  assert.deepEqual(
+    await allPages(
+      either.filter(({ status }) => status === 'open'),
+      7,
+      false,
+    ),
+    expected,
+  )
+  const own = tenantOf(ann, 'm').byStatus.where({ status: 'open' })
+  assert.equal(keysOf(await own.page({ limit: 3 })), '0,2,4')
+  assert.equal((await scene.callsOf(async () => own.page())).length, 1)
+  const states = (await deskOf(ann).indexes()).map(
+    ({ state, shards }) => `${state}: ${shards?.map((one) => one.state).join()}`,
+  )
+  assert.deepEqual(states, ['ready: ready,ready,ready,ready,ready', 'building: missing,missing,ready,missing,missing'])
+  assert.deepEqual(scene.warnings, [])
+})
+
+clusterTest('a child shard inherits its indexes, cursors survive, and the parent trims', async (scene) => {
+  const [ann, bob] = scene.clients
+  const expected = await createDesk(ann, [], 600)
+  const open = deskOf(bob).index(FIELDS).where({ status: 'open' })
+  const dropped = deskOf(ann).index(['n'])
+  await tenantOf(ann, 'a').byStatus.build()
+  await dropped.drop()
+  const { next } = await open.page({ limit: 100 })
+  await ann.spaces.split('desk', 'g/')
+  // Bob's shard map is stale, and the parent still has moved entries.
+  for (let round = 0; round < 40; round++) assert.equal(await open.count(), expected.length)
+  await split(scene, 'n/')
+  assert.deepEqual(
+    (await deskOf(ann).indexes()).map(({ state }) => state),
+    ['ready', 'dropped', 'ready'],
+  )
+  assert.equal(keysOf(await open.page({ after: next, limit: 1_000 })), expected.slice(100, 1_100).join())
+  await assert.rejects(dropped.where().count(), { code: 'index-unavailable' })
+  await scene.simulation.sleep(1_000)
+  const entries = (await deskOf(ann).indexes()).map(({ shards }) => shards?.map((one) => one.entries).join())
+  assert.deepEqual(entries, ['1200,600,1200', '0,0,0', '1200,600,1200'])
+})
+
+clusterTest('a parent shard builds only its own keys, also after a restart', async (scene) => {
+  const [ann] = scene.clients
+  await createDesk(ann, [])
+  await split(scene, 'g/')
+  await restart(scene)
+  await deskOf(ann).index(FIELDS).build()
+  assert.deepEqual(
+    (await deskOf(ann).indexes())[0]?.shards?.map(({ entries }) => entries),
+    [2 * EACH, 3 * EACH],
+  )
+})
+
+clusterTest('a drop or build with a stale shard map reaches the new child', async (scene) => {
+  const [ann, bob] = scene.clients
+  await createDesk(ann, [])
+  const index = deskOf(bob).index(FIELDS)
+  await index.build()
+  const states = async (): Promise<string | undefined> =>
+    (await deskOf(ann).indexes())[0]?.shards?.map(({ state }) => state).join()
+  await split(scene, 'g/')
+  await index.drop()
+  assert.equal(await states(), 'dropped,dropped')
+  await split(scene, 'n/')
+  await index.build()
+  assert.equal(await states(), 'ready,ready,ready')
+})
+
+clusterTest('transactions and unique fields hold within a partition key, and refuse more', async (scene) => {
+  const [ann, bob] = scene.clients
+  await createDesk(ann, ['g/'])
+  const desk = deskOf(ann)
+  const { tickets, byStatus } = tenantOf(ann, 'r')
+  const open = byStatus.where({ status: 'open' })
+  let runs = 0
+  await desk.transact(async (tx) => {
+    const [n, first] = [await tx.count(open), await tx.first(open)]
+    if (runs++ === 0) {
+      await tenantOf(bob, 'r').tickets.put('new', { status: 'open', n: 1_000 })
+      await split(scene, 'n/')
+    }
+    tx.do(tickets.op.put('sum', { status: 'closed', n: -n - Number(first?.key) }))
+  })
+  assert.equal((await tickets.get('sum'))?.value.n, -(EACH / 2 + 1))
+  await assert.rejects(
+    desk.transact(async (tx) => tx.count(desk.index(FIELDS).where())),
+    { code: 'folders-apart' },
+  )
+  await assert.rejects(
+    desk.transact(async (tx) => tx.first(open), { acrossPartitions: true }),
+    { code: 'invalid-request' },
+  )
+
+  const usersOf = (tenant: string): ShardedView<Ticket> =>
+    desk.with({ prefix: `${tenant}/u/`, perPartition: true, unique: [['n']] })
+  const user = { status: 'open', n: 1 } as const
+  for (const tenant of TENANTS) await usersOf(tenant).put('1', user)
+  await split(scene, 's/')
+  await assert.rejects(usersOf('z').put('2', user), { code: 'unique-violation' })
+  const across = desk.txn({ acrossPartitions: true }).do(usersOf('a').op.put('2', user), usersOf('z').op.delete('1'))
+  await assert.rejects(across.commit(), { code: 'invalid-request', message: /unique/ })
+})
+
+clusterTest('a live query across shards converges through a split', async (scene) => {
+  const [ann, bob] = scene.clients
+  const { length } = await createDesk(ann, ['g/'])
+  const queries = [deskOf(bob).index(FIELDS), tenantOf(bob, 'z').byStatus].map((index) =>
+    index.where({ status: 'open' }),
+  )
+  const live = queries.map((query) => query.follow({ limit: 1, reverse: true, count: true }))
+  for (const one of live) await one.ready
+  for (let n = 1; n <= 6; n++) {
+    if (n === 3) await split(scene, 'n/')
+    for (const tenant of ['a', 'z']) await deskOf(ann).put(`${tenant}/t/new${n}`, { status: 'open', n: 1_000 + n })
+    await scene.simulation.sleep(1_000)
+    const seen = live.map(({ current }) => `${keysOf(current)} ${current.count}`)
+    assert.deepEqual(seen, [`z/t/new${n} ${length + 2 * n}`, `new${n} ${EACH / 2 + n}`])
+  }
+  for (const one of live) one.close()
+})
+
+async function restart({ cluster, simulation }: Scene): Promise<void> {
+  await simulation.sleep(10_000)
+  for (const server of cluster.servers) server.crash({ keepWrites: true, silent: false })
+  for (const server of cluster.servers) server.start()
+  await simulation.sleep(5_000)
+}

@@ -1,0 +1,40 @@
+/** The definitions of a sharded space's indexes in its backup, as JSON. A restore builds their entries again. */
+import type { IndexStatus, ShardedSpace } from '../../../client/index.ts'
+import { codecs } from '../../../client/index.ts'
+import { SkeinError, text, utf8 } from '../../../platform/base/index.ts'
+
+type SavedIndex = Pick<IndexStatus, 'prefix' | 'fields'> & { readonly isDropped: boolean }
+
+/** An older cluster, a limit or a full quota: an index never stops a restore, and its first query says what is wrong. */
+const SKIPPED: ReadonlySet<string> = new Set([
+  'unimplemented',
+  'invalid-request',
+  'index-unavailable',
+  'quota-exceeded',
+])
+
+/** Undefined if the space has none. */
+export async function saveIndexes(space: ShardedSpace<Uint8Array>): Promise<Uint8Array | undefined> {
+  const listed = await space.indexes().catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
+    return []
+  })
+  const saved = listed.map(({ prefix, fields, state }): SavedIndex => ({
+    prefix,
+    fields,
+    isDropped: state === 'dropped',
+  }))
+  return saved.length === 0 ? undefined : utf8(JSON.stringify(saved))
+}
+
+/** Waits for the builds, because a user who may only read cannot start one. */
+export async function restoreIndexes(space: ShardedSpace, saved: Uint8Array): Promise<void> {
+  for (const { prefix, fields, isDropped } of JSON.parse(text(saved)) as readonly SavedIndex[]) {
+    try {
+      const index = space.with({ prefix, codec: codecs.json(), perPartition: false }).index(fields)
+      await (isDropped ? index.drop() : index.build())
+    } catch (error) {
+      if (!(error instanceof SkeinError) || !SKIPPED.has(error.code)) throw error
+    }
+  }
+}
