@@ -78,6 +78,12 @@ export type {
   IndexCalls,
   IndexConditions,
   IndexedField,
+  BestOptions,
+  Search,
+  SearchableQuery,
+  SearchFilters,
+  WordsField,
+  WordsOptions,
   IndexedPath,
   IndexField,
   IndexScalar,
@@ -306,6 +312,7 @@ export {
   sessionStore,
   StepError,
   withDefault,
+  words,
 } from './client/index.ts'
 export { gt, gte, lt, lte, oneOf, startsWith } from './client/index.ts'
 

@@ -106,6 +106,12 @@ export type {
   IndexCalls,
   IndexConditions,
   IndexedField,
+  BestOptions,
+  Search,
+  SearchableQuery,
+  SearchFilters,
+  WordsField,
+  WordsOptions,
   IndexedPath,
   IndexField,
   IndexScalar,
@@ -330,6 +336,7 @@ export {
   StepError,
   SkeinError,
   withDefault,
+  words,
 } from './client.ts'
 export { gt, gte, lt, lte, oneOf, startsWith } from './client.ts'
 export type { BackupCredentials, Brand, InvariantViolation, MemberId } from './platform/base/index.ts'

@@ -4,8 +4,14 @@
  */
 import type { RaftMessage } from '../../raft/index.ts'
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
-import { INDEX_COMMANDS, INDEX_COMPARES, INDEX_COUNT_GUARDS, INDEX_RECORDS } from './index-samples.testkit.ts'
-import { INDEX_COMMAND, INDEX_COMPARE, INDEX_COUNT_GUARD, INDEX_RECORD } from './index-service.ts'
+import {
+  INDEX_COMMANDS,
+  INDEX_COMPARES,
+  INDEX_COUNT_GUARDS,
+  INDEX_RECORDS,
+  INDEX_SEARCH_COMPARES,
+} from './index-samples.testkit.ts'
+import { INDEX_COMMAND, INDEX_COMPARE, INDEX_COUNT_GUARD, INDEX_RECORD, INDEX_SEARCH_COMPARE } from './index-service.ts'
 import { SKIP_COMMAND } from './archive.ts'
 import { DROP_RESPONSES } from './sweep-command.ts'
 import {
@@ -463,6 +469,7 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('index command', INDEX_COMMAND.encode, INDEX_COMMAND.decode, INDEX_COMMANDS),
   ...samplesOf('index compare', INDEX_COMPARE.encode, INDEX_COMPARE.decode, INDEX_COMPARES),
   ...samplesOf('count guard', INDEX_COUNT_GUARD.encode, INDEX_COUNT_GUARD.decode, INDEX_COUNT_GUARDS),
+  ...samplesOf('search compare', INDEX_SEARCH_COMPARE.encode, INDEX_SEARCH_COMPARE.decode, INDEX_SEARCH_COMPARES),
   ...samplesOf('index', INDEX_RECORD.encode, INDEX_RECORD.decode, INDEX_RECORDS),
   ...samplesOf('skip', SKIP_COMMAND.encode, SKIP_COMMAND.decode, { one: { revision: 1_000_000_007 } }),
   ...samplesOf('timer', TIMER_RECORD.encode, TIMER_RECORD.decode, {

@@ -12,8 +12,9 @@
  * are too long or too many: see storage/mvcc/indexes/stored-entries.ts.
  */
 import { fromLatin1, invariant, latin1, strictText, text, utf8 } from '../../platform/base/index.ts'
-import { indexedValue, parseField, type FieldPath } from './index-fields.ts'
+import { indexedValue, parseField, type FieldPath, type WordsSources } from './index-fields.ts'
 import { parseScope, partitionFieldCount, scopedKeyOf, type ScopedPrefix } from './index-scopes.ts'
+import { FILTER_TAG, filterElement, WORD_END, WORD_TAG, wordElementsOf } from './words-elements.ts'
 
 /** An index has no name but its definition. See index-fields.ts for the spelling of a field. */
 export type IndexDefinition = { readonly prefix: Uint8Array; readonly fields: readonly string[] }
@@ -45,6 +46,10 @@ const MAX_ELEMENTS = 256
 const MAX_BYTES_PER_RECORD = 32_768
 /** An array beyond these is oversized. They bound what one write adds to an index. */
 const MAX_STORED = { elements: 2_000, bytes: 262_144 } as const
+/** A record of a text index is oversized beyond these, or if it would have a cut entry. Its words have their own limit. */
+const MAX_STORED_TEXT = { filterValues: 256, bytes: 524_288 } as const
+/** Entries of words are small and arrive in no order, so the engine's pages are about half full. */
+const TEXT_ENTRY_OVERHEAD_BYTES = 60
 
 export const MARKER = '\x00'
 const NULL = '\x01'
@@ -81,7 +86,7 @@ export function checkIndexDefinition({ prefix, fields: given }: IndexDefinition)
       return `an indexed field is a path such as status, total.cents or tags[], not ${JSON.stringify(String(field))}`
   const { paths } = layoutOfIndex({ prefix, fields })
   if (new Set(paths.map(({ name }) => name)).size < paths.length) return 'an index names each field once'
-  if (paths.filter(({ isArray }) => isArray).length > 1) return 'an index has at most one array'
+  if (paths.filter(({ isArray }) => isArray).length > 1) return 'an index has at most one array, and words count as one'
   return prefix.length > MAX_PREFIX_BYTES ? `the prefix of an index has at most ${MAX_PREFIX_BYTES} bytes` : undefined
 }
 
@@ -98,11 +103,18 @@ export function layoutOfIndex({ prefix, fields: given }: IndexDefinition): Index
 /** Whether 0.10.0 knows such a definition. Others need the feature `totalIndexes`. */
 export const isPlainDefinition = (definition: IndexDefinition): boolean =>
   parseScope(definition.fields).scope === undefined &&
-  layoutOfIndex(definition).paths.every(({ isLower, fallback }) => !isLower && fallback === undefined)
+  layoutOfIndex(definition).paths.every(
+    ({ isLower, fallback, words }) => !isLower && fallback === undefined && words === undefined,
+  )
+
+/** Undefined unless it is a text index. */
+export const wordsOfIndex = ({ paths }: IndexLayout): WordsSources | undefined =>
+  paths.find(({ words }) => words !== undefined)?.words
 
 /** The feature that a cluster needs for such a definition. */
 export function featureOfIndex(definition: IndexDefinition): 'indexes' | 'totalIndexes' | 'search' {
-  if (layoutOfIndex(definition).scope !== undefined) return 'search'
+  const layout = layoutOfIndex(definition)
+  if (layout.scope !== undefined || wordsOfIndex(layout) !== undefined) return 'search'
   return isPlainDefinition(definition) ? 'indexes' : 'totalIndexes'
 }
 
@@ -180,15 +192,14 @@ export function encodeRecord(layout: IndexLayout, key: string, record: object): 
   let tail = ''
   let oddity: string | undefined
   for (const [position, path] of paths.entries()) {
+    if (path.words !== undefined) {
+      elements = [...wordElementsOf(record, path.words.texts), ...filterElementsOf(record, path.words)]
+      continue
+    }
     const value = indexedValue(record, path)
     if (value === undefined) markers.push(markersOf(position, partitionHead).from + ownKey)
     if (path.isArray) {
-      // A lone value stands for an array of one.
-      const items: readonly unknown[] = Array.isArray(value)
-        ? value
-        : value === undefined || value === null
-          ? []
-          : [value]
+      const items = itemsOf(value)
       elements = [...new Set(items.map((item) => encodeField(item) ?? COMPOSITE))]
       if (!Array.isArray(value ?? []) || items.length > MAX_ELEMENTS || elements.includes(COMPOSITE))
         oddity ??= `${path.name} is not an array of at most ${MAX_ELEMENTS} scalars`
@@ -200,6 +211,11 @@ export function encodeRecord(layout: IndexLayout, key: string, record: object): 
     else tail += encoded
   }
   tail += ownKey
+  if (wordsOfIndex(layout) !== undefined) {
+    const isOversized = isOversizedText(elements, head.length + tail.length)
+    oddity ??= isOversized ? 'its key, filters or other fields are too large to be stored with each word' : undefined
+    return { markers, head, elements, tail, isOversized, oddity }
+  }
 
   let sizeBytes = 0
   for (const element of elements) {
@@ -210,6 +226,32 @@ export function encodeRecord(layout: IndexLayout, key: string, record: object): 
   if (sizeBytes > MAX_BYTES_PER_RECORD) oddity ??= `its entries exceed ${MAX_BYTES_PER_RECORD} bytes`
   const isOversized = elements.length > MAX_STORED.elements || (elements.length > 1 && sizeBytes > MAX_STORED.bytes)
   return { markers, head, elements, tail, isOversized, oddity }
+}
+
+/** A lone value stands for an array of one. */
+const itemsOf = (value: unknown): readonly unknown[] =>
+  Array.isArray(value) ? value : value === undefined || value === null ? [] : [value]
+
+function filterElementsOf(record: object, { filters }: WordsSources): ReadonlySet<string> {
+  const elements = new Set<string>()
+  for (const [position, path] of filters.entries()) {
+    const value = indexedValue(record, path)
+    for (const item of path.isArray ? itemsOf(value) : [value])
+      elements.add(filterElement(position, encodeField(item) ?? COMPOSITE))
+  }
+  return elements
+}
+
+/** `sharedBytes` are in each entry. */
+function isOversizedText(elements: readonly string[], sharedBytes: number): boolean {
+  let filterValues = 0
+  let sizeBytes = 0
+  for (const element of elements) {
+    if (sharedBytes + element.length > MAX_ENTRY_BYTES) return true
+    if (element.startsWith(FILTER_TAG)) filterValues++
+    sizeBytes += sharedBytes + element.length
+  }
+  return filterValues > MAX_STORED_TEXT.filterValues || sizeBytes > MAX_STORED_TEXT.bytes
 }
 
 /**
@@ -254,10 +296,16 @@ export function encodedWithin(
 }
 
 /** The strings that are in the interval once they follow `start`. */
-function suffixesOf({ from, to }: EntryInterval, start: string): EntryInterval {
+export function suffixesOf({ from, to }: EntryInterval, start: string): EntryInterval {
   const rest = (bound: string): string =>
     bound.startsWith(start) ? bound.slice(start.length) : bound < start ? '' : TOP
   return { from: rest(from), to: rest(to) }
+}
+
+/** The inverse of `suffixesOf`. */
+export function prefixedWith(start: string, { from, to }: EntryInterval): EntryInterval {
+  const whole = (bound: string): string => (bound === TOP ? successor(start) : start + bound)
+  return { from: whole(from), to: whole(to) }
 }
 
 export type EntriesCost = { readonly count: number; readonly sizeBytes: number }
@@ -279,6 +327,8 @@ export function costOfEntries(indexes: readonly IndexLayout[], keyBytes: Uint8Ar
     for (const marker of markers) add(marker.length)
     if (isOversized) add(head.length + key.length)
     else for (const element of elements) add(head.length + element.length + tail.length)
+    if (!isOversized && wordsOfIndex(index) !== undefined)
+      cost.sizeBytes += elements.length * (TEXT_ENTRY_OVERHEAD_BYTES - ENTRY_OVERHEAD_BYTES)
   }
   return cost
 }
@@ -290,10 +340,12 @@ export const sizeOfEntries = (indexes: readonly IndexLayout[], keyBytes: Uint8Ar
 /** Where the field that begins at `at` ends. Undefined if a bound stops before that. */
 export function endOfField(entry: string, at: number): number | undefined {
   const tag = entry[at]
-  if (tag === STRING) {
-    const terminator = entry.indexOf(STRING_END, at)
-    return terminator < 0 ? undefined : terminator + STRING_END.length
+  if (tag === STRING || tag === WORD_TAG) {
+    const terminator = tag === STRING ? STRING_END : WORD_END
+    const terminatorAt = entry.indexOf(terminator, at)
+    return terminatorAt < 0 ? undefined : terminatorAt + terminator.length
   }
+  if (tag === FILTER_TAG) return entry[at + 2] === FILTER_TAG ? undefined : endOfField(entry, at + 2)
   const end = at + (tag === NUMBER ? 9 : tag === BOOLEAN ? 2 : 1)
   return end > entry.length ? undefined : end
 }

@@ -1,7 +1,7 @@
 /** Samples of the frozen formats of secondary indexes. */
 import fc from 'fast-check'
 import { groupId, logIndex } from '../../platform/base/index.ts'
-import type { IndexCommand, IndexCompare, IndexCountGuard, IndexRecord } from './index-service.ts'
+import type { IndexCommand, IndexCompare, IndexCountGuard, IndexRecord, IndexSearchCompare } from './index-service.ts'
 import type { PeerFrame } from './peer-types.ts'
 
 const INDEX = { prefix: Uint8Array.of(116, 47), fields: ['tags[]', 'total.cents'] }
@@ -18,6 +18,18 @@ export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand>> = {
 
 export const INDEX_COUNT_GUARDS: Readonly<Record<string, IndexCountGuard>> = {
   all: { definition: INDEX, from: '\x01', to: '\xff', count: 20_000, revision: 7 },
+}
+
+export const INDEX_SEARCH_COMPARES: Readonly<Record<string, IndexSearchCompare>> = {
+  page: {
+    definition: { ...INDEX, fields: ['[words]title,body;status', 'createdMs'] },
+    from: '\x07\x00',
+    to: '\x07\x01',
+    count: 2,
+    revision: 7,
+    terms: ['\x07cafe\x00', '\x07refu', '\x06\x00\x04open\x00\x01'],
+    isCount: false,
+  },
 }
 
 export const INDEX_COMPARES: Readonly<Record<string, IndexCompare>> = {

@@ -99,6 +99,9 @@ export type IndexCompare = EntryInterval & {
  */
 export type IndexCountGuard = IndexCompare & { readonly revision: number }
 
+/** The `IndexCompare` of a search. With `isCount`, it holds as an `IndexCountGuard` does. */
+export type IndexSearchCompare = IndexCountGuard & { readonly terms: readonly string[]; readonly isCount: boolean }
+
 const latin1Text: Codec<string> = {
   put: (writer, value) => bytes.put(writer, fromLatin1(value)),
   get: (reader) => latin1(bytes.get(reader)),
@@ -187,6 +190,21 @@ export const INDEX_COUNT_GUARD: Format<IndexCountGuard> = format(
   record<IndexCountGuard>({ definition, from: latin1Text, to: latin1Text, count, revision: count }),
 )
 
+/** The third version of `INDEX_COMPARE`. Only a text index knows it. */
+export const INDEX_SEARCH_COMPARE: Format<IndexSearchCompare> = format(
+  'a compare of a search',
+  3,
+  record<IndexSearchCompare>({
+    definition,
+    from: latin1Text,
+    to: latin1Text,
+    count,
+    revision: count,
+    terms: list(latin1Text),
+    isCount: flag,
+  }),
+)
+
 /** A listing has only `prefix`. */
 export type IndexRequest = IndexDefinition & {
   readonly from: Uint8Array
@@ -200,6 +218,8 @@ export type IndexRequest = IndexDefinition & {
   readonly withIncomplete: boolean
   /** False from a client of 0.10.0, which cannot decode what the feature `totalIndexes` adds. */
   readonly knowsTotal: boolean
+  /** Those of a search: see words-elements.ts. */
+  readonly terms: readonly Uint8Array[]
   /** The keys of one partition or one shard. Without `rangeEnd`, they are all under the prefix. */
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
@@ -216,6 +236,7 @@ export const INDEX_REQUEST: MessageCodec<IndexRequest> = message('IndexRequest',
   withCount: boolField(8),
   withIncomplete: boolField(9),
   knowsTotal: boolField(10),
+  terms: repeatedField(11, BYTES),
   key: bytesField(14),
   rangeEnd: bytesField(15),
 })

@@ -61,7 +61,7 @@ import type { Codec } from 'skein'
 import { codecs, eventStream, serveDevices, sessionStore, Skein } from 'skein'
 import { openEdge } from 'skein/edge'
 import { readEventStream } from 'skein/live'
-import { gt, gte, lower, lt, lte, oneOf, startsWith, withDefault } from 'skein'
+import { gt, gte, lower, lt, lte, oneOf, startsWith, withDefault, words } from 'skein'
 import { openNotary, verifyProof } from 'skein/proof'
 import { z } from 'zod'
 declare const photos: ReturnType<skein.Client['bucket']>, createReadStream: (path: string) => AsyncIterable<Uint8Array>

@@ -7,7 +7,7 @@ import { BOUND_NAMES, boundsIn, isOneOf, oneOf, withBound } from './operators.ts
 import type { IndexConditions, IndexScalar } from './types.ts'
 
 /** Each costs a request, and a compare in a transaction. */
-const MAX_BRANCHES = 256
+export const MAX_BRANCHES = 256
 
 export type PlannedBranches = {
   /** At least one. They differ only in their heads. */

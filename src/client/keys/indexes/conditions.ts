@@ -4,8 +4,10 @@ import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
 import {
   ALL_ENTRIES,
+  EMPTY_WORD,
   encodeField,
   encodedWithin,
+  hasTerms,
   encodeRecord,
   entriesWithin,
   foldField,
@@ -24,6 +26,8 @@ export type QueryPlan = {
   /** The encoded values of the fixed fields, with which all its entries begin. */
   readonly head: string
   readonly interval: EntryInterval
+  /** Those of a search, which its records must have. */
+  readonly terms?: readonly string[]
 }
 
 export const CALL_OPTIONS: readonly string[] = ['timeoutMs', 'signal']
@@ -39,14 +43,21 @@ export function planQuery(
   layout: IndexLayout,
   conditions: Readonly<Record<string, unknown>>,
 ): QueryPlan {
-  const given = Object.keys(conditions)
+  // Every record of a text index has the empty word, so a query fixes that.
+  const wordsPath = layout.paths.find(({ words }) => words !== undefined)
+  const given = [...Object.keys(conditions), ...(wordsPath === undefined ? [] : [wordsPath.name])]
   const names = layout.paths.map(({ name }) => name)
   const refuseFor = (problem: string): never =>
     refuse(
       'invalid-request',
       `${problem}: a query fixes the first fields of ${definition.fields.slice(-names.length).join(', ')}, including any array, and may bound the next`,
     )
-  for (const name of given) if (!names.includes(name)) refuseFor(`the index has no field ${name}`)
+  for (const name of Object.keys(conditions)) {
+    if (names.includes(name) && name !== wordsPath?.name) continue
+    if (wordsPath?.words?.filters.some((filter) => filter.name === name) === true)
+      refuse('invalid-request', `${name} is a filter of words: give it to search, as in search(text, { ${name}: … })`)
+    refuseFor(`the index has no field ${name}`)
+  }
   const arrayAt = layout.paths.findIndex(({ isArray }) => isArray)
   let head = headOfView(definition)
   if (head === '' && layout.scope?.isPerPartition === true)
@@ -55,14 +66,15 @@ export function planQuery(
     const { name } = path
     if (!given.includes(name)) refuseFor(`${name} is missing`)
     const value = conditions[name]
-    if (!isPlain(value)) head += encodeCondition(path, value)
+    if (path === wordsPath) head += EMPTY_WORD
+    else if (!isPlain(value)) head += encodeCondition(path, value)
     else if (position < given.length - 1 || position <= arrayAt) refuseFor(`${name} needs a single value`)
     else return { definition, layout, head, interval: boundedInterval(head, path, value) }
   }
   return { definition, layout, head, interval: head === '' ? ALL_ENTRIES : { from: head, to: successor(head) } }
 }
 
-function encodeCondition(path: FieldPath, given: unknown): string {
+export function encodeCondition(path: FieldPath, given: unknown): string {
   const { name } = path
   const value = isOfClass(given, 'Date') ? ((given as Date).toJSON() ?? Number.NaN) : given
   // An undefined tenant must match neither all records nor those without one.
@@ -111,9 +123,9 @@ export function positionAmong(plans: readonly QueryPlan[], kv: Pick<KeyValue, 'k
   const record = parseIndexedRecord(kv.value)
   if (plans[0] === undefined || record === undefined) return undefined
   const encoded = encodeRecord(plans[0].layout, latin1(kv.key), record)
-  for (const { head, interval } of plans) {
+  for (const { head, interval, terms = [] } of plans) {
     const [entry] = encodedWithin(encoded, interval)
-    if (entry !== undefined) return entry.slice(head.length)
+    if (entry !== undefined && hasTerms(encoded.elements, terms)) return entry.slice(head.length)
   }
   return undefined
 }

@@ -43,7 +43,7 @@ export function positionIn(plans: readonly QueryPlan[], cursor: unknown): string
   if (!bytes.endsWith(checksumOf(plans)))
     refuse(
       'invalid-request',
-      'after is a cursor of another query: its index or the values of its fixed fields differ',
+      'after is a cursor of another query: its index or the values of its fixed fields differ, or its words',
       'Start again from the first page.',
     )
   const start = bytes.slice(0, -TRAILER_BYTES)
@@ -65,6 +65,6 @@ const addToLastByte = (bytes: string, step: number): string =>
 /** Without the bounds, which may move between pages, as with "the last 24 hours". */
 function checksumOf(plans: readonly QueryPlan[]): string {
   const index = plans[0] === undefined ? 0 : crc32c(utf8(nameOfIndex(plans[0].definition)))
-  const sum = plans.reduce((seed, { head }) => crc32c(fromLatin1(head), seed), index)
+  const sum = plans.reduce((seed, { head, terms = [] }) => crc32c(fromLatin1(head + terms.join('')), seed), index)
   return String.fromCharCode(sum >>> 24, (sum >>> 16) & 0xff, (sum >>> 8) & 0xff, sum & 0xff)
 }

@@ -1,9 +1,10 @@
 /** `view.index`. */
 import { refuse } from '../../../platform/base/index.ts'
-import { layoutOfIndex } from '../../../protocol/wire/index.ts'
+import { layoutOfIndex, wordsOfIndex } from '../../../protocol/wire/index.ts'
 import { codecs } from '../../codec.ts'
 import type { WarnOnce } from '../../pitfalls.ts'
 import type { DirectQueries } from '../transact/direct-queries.ts'
+import { createSearch } from '../search/search.ts'
 import { checkForDuplicates } from '../unique/duplicates.ts'
 import { planBranches } from './branches.ts'
 import { CALL_OPTIONS, checkOptionNames, isPlain, type QueryPlan } from './conditions.ts'
@@ -66,7 +67,11 @@ export function declareIndex<T, Fields extends readonly string[]>(
   const given = defineIndex(prefix, fields, { ...indexed.indexOptions, ...Object.fromEntries(ownOptions) })
   const definition = withSchemaDefaults(given, codec, host.defaults)
   const layout = layoutOfIndex(definition)
-  const plain = definition === given ? undefined : { definition: given, layout: layoutOfIndex(given) }
+  // A text index has no markers for its filters, which the fallback needs.
+  const plain =
+    definition === given || wordsOfIndex(layout) !== undefined
+      ? undefined
+      : { definition: given, layout: layoutOfIndex(given) }
   const index = { definition, layout, plain }
   host.declared.add({ definition, layout })
   const audit = host.audits.of({ definition, layout }, codec)
@@ -74,8 +79,12 @@ export function declareIndex<T, Fields extends readonly string[]>(
   return {
     where(conditions = {}) {
       const { plans, mayOverlap } = planBranches({ definition, layout }, conditions, host.warnOnce)
-      const branches = plans.map((plan) => branchOf(host, index, plan, audit))
-      return createQuery(host, indexed, { branches, mayOverlap, accepts: undefined })
+      const toBranch = (plan: QueryPlan): QueryBranch => branchOf(host, index, plan, audit)
+      const selection = { branches: plans.map(toBranch), mayOverlap, accepts: undefined }
+      return {
+        ...createQuery(host, indexed, selection),
+        search: (text, filters) => createSearch({ host, indexed, selection, branchOf: toBranch }, text, filters),
+      }
     },
     async build(options = {}) {
       checkOptionNames('index.build', options, CALL_OPTIONS)
@@ -100,7 +109,7 @@ function branchOf(
   return {
     plan,
     async read(read, limits) {
-      const request = { ...read, withIncomplete: audit !== undefined }
+      const request = { ...read, terms: plan.terms, withIncomplete: audit !== undefined }
       const result = await fallback.query(index, request, limits)
       await audit?.check(plan, request, result, limits)
       return result

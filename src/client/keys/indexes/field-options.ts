@@ -35,5 +35,7 @@ export function withDefault<const Field extends string>(
 }
 
 function pathOf(call: string, field: unknown): FieldPath {
-  return parseField(field) ?? refuse('invalid-request', `${call} takes the path of a field, such as 'owner.email'`)
+  const path = parseField(field)
+  if (path !== undefined && path.words === undefined) return path
+  return refuse('invalid-request', `${call} takes the path of a field, such as 'owner.email'`)
 }

@@ -28,7 +28,12 @@ import type { PageShape } from './conditions.ts'
 import { keysOfView, type ViewDefinition } from './scopes.ts'
 import type { IndexCalls, IndexStatus } from './types.ts'
 
-export type IndexRead = PageShape & EntryInterval & { readonly withIncomplete: boolean; readonly revision: number }
+export type IndexRead = PageShape &
+  EntryInterval & {
+    readonly withIncomplete: boolean
+    readonly revision: number
+    readonly terms?: readonly string[] | undefined
+  }
 /** `definition` is that of the index that has answered, which a transaction's compare must name. */
 export type IndexResult = IndexResponse & { readonly revision: number; readonly definition: IndexDefinition }
 
@@ -231,7 +236,14 @@ export class IndexRequests {
 function encodeRequest(definition: ViewDefinition, read: IndexRead): Uint8Array {
   const interval = { from: fromLatin1(read.from), to: fromLatin1(read.to) }
   const keys = definition.keys ?? { key: EMPTY, rangeEnd: EMPTY }
-  return INDEX_REQUEST.encode({ ...definition, ...keys, ...read, ...interval, knowsTotal: true })
+  return INDEX_REQUEST.encode({
+    ...definition,
+    ...keys,
+    ...read,
+    ...interval,
+    terms: (read.terms ?? []).map(fromLatin1),
+    knowsTotal: true,
+  })
 }
 
 function recordsIn({ indexes }: IndexResponse): readonly IndexRecord[] {

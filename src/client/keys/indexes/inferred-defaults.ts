@@ -4,7 +4,7 @@
  * Whatever it does not find is left to the audit.
  */
 import type { FieldDefault, FieldPath, IndexDefinition } from '../../../protocol/wire/index.ts'
-import { isFieldDefault, layoutOfIndex, spellField } from '../../../protocol/wire/index.ts'
+import { isFieldDefault, layoutOfIndex, parseField, spellField } from '../../../protocol/wire/index.ts'
 import { schemaOf, type Codec } from '../../codec.ts'
 import { validatorOf, type StandardSchema } from '../../standard-schema.ts'
 
@@ -27,10 +27,17 @@ export function withSchemaDefaults<T>(
   if (schema === undefined) return definition
   const known = inferred.get(schema) ?? new Map<string, FieldDefault | undefined>()
   inferred.set(schema, known)
-  const spelled = layoutOfIndex(definition).paths.map((path) => {
-    if (path.isArray || path.fallback !== undefined) return spellField(path)
+  const withInferred = (path: FieldPath): FieldPath => {
+    const { words } = path
+    if (words !== undefined) return { ...path, words: { ...words, filters: words.filters.map(withInferred) } }
+    if (path.isArray || path.fallback !== undefined) return path
     if (!known.has(path.name)) known.set(path.name, defaultOf(schema, path))
-    return spellField({ ...path, fallback: known.get(path.name) })
+    return { ...path, fallback: known.get(path.name) }
+  }
+  const spelled = layoutOfIndex(definition).paths.map((path) => {
+    const field = spellField(withInferred(path))
+    // The filters of words share one limit of length.
+    return parseField(field) === undefined ? spellField(path) : field
   })
   const fields = [...definition.fields.slice(0, -spelled.length), ...spelled]
   return fields.every((field, at) => field === definition.fields[at]) ? definition : { ...definition, fields }

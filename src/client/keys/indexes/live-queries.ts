@@ -2,7 +2,7 @@
 import { latin1 } from '../../../platform/base/index.ts'
 import type { LifetimeHost } from '../../following-lifetime.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { IndexLayout, KeyInterval } from '../../../protocol/wire/index.ts'
+import type { EncodedRecord, IndexLayout, KeyInterval } from '../../../protocol/wire/index.ts'
 import { encodeRecord, entriesOfEncoded, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
 import type { DeadlineHost } from '../deadline.ts'
 import type { WatchBatch } from '../../types.ts'
@@ -121,9 +121,8 @@ function onEvent(feed: Feed, { kv, prevKv }: WatchBatch['events'][number]): void
     const versions = [previous, next].map((record) => record && encodeRecord(layout, key, record))
     // Its entries could take far more memory than the record.
     if (versions.some((version) => version?.isOversized)) return reloadAll(feed)
-    const [entriesBefore = [], entriesAfter = []] = versions.map((version) => version && entriesOfEncoded(version))
-    const before = matchesOf(queries, prevKv ?? kv, entriesBefore)
-    const after = matchesOf(queries, kv, entriesAfter)
+    const before = matchesOf(queries, prevKv ?? kv, versions[0])
+    const after = matchesOf(queries, kv, versions[1])
     for (const query of new Set([...before.keys(), ...after.keys()]))
       query.onChange(kv.modRevision, before.get(query), after.get(query))
   }
@@ -132,12 +131,13 @@ function onEvent(feed: Feed, { kv, prevKv }: WatchBatch['events'][number]): void
 function matchesOf(
   queries: IntervalLookup<AnyQuery>,
   record: KeyValue,
-  entries: readonly string[],
+  encoded: EncodedRecord | undefined,
 ): ReadonlyMap<AnyQuery, MatchedVersion> {
   const matches = new Map<AnyQuery, MatchedVersion>()
-  for (const entry of entries)
+  if (encoded === undefined) return matches
+  for (const entry of entriesOfEncoded(encoded))
     queries.forEachContaining(entry, (query) => {
-      const match = matches.get(query) ?? { record, entries: [] }
+      const match = matches.get(query) ?? { record, elements: encoded.elements, entries: [] }
       match.entries.push(entry)
       matches.set(query, match)
     })

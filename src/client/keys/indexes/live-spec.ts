@@ -1,5 +1,6 @@
 /** Describes a page of a query to `live-queries.ts`: how to read it, on what it depends, and which others equal it. */
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import { hasTerms } from '../../../protocol/wire/index.ts'
 import { decoderOf, type Codec } from '../../codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Entry } from '../entry.ts'
@@ -36,8 +37,10 @@ export function liveSpecOf<T>(live: LiveQueries, selection: Selection, request: 
   return {
     definition,
     layout,
-    name: JSON.stringify([functions, intervals, after, limit, reverse, withCount]),
+    name: JSON.stringify([functions, intervals, plans.map(({ terms }) => terms), after, limit, reverse, withCount]),
     intervals,
+    // Each interval has a branch for each list of terms.
+    hasTerms: (elements) => plans.some(({ terms = [] }) => hasTerms(elements, terms)),
     accepts: selection.accepts,
     isCounted: withCount,
     async read(known, limits) {

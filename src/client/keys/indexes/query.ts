@@ -37,7 +37,7 @@ export type IndexedView<T> = {
   readonly indexOptions: IndexOptions
 }
 
-type QueryHost = { readonly live: LiveQueries; readonly directQueries: DirectQueries }
+export type QueryHost = { readonly live: LiveQueries; readonly directQueries: DirectQueries }
 type PageRequest = PageShape & RowRange
 
 export function createQuery<T>(host: QueryHost, indexed: IndexedView<T>, selection: Selection): Query<T> {
@@ -122,7 +122,7 @@ async function readBranch({ plan, read }: QueryBranch, request: BranchRead, limi
   return { ...(await read({ ...request, withCount: false, revision }, limits)), count }
 }
 
-function withFilter<T>(
+export function withFilter<T>(
   selection: Selection,
   { codec, prefix }: IndexedView<T>,
   predicate: (value: T, key: string) => unknown,

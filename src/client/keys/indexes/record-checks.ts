@@ -12,6 +12,8 @@ import {
   nameOfIndex,
   parseIndexedRecord,
   scopedKeyOf,
+  wordElementsOf,
+  wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { hasSchema, type Codec } from '../../codec.ts'
 
@@ -84,7 +86,7 @@ export class DeclaredIndexes {
         const problem = `${quoted(keyBytes)} does not fit ${describeIndex(definition)}: ${oddity}`
         refuse('invalid-request', `${problem}. Indexes accept every record once the upgrade is finished`)
       }
-      const changed = layout.paths.find((path) => isChanged(path, stored, output))
+      const [changed] = changedPaths(layout, stored, output)
       if (changed === undefined) continue
       const message = `cannot write ${quoted(keyBytes)}: the schema defaults or changes ${changed.name}, but ${describeIndex(definition)} sees the value as given`
       throw misleading(keyBytes, message, 'Write the schema’s output, such as schema.parse(value).')
@@ -101,14 +103,19 @@ export function asMisleading<T>(
   if (scopedKeyOf(layout, latin1(key)) === undefined) return undefined
   const [stored, output] = [parseIndexedRecord(value), outputOf(codec, value)]
   if (stored === undefined) return undefined
-  const changed = layout.paths.filter((path) => isChanged(path, stored, output))
+  const changed = changedPaths(layout, stored, output)
   const [path] = changed
   if (path === undefined) return undefined
   // The indexed fields alone, by their positions.
-  const fields = layout.paths.map((one) =>
+  const sources = sourcesOf(layout)
+  const fields = sources.map((one) =>
     changed.includes(one) ? asJson(one, fieldOf(output, one)) : fieldOf(stored, one),
   )
-  const byPosition = { ...layout, paths: layout.paths.map((one, position) => ({ ...one, steps: [`${position}`] })) }
+  const relocate = (one: FieldPath): FieldPath =>
+    one.words === undefined
+      ? { ...one, steps: [`${sources.indexOf(one)}`] }
+      : { ...one, words: { texts: one.words.texts.map(relocate), filters: one.words.filters.map(relocate) } }
+  const byPosition = { ...layout, paths: layout.paths.map(relocate) }
   return {
     key: key.slice(),
     path,
@@ -137,6 +144,23 @@ function outputOf<T>(codec: Codec<T>, value: Uint8Array): T | undefined {
   } catch {
     return undefined
   }
+}
+
+/** The paths that an index reads, with those of its words. */
+const sourcesOf = ({ paths }: IndexLayout): readonly FieldPath[] =>
+  paths.flatMap((path) => (path.words === undefined ? path : [...path.words.texts, ...path.words.filters]))
+
+function changedPaths(layout: IndexLayout, stored: object, output: unknown): readonly FieldPath[] {
+  const texts = wordsOfIndex(layout)?.texts ?? []
+  return sourcesOf(layout).filter((path) => (texts.includes(path) ? hasOtherWords : isChanged)(path, stored, output))
+}
+
+/** A schema that trims a text or changes its case, or defaults it to an empty one, leaves its words as they are. */
+function hasOtherWords(path: FieldPath, stored: unknown, output: unknown): boolean {
+  const after = fieldOf(output, path)
+  if (after === undefined || after === fieldOf(stored, path)) return false
+  const storedWords = new Set(wordElementsOf(stored, [path]))
+  return wordElementsOf(output, [path]).some((word) => !storedWords.has(word))
 }
 
 /** A schema that strips the field, as that of another view may, says nothing about it. */

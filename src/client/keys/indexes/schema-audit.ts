@@ -11,6 +11,7 @@ import {
   encodeField,
   endOfField,
   entriesThrough,
+  hasTerms,
   leadingFields,
   markersOf,
   MAX_PAGE_RECORDS,
@@ -88,14 +89,14 @@ export class SchemaAudit {
     if (this.#misleading.size === 0 && samples.length === 0) return
     const windows = windowsOf(plan, read, result)
     const isMissed = ({ stored, output }: MisleadingRecord): boolean =>
-      windows.some((window) => hasAny(window, output) && !hasAny(window, stored))
+      windows.some((window) => matches(plan, window, output) && !matches(plan, window, stored))
     await this.#rejectAny(isMissed, limits)
     // An older release may still write records without a field, which the audit has passed.
     for (const { path } of samples) {
-      const lacking = lackingNear(
-        plan,
-        this.#index.layout.paths.findIndex(({ name }) => name === path.name),
-      )
+      const position = this.#index.layout.paths.findIndex(({ name }) => name === path.name)
+      // The fields of words have no markers.
+      if (position < 0) continue
+      const lacking = lackingNear(plan, position)
       const shape = { limit: MAX_PAGE_RECORDS, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
       const { kvs } = await this.#requests.query(result.definition, { ...shape, ...lacking }, limits)
       this.#reject(kvs.flatMap((kv) => this.#inspect(kv) ?? []).find(isMissed))
@@ -174,7 +175,8 @@ export class SchemaAudit {
   }
 }
 
-const hasAny = (window: EntryInterval, record: EncodedRecord): boolean => encodedWithin(record, window).length > 0
+const matches = ({ terms = [] }: QueryPlan, window: EntryInterval, record: EncodedRecord): boolean =>
+  encodedWithin(record, window).length > 0 && hasTerms(record.elements, terms)
 
 /** The entries that a result has counted, and those that its page spans. */
 function windowsOf(plan: QueryPlan, read: IndexRead, { kvs, more }: IndexResult): readonly EntryInterval[] {

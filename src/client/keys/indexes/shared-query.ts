@@ -20,6 +20,8 @@ export type LiveSpec<T> = {
   readonly name: string
   /** The entries that it matches, if its filter accepts their records. */
   readonly intervals: readonly EntryInterval[]
+  /** Whether a record with these elements has the terms of its search, if it is one. */
+  readonly hasTerms: (elements: readonly string[]) => boolean
   readonly accepts: ((record: KeyValue) => boolean) | undefined
   /** Reads the newest page, or that of a known count's revision. `windows` are the entries on which its records depend. */
   readonly read: (
@@ -36,7 +38,11 @@ export type Subscriber<T> = {
 }
 
 /** A version of a changed record, with its entries in the query's intervals. */
-export type MatchedVersion = { readonly record: KeyValue; readonly entries: string[] }
+export type MatchedVersion = {
+  readonly record: KeyValue
+  readonly elements: readonly string[]
+  readonly entries: string[]
+}
 
 type CountState =
   | { readonly type: 'none' }
@@ -100,9 +106,9 @@ export class SharedQuery<T> {
   onChange(revision: number, before: MatchedVersion | undefined, after: MatchedVersion | undefined): void {
     let versions: readonly (MatchedVersion | undefined)[]
     try {
-      const { accepts } = this.#spec
+      const { accepts, hasTerms } = this.#spec
       versions = [before, after].map((version) =>
-        version && accepts?.(version.record) !== false ? version : undefined,
+        version && hasTerms(version.elements) && accepts?.(version.record) !== false ? version : undefined,
       )
     } catch {
       // The read shows whether the result depends on that record.

@@ -1,11 +1,12 @@
 /** Queries in transaction functions: they see the run's own writes, and each branch costs the commit one compare. */
 import { equalBytes, latin1 } from '../../../platform/base/index.ts'
 import type { Compare } from '../../../protocol/etcd/index.ts'
-import type { IndexDefinition } from '../../../protocol/wire/index.ts'
+import type { IndexCountGuard, IndexDefinition } from '../../../protocol/wire/index.ts'
 import {
   hasEntry,
   INDEX_COMPARE,
   INDEX_COUNT_GUARD,
+  INDEX_SEARCH_COMPARE,
   MAX_PAGE_RECORDS,
   nameOfIndex,
 } from '../../../protocol/wire/index.ts'
@@ -76,7 +77,8 @@ export async function readQuery(
       const covered = coveredBy(plan, range, position)
       const count = positions.filter((one) => hasEntry(covered, plan.head + one)).length
       const definition = answered.get(plan) ?? plan.definition
-      guard(reads, plan, INDEX_COMPARE.encode({ definition, ...covered, count, revision }))
+      const compare = { definition, ...covered, count, revision }
+      guard(reads, plan, searchCompareOf(plan, compare, false) ?? INDEX_COMPARE.encode(compare))
     }
   }
   for await (const run of mergeOrdered(sources, { after, reverse, expected: limit, maxPageItems: MAX_PAGE_RECORDS })) {
@@ -125,11 +127,18 @@ export async function countQuery(reads: ReadSet, { branches }: Selection): Promi
     const index = isTotal
       ? INDEX_COUNT_GUARD.encode({ ...counted, revision })
       : INDEX_COMPARE.encode({ ...counted, revision: undefined })
-    guard(reads, plan, index)
+    guard(reads, plan, searchCompareOf(plan, { ...counted, revision }, true) ?? index)
     sum += count
   })
   return sum
 }
+
+const searchCompareOf = (
+  { terms = [] }: QueryPlan,
+  compare: IndexCountGuard,
+  isCount: boolean,
+): Uint8Array | undefined =>
+  terms.length === 0 ? undefined : INDEX_SEARCH_COMPARE.encode({ ...compare, terms, isCount })
 
 function guard(reads: ReadSet, { definition, head }: QueryPlan, index: Uint8Array): void {
   const keys = keysOfView(definition)

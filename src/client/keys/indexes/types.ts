@@ -3,6 +3,7 @@ import type { Bytes } from '../../bytes.ts'
 import type { Entry } from '../entry.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Following, FollowOptions } from '../../following.ts'
+import type { SearchableQuery } from '../search/search-types.ts'
 import type { BoundValue, FieldRange, IndexScalar, OneOf } from './operators.ts'
 
 export type { IndexScalar }
@@ -67,7 +68,9 @@ export type IndexBounds<Value> = {
 
 /** Values for the first fields of an index, including its array, and perhaps bounds for the next. */
 export type IndexConditions<T, Fields extends readonly string[]> = {
-  readonly [Field in IndexedPath<Fields[number]> as Field extends `${infer Name}[]` ? Name : Field]?:
+  readonly [
+    Field in IndexedPath<Exclude<Fields[number], `[words]${string}`>> as Field extends `${infer Name}[]` ? Name : Field
+  ]?:
     | IndexValue<T, Field>
     | OneOf<IndexValue<T, Field>>
     | (Field extends `${string}[]`
@@ -144,7 +147,7 @@ export interface Query<T> {
 /** A secondary index on JSON fields, which the servers maintain under every writer. Experimental. */
 export interface Index<T, Fields extends readonly string[] = readonly string[]> {
   /** Returns a query, without a request. Throws `invalid-request` for conditions that the index cannot answer. */
-  where(conditions?: IndexConditions<T, Fields>): Query<T>
+  where(conditions?: IndexConditions<T, Fields>): SearchableQuery<T, Fields>
   /** Creates the index, or restarts a failed or dropped one, and waits until it is ready: by default without a limit. With a schema, it also checks all records. */
   build(options?: CallOptions): Promise<void>
   /** Removes the index, and no record. Its queries then reject until `build` is called. */

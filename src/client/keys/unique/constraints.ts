@@ -5,7 +5,14 @@
 import { excerpt, failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { PutRequest } from '../../../protocol/etcd/index.ts'
 import type { IndexLayout } from '../../../protocol/wire/index.ts'
-import { encodeField, fieldOf, indexedValue, layoutOfIndex, scopedKeyOf } from '../../../protocol/wire/index.ts'
+import {
+  encodeField,
+  fieldOf,
+  indexedValue,
+  layoutOfIndex,
+  scopedKeyOf,
+  wordsOfIndex,
+} from '../../../protocol/wire/index.ts'
 import { codecs, type Codec } from '../../codec.ts'
 import { withSchemaDefaults } from '../indexes/inferred-defaults.ts'
 import type { SchemaAudit } from '../indexes/schema-audit.ts'
@@ -46,6 +53,7 @@ export function parseConstraints<T>(
     refuse('invalid-request', `unique needs a view of JSON values, not one with the codec ${codec.name}`)
   const own = given.map((fields: readonly string[]): Constraint => {
     const declared = defineIndex(prefix, fields, indexOptions, 'unique: ')
+    if (wordsOfIndex(layoutOfIndex(declared)) !== undefined) refuse('invalid-request', 'unique takes fields, not words')
     // An older release may still write records without the field, which the schema reads with its default.
     const definition = withSchemaDefaults(declared, codec, new WeakMap())
     return { name: nameOfView(definition), definition, layout: layoutOfIndex(definition) }

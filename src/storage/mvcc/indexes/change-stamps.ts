@@ -6,10 +6,18 @@
  * The hash and the sizes decide the outcome of commits, and so are frozen.
  */
 import { concatBytes, readU53, writeU53, type SpaceId } from '../../../platform/base/index.ts'
-import type { EncodedRecord, EntryInterval, IndexLayout } from '../../../protocol/wire/index.ts'
-import { ALL_ENTRIES, endOfField, leadingFields, partitionFieldCount, successor } from '../../../protocol/wire/index.ts'
+import type { EncodedRecord, IndexLayout } from '../../../protocol/wire/index.ts'
+import {
+  ALL_ENTRIES,
+  EMPTY_WORD,
+  endOfField,
+  leadingFields,
+  partitionFieldCount,
+  successor,
+} from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { indexKey } from '../key-layout.ts'
+import type { SearchedInterval } from './search-join.ts'
 import { difference, OVERFLOW } from './stored-entries.ts'
 
 type StampedIndex = IndexLayout & { readonly id: number }
@@ -44,11 +52,12 @@ function sharedLength(a: string, b: string): number {
   return length
 }
 
-/** An oversized array counts as one element, which the guards of all elements check. */
+/** An oversized array counts as one element, which the guards of all elements check. So does the empty word for a text. */
 function stampedEntries(record: EncodedRecord | undefined): readonly string[] {
   if (record === undefined) return []
   const { head, elements, tail } = record
-  return record.isOversized ? [head + OVERFLOW] : elements.map((element) => head + element + tail)
+  if (record.isOversized) return [head + OVERFLOW]
+  return elements[0] === EMPTY_WORD ? [head + EMPTY_WORD + tail] : elements.map((element) => head + element + tail)
 }
 
 const hasSameEntries = (a: EncodedRecord, b: EncodedRecord): boolean =>
@@ -76,7 +85,7 @@ export class ChangeStamps {
   }
 
   /** No record has entered or left the interval after this revision, as long as the index has been stamped. */
-  lastChange(index: StampedIndex, { from, to }: EntryInterval): number {
+  lastChange(index: StampedIndex, { from, to, terms }: SearchedInterval): number {
     const { id, paths } = index
     let head = ''
     for (let left = partitionFieldCount(index) + paths.length; left > 0; left--) {
@@ -85,7 +94,7 @@ export class ChangeStamps {
       head = from.slice(0, end)
     }
     const whole = head === '' ? ALL_ENTRIES : { from: head, to: successor(head) }
-    const kind = from === whole.from && to === whole.to ? MEMBERS : ENTRIES
+    const kind = terms === undefined && from === whole.from && to === whole.to ? MEMBERS : ENTRIES
     const own = this.#read(bucketOf(id, hashOf(head)) + kind)
     const arrayAt = paths.findIndex(({ isArray }) => isArray)
     if (arrayAt < 0) return own
@@ -99,6 +108,8 @@ export class ChangeStamps {
     const [old, now] = [stampedEntries(before), stampedEntries(after)]
     const isOversized = before?.isOversized === true || after?.isOversized === true
     const { removed, added } = isOversized ? { removed: old, added: now } : difference(old, now)
+    // Other words may match other searches, although the empty word's entry stays.
+    if (after?.elements[0] === EMPTY_WORD) for (const entry of now) this.#touch(index, entry, entry.length)
     // An entry that moves within a head leaves the number of its members as it was.
     for (let at = 0; at < Math.max(removed.length, added.length); at++) {
       const [gone, come] = [removed[at], added[at]]

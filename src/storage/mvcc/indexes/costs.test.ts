@@ -45,6 +45,7 @@ function countingStore() {
         withCount: false,
         withIncomplete: false,
         knowsTotal: true,
+        terms: [],
       }
       const cursor = store.read({
         indexCall: 'query',

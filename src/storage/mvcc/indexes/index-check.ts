@@ -3,7 +3,7 @@
  * at every instant, so each time slice can look at the newest state.
  */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
-import { describeIndex, entriesAfter, indexedKeys } from '../../../protocol/wire/index.ts'
+import { describeIndex, entriesAfter, indexedKeys, wordsOfIndex } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
 import { storedKey } from '../version-encoding.ts'
 import { liveVersion, versionInterval, visitLive } from '../versions.ts'
@@ -15,6 +15,7 @@ import {
   type FieldIndexes,
 } from './field-indexes.ts'
 import { contributionOf, parseVersion } from './stored-entries.ts'
+import { suspectKeys } from './suspect-keys.ts'
 
 const STEPS = 500
 const ENTRIES_PER_SLICE = 100
@@ -57,12 +58,23 @@ function* lacksEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
 }
 
 function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
+  const countOf = (key: string): number => {
+    const version = parseVersion(liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST))
+    return covers(index, key) && !indexes.hasMoved(key) ? contributionOf(index, key, version).stored.length : 0
+  }
+  const isText = wordsOfIndex(index) !== undefined && isMaintained(index)
+  const suspects = isText ? yield* suspectKeys(indexes, index, countOf) : undefined
+  if (suspects?.size === 0) return false
   for (let rest = ENTRIES_AND_MARKERS; isMaintained(index);) {
     const entries = indexes.readEntries(index, rest, ENTRIES_PER_SLICE)
     if (entries.length === 0) break
     let stepsLeft = STEPS
     for (const entry of entries) {
       const key = indexes.keyOf(index, entry)
+      if (suspects?.has(key) === false) {
+        rest = entriesAfter(rest, entry, false)
+        continue
+      }
       const stored = liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST)
       const isRight = indexes.hasMoved(key)
         ? index.trimFrom !== undefined && entry >= index.trimFrom

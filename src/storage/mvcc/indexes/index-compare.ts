@@ -5,18 +5,30 @@
  */
 import { err, failure, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { Compare } from '../../../protocol/etcd/index.ts'
-import { INDEX_COMPARE, INDEX_COUNT_GUARD, MAX_COMPARED_ENTRIES } from '../../../protocol/wire/index.ts'
+import {
+  INDEX_COMPARE,
+  INDEX_COUNT_GUARD,
+  INDEX_SEARCH_COMPARE,
+  MAX_COMPARED_ENTRIES,
+} from '../../../protocol/wire/index.ts'
 import type { IndexCompare } from '../../../protocol/wire/index.ts'
 import type { Slice, Work } from '../time-slice.ts'
 import { stepsOf, storedMain } from '../version-encoding.ts'
 import { PARSED_BYTES_PER_STEP, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
 import { IndexScan } from './index-scan.ts'
 import { isIntervalOfKeys } from './permitted-entries.ts'
+import { isValidSearch, type SearchedInterval } from './search-join.ts'
 
 const CHUNK = 128
+/** Of the searches of one commit. A search may read much and match little, and later writes wait. */
+const MAX_SEARCH_READS = 20_000
+
+type DecodedCompare =
+  | { readonly isCount: false; readonly read: IndexCompare & SearchedInterval }
+  | { readonly isCount: true; readonly read: IndexCompare & SearchedInterval & { readonly revision: number } }
 
 /** The entries that the compares of one request have scanned. Guards of counts cannot use up the others' limit. */
-export type ComparedEntries = { read: number; counted: number }
+export type ComparedEntries = { read: number; counted: number; searchReads?: number }
 
 type Comparing = {
   readonly revision: number
@@ -35,19 +47,18 @@ export function* indexCompareHolds(
   comparing: Comparing,
 ): Work<Result<boolean> | undefined> {
   if (compare.index === undefined) return undefined
-  const guard = INDEX_COUNT_GUARD.decode(compare.index)
-  const decoded = guard.ok ? guard : INDEX_COMPARE.decode(compare.index)
-  if (!decoded.ok) return undefined
-  const read = decoded.value
+  const decoded = decodeCompare(compare.index)
+  if (decoded === undefined) return undefined
+  const { read } = decoded
   const index = indexes.find(read.definition)
   // An older version's restore keeps definitions, but builds none.
   if (index?.phase.type !== 'ready') return undefined
-  if (!isIntervalOfKeys(index, compare, read)) return undefined
+  if (!isIntervalOfKeys(index, compare, read) || !isValidSearch(index, read)) return undefined
   const { compared } = comparing
-  if (guard.ok) {
+  if (decoded.isCount) {
     if (index.totals === undefined) return undefined
-    const isStamped = index.totals.stampedAfter <= guard.value.revision
-    if (isStamped && indexes.stamps.lastChange(index, read) <= guard.value.revision) return ok(true)
+    const isStamped = index.totals.stampedAfter <= decoded.read.revision
+    if (isStamped && indexes.stamps.lastChange(index, read) <= decoded.read.revision) return ok(true)
     // A conflict, and no error: the next run may find the interval unchanged.
     if (compared.counted + read.count > MAX_COMPARED_ENTRIES) return ok(false)
     compared.counted += read.count
@@ -61,12 +72,21 @@ export function* indexCompareHolds(
   return yield* hasEntries(indexes, index, read, compare, comparing)
 }
 
+function decodeCompare(encoded: Uint8Array): DecodedCompare | undefined {
+  const guard = INDEX_COUNT_GUARD.decode(encoded)
+  if (guard.ok) return { isCount: true, read: guard.value }
+  const plain = INDEX_COMPARE.decode(encoded)
+  if (plain.ok) return { isCount: false, read: plain.value }
+  const search = INDEX_SEARCH_COMPARE.decode(encoded)
+  return search.ok ? { isCount: search.value.isCount, read: search.value } : undefined
+}
+
 function* hasEntries(
   indexes: FieldIndexes,
   index: FieldIndex,
-  read: IndexCompare,
+  read: IndexCompare & SearchedInterval,
   { key }: Compare,
-  { revision, isLogged, slice }: Comparing,
+  { revision, isLogged, slice, compared }: Comparing,
 ): Work<Result<boolean>> {
   const scan = new IndexScan(indexes, index, read, revision, false)
   let count = 0
@@ -75,8 +95,16 @@ function* hasEntries(
     if (slice().left <= 0) yield
     if (!isLogged) while (!indexes.host.isWhole()) yield
     if (index.phase.type !== 'ready' || indexes.hasMoved(latin1(key))) return ok(false)
+    const readsBefore = scan.readCount
     const entries = scan.next(Math.min(CHUNK, read.count + 1))
     if (!entries.ok) return entries
+    if (read.terms !== undefined && isLogged) {
+      compared.searchReads = (compared.searchReads ?? 0) + scan.readCount - readsBefore
+      if (compared.searchReads > MAX_SEARCH_READS) {
+        const limit = `the searches of a transaction that writes take at most ${MAX_SEARCH_READS} reads together`
+        return err(failure('invalid-request', `${limit}: narrow them, or search before the transaction`))
+      }
+    }
     count += entries.value.length
     slice().left -= scan.isDone() ? entries.value.length + 1 : CHUNK
     slice().left -= Math.floor(scan.parsedBytes / PARSED_BYTES_PER_STEP)

@@ -19,6 +19,7 @@ import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
 import { IndexScan } from './index-scan.ts'
 import { hasMovedKeys } from './index-splits.ts'
 import { isIntervalOfKeys, isWholeIndex, partitionOfKeys, withStateOnly } from './permitted-entries.ts'
+import { isValidSearch, type SearchedInterval } from './search-join.ts'
 
 /** `key` and `rangeEnd` are the keys under the prefix, or those of a partition or a shard, which the caller must be permitted to read. */
 export type IndexRead = IndexRequest & {
@@ -49,6 +50,12 @@ const NO_RESULT: IndexResponse = {
  * would make all its queries reject, so it gets nothing to audit.
  */
 const isOlderAudit = ({ knowsTotal, from, to }: IndexRead): boolean => !knowsTotal && from.length === 0 && to.length > 0
+
+const intervalOf = ({ from, to, terms }: IndexRead): SearchedInterval => ({
+  from: latin1(from),
+  to: latin1(to),
+  terms: terms.map((term) => latin1(term)),
+})
 
 export class IndexCursor implements RangeCursor {
   readonly #indexes: FieldIndexes
@@ -100,7 +107,9 @@ export class IndexCursor implements RangeCursor {
     if (index === undefined) return this.#describe([])
     const isOfTenant = index.scope?.isPerPartition === true && !isWholeIndex(index, request)
     if (index.phase.type !== 'ready') return this.#describe([isOfTenant ? withStateOnly(index) : index])
-    const interval = { from: latin1(request.from), to: latin1(request.to) }
+    const interval = intervalOf(request)
+    if (this.#progress === undefined && !isValidSearch(index, interval))
+      return err(failure('invalid-request', `the search of ${describeIndex(index.definition)} is malformed`))
     if (isOfTenant && interval.from < interval.to && !isIntervalOfKeys(index, request, interval))
       return err(failure('invalid-request', `a query of ${describeIndex(index.definition)} must stay in its partition`))
     if (!this.#indexes.host.isWhole()) return undefined
@@ -125,9 +134,9 @@ export class IndexCursor implements RangeCursor {
   }
 
   #begin(index: FieldIndex): Progress {
-    const { from, to, reverse } = this.#request
+    const { reverse } = this.#request
     const revision = this.#request.revision || this.#store.revision
-    const interval = { from: latin1(from), to: latin1(to) }
+    const interval = intervalOf(this.#request)
     return { index, revision, scan: new IndexScan(this.#indexes, index, interval, revision, reverse) }
   }
 

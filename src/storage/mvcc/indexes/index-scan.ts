@@ -9,10 +9,12 @@ import { concatBytes, err, failure, fromLatin1, latin1, ok, type Result } from '
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
+  encodedWithin,
+  encodeRecord,
   entriesAfter,
   entriesThrough,
-  entriesWithin,
   hasEntry,
+  hasTerms,
   keyOfEntry,
   MAX_ENTRY_BYTES,
   successor,
@@ -20,6 +22,7 @@ import {
 import { revisionKey } from '../key-layout.ts'
 import { liveVersion } from '../versions.ts'
 import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
+import { fieldsBeforeWords, SearchJoin, type JoinedEntries, type SearchedInterval } from './search-join.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
 const MAX_CHANGED_KEYS = 50_000
@@ -35,6 +38,8 @@ type Pass = {
   /** The stored entries and overflow entries that it has yet to read. */
   stored: EntryInterval
   overflow: EntryInterval
+  /** In a search, it takes the place of `stored`. */
+  readonly join: SearchJoin | undefined
   readonly derivedKeys: Set<string>
   /** The entries of those keys in the window. */
   waiting: string[]
@@ -53,9 +58,12 @@ const intersection = (a: EntryInterval, b: EntryInterval): EntryInterval => ({
 export class IndexScan {
   /** The size of the records that the last call of `next` has read. */
   parsedBytes = 0
+  /** How many buffers of posting lists and how many records it has read to find its entries, in all. */
+  readCount = 0
   readonly #indexes: FieldIndexes
   readonly #index: FieldIndex
   readonly #interval: EntryInterval
+  readonly #terms: readonly string[]
   readonly #revision: number
   readonly #reverse: boolean
   #pass: Pass
@@ -63,13 +71,14 @@ export class IndexScan {
   constructor(
     indexes: FieldIndexes,
     index: FieldIndex,
-    { from, to }: EntryInterval,
+    { from, to, terms = [] }: SearchedInterval,
     revision: number,
     reverse: boolean,
   ) {
     this.#indexes = indexes
     this.#index = index
     this.#interval = { from, to }
+    this.#terms = terms
     this.#revision = revision
     this.#reverse = reverse
     this.#pass = this.#beginPass(this.#interval)
@@ -86,9 +95,8 @@ export class IndexScan {
     if (!caughtUp.ok) return caughtUp
     if (!caughtUp.value || !this.#readOverflow()) return ok([])
     const pass = this.#pass
-    const { direct, last } = this.#readStored(limit)
+    const { entries: direct, rest } = pass.join?.next(pass.window, limit) ?? this.#readStored(limit)
     const { window } = pass
-    const rest = isEmpty(pass.stored) || last === undefined ? NO_ENTRIES : this.#restAfter(window, last)
     // Still among cut entries with the same first bytes, whose order is unknown until the last of them.
     if (!isEmpty(window) && rest.from === window.from && rest.to === window.to) return ok([])
     const entries = this.#merge(direct, rest)
@@ -112,12 +120,27 @@ export class IndexScan {
       window,
       stored: storedInterval(window),
       overflow: overflowInterval(this.#index, window),
+      join: this.#terms.length === 0 || isEmpty(window) ? undefined : this.#beginJoin(),
       derivedKeys: new Set(),
       waiting: [],
       waitingBytes: 0,
       changedKeyCount: 0,
       nextChange: undefined,
     }
+  }
+
+  #beginJoin(): SearchJoin {
+    const readEntries = (interval: EntryInterval, limit: number, reverse: boolean): readonly string[] => {
+      this.readCount++
+      return this.#indexes.readEntries(this.#index, interval, limit, reverse)
+    }
+    const check = (entry: string): { readonly isMatch: boolean; readonly sizeBytes: number } => {
+      const parsedBefore = this.parsedBytes
+      const isMatch = this.#entriesOfKey(keyOfEntry(this.#index, entry)).length > 0
+      return { isMatch, sizeBytes: this.parsedBytes - parsedBefore }
+    }
+    const before = fieldsBeforeWords(this.#index, this.#interval.from)
+    return new SearchJoin({ readEntries, check }, before, this.#terms, this.#reverse)
   }
 
   /** Returns whether it has seen all changes. */
@@ -157,8 +180,8 @@ export class IndexScan {
     return isEmpty(pass.overflow)
   }
 
-  /** Reads a chunk, and derives its indirect entries. `last` is the last stored entry that it has handled. */
-  #readStored(limit: number): { readonly direct: readonly string[]; readonly last: string | undefined } {
+  /** Reads a chunk, and derives its indirect entries. `rest` is the part of the window for which the engine may have more. */
+  #readStored(limit: number): JoinedEntries {
     const pass = this.#pass
     const entries = this.#indexes.readEntries(this.#index, pass.stored, limit, this.#reverse)
     const direct: string[] = []
@@ -175,7 +198,8 @@ export class IndexScan {
     const last = entries[handled - 1]
     const isExhausted = last === undefined || (handled === entries.length && handled < limit)
     pass.stored = isExhausted ? NO_ENTRIES : entriesAfter(pass.stored, last, this.#reverse)
-    return { direct, last }
+    const rest = isEmpty(pass.stored) || last === undefined ? NO_ENTRIES : this.#restAfter(pass.window, last)
+    return { entries: direct, rest }
   }
 
   /** The part of the window for which the engine may have more, after the stored entry `last`. */
@@ -202,14 +226,23 @@ export class IndexScan {
     const pass = this.#pass
     if (pass.derivedKeys.has(key)) return
     pass.derivedKeys.add(key)
-    const stored = this.#versionOfKey(key)
-    this.parsedBytes += stored?.length ?? 0
-    for (const entry of entriesWithin(this.#index, key, parseVersion(stored)?.record, this.#interval)) {
+    for (const entry of this.#entriesOfKey(key)) {
       if (!hasEntry(pass.window, entry)) continue
       pass.waiting.push(entry)
       pass.waitingBytes += entry.length
     }
     if (pass.waitingBytes > MAX_WAITING_BYTES) this.#shortenPass()
+  }
+
+  /** Reads a record, and returns its matching entries. */
+  #entriesOfKey(key: string): readonly string[] {
+    const stored = this.#versionOfKey(key)
+    this.readCount++
+    this.parsedBytes += stored?.length ?? 0
+    const record = parseVersion(stored)?.record
+    if (record === undefined) return []
+    const encoded = encodeRecord(this.#index, key, record)
+    return hasTerms(encoded.elements, this.#terms) ? encodedWithin(encoded, this.#interval) : []
   }
 
   /** Keeps the nearer half of the waiting entries, and ends the pass with the last of them. */

@@ -14,7 +14,13 @@ import type { EntryInterval, IndexCommand, IndexDefinition, IndexRecord } from '
 import { indexedKeys } from '../../../protocol/wire/index.ts'
 import { kindInterval, needsSteps, openStore, type MvccOperation, type MvccStore, type RangeCursor } from '../index.ts'
 
-export type QueryShape = { limit: number; reverse: boolean; revision: number; withCount: boolean }
+export type QueryShape = {
+  limit: number
+  reverse: boolean
+  revision: number
+  withCount: boolean
+  terms?: readonly string[]
+}
 
 const SPACE = spaceId(1)
 const NEVER = {
@@ -73,6 +79,7 @@ export class IndexedReplica {
       ...keys,
       ...interval,
       ...shape,
+      terms: (shape.terms ?? []).map(fromLatin1),
       withIncomplete: false,
       knowsTotal: true,
     })
