@@ -14,6 +14,7 @@ import { benchLab, benchScenarios } from './lab.ts'
 import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
+import { benchSearch } from './search/index.ts'
 import { benchSizing } from './sizing/index.ts'
 import { benchSleepers } from './steps/sleepers.ts'
 import { benchSteps } from './steps/throughput.ts'
@@ -49,6 +50,8 @@ transactions
     Transaction functions on spread keys and on a hot key, against PostgreSQL's SERIALIZABLE.
 indexes [RECORDS]
     CPU time of builds, writes, pages and counts with secondary indexes, against PostgreSQL's jsonb.
+search [RECORDS]
+    CPU time, bytes and relevance of text search, against SQLite's FTS5. Needs Node.js 24 and Debian's dict-gcide.
 index-build [RECORDS]
     An index of a million records on three servers: elections, the slowest put, and a restart halfway.
 steps
@@ -101,6 +104,7 @@ else if (what === 'flow') await benchFlow(isSmoke)
 else if (what === 'cost') await benchCost(count === undefined ? [] : [count, ...more], options, isSmoke)
 else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
+else if (what === 'search') await benchSearch(Number(count ?? (isSmoke ? 500 : 22_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)

@@ -60,6 +60,7 @@ test('indexes and live queries agree with their records beside an undo and a res
     'indexes bookings',
     'indexes rebuilds',
     'indexes oddWrites',
+    'indexes searches',
     'undo done',
     'restore-cluster checked by indexes',
   ])

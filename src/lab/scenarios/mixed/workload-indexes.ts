@@ -2,9 +2,10 @@
  * Records under a secondary index, which are also written by etcd's plain calls, expire and are undone. Every page, live
  * or not, must equal a scan at its revision (`index-page`), and a live query must catch up (`index-live`). A count in a
  * transaction must exclude phantoms (`index-phantom`). Some records are odd: no index fails for one (`index-total`, INDEX-3),
- * and its counts of odd and unreadable records equal those of a scan (`index-totals`, INDEX-6).
+ * and its counts of odd and unreadable records equal those of a scan (`index-totals`, INDEX-6). A search equals a filter
+ * over the records at its revision (`index-search`, SEARCH-1).
  */
-import { connectClient, type Client, type Following, type Page } from '../../../client/index.ts'
+import { connectClient, words, type Client, type Following, type Page } from '../../../client/index.ts'
 import { LEVELS, text } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import { type OperationContext, type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
@@ -12,7 +13,7 @@ import { spaceOf } from './operator.ts'
 import { eventually, hasCode, insist, unless } from './retry.ts'
 import type { MixedWorkload } from './workload.ts'
 
-type Ticket = { readonly tags: readonly (string | number)[]; readonly rank: number; readonly title?: string }
+type Ticket = { readonly tags: readonly (string | number)[]; readonly rank: number; readonly title?: string; readonly note?: string }
 type State = {
   readonly stage: Stage
   /** It outlives the workload's other clients, so that its live query can catch up. */
@@ -20,7 +21,7 @@ type State = {
   live?: Following<Page<Ticket>> | undefined
   /** Whether the cluster has had the feature `totalIndexes` since before any index existed. */
   readonly wasUpgraded: boolean
-  readonly tally: Record<'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals' | 'oddWrites', number>
+  readonly tally: Record<'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals' | 'oddWrites' | 'searches', number>
 }
 
 const PREFIX = 'tickets/'
@@ -28,6 +29,9 @@ const KEYS = 24
 const TAGS = [['a'], ['b'], ['a', 'b'], []] as const
 const LONG_TITLE = 'x'.repeat(1_900)
 const OVERSIZED = Array.from({ length: 2_001 }, (_, n) => n)
+/** Whether each matches `SEARCHED`. */
+const NOTES: Readonly<Record<string, boolean>> = { 'Café refund': true, 'refused, cafe': true, 'cafes refund': false, café: false }
+const SEARCHED = 'CAFE refu'
 const SHAPE = { limit: 4, count: true } as const
 
 const ticketsOf = (client: Client) => client.with<Ticket>({ prefix: PREFIX })
@@ -59,9 +63,25 @@ async function checkPage(
   tally[kind]++
 }
 
+/** A full store may have failed the index, which is then built again. */
+async function checkSearch(client: Client, { stage, tally }: State): Promise<void> {
+  const byNote = ticketsOf(client).index([words(['note'], { filters: ['tags[]'] }), 'rank'])
+  const page = await byNote.where().search(SEARCHED, { tags: 'a' }).page(SHAPE).catch(unless('index-unavailable'))
+  if (page === undefined) return byNote.build({ timeoutMs: 2_000 }).catch(unless('index-unavailable'))
+  const all = await ticketsOf(client).scan({ revision: page.revision }).all().catch(unless('compacted'))
+  if (all === undefined) return
+  const readable = all.filter(({ bytes }) => text(bytes).startsWith('{'))
+  const matches = readable.filter(({ value }) => value.tags.includes('a') && NOTES[value.note ?? ''] === true)
+  const entries = matches.toSorted((a, b) => a.value.rank - b.value.rank).slice(0, SHAPE.limit)
+  const [found, expected] = [describePage(page), describePage({ ...page, entries, count: matches.length })]
+  if (found !== expected) stage.problems.push(`index-search: ${found} at revision ${page.revision}, not ${expected}`)
+  tally.searches++
+}
+
 async function write({ client, fraction, integer }: OperationContext, { stage, tally }: State): Promise<unknown> {
   const key = `${integer(1, KEYS)}`
-  const ticket = { tags: TAGS[integer(2, TAGS.length)] ?? [], rank: integer(3, 20) - 10 }
+  const notes = Object.keys(NOTES)
+  const ticket = { tags: TAGS[integer(2, TAGS.length)] ?? [], rank: integer(3, 20) - 10, note: notes[integer(7, notes.length)] ?? '' }
   if (fraction(4) < 0.1) return ticketsOf(client).deleteRange({ prefix: key })
   if (fraction(4) < 0.3) return ticketsOf(client).put(key, ticket, { ttlSeconds: 2 })
   if (fraction(4) < 0.8 || levelOf(stage) < LEVELS.totalIndexes) return client.put(PREFIX + key, JSON.stringify(ticket))
@@ -73,7 +93,7 @@ async function write({ client, fraction, integer }: OperationContext, { stage, t
 /** Undefined if a write came between the two reads, or the index has not counted yet. */
 async function hasRightTotals(client: Client): Promise<boolean | undefined> {
   const { revision } = await taggedOf(client).page(SHAPE)
-  const status = (await client.indexes({ prefix: PREFIX })).find(({ prefix }) => prefix === PREFIX)
+  const status = (await client.indexes({ prefix: PREFIX })).find(({ prefix, fields }) => prefix === PREFIX && fields[0] === 'tags[]')
   const all = await ticketsOf(client).page({ limit: 1_000 })
   if (all.revision !== revision || all.next !== undefined || status?.oddRecords === undefined) return undefined
   const readable = all.entries.filter(({ bytes }) => text(bytes).startsWith('{'))
@@ -83,6 +103,7 @@ async function hasRightTotals(client: Client): Promise<boolean | undefined> {
 
 async function useIndex({ client, id, fraction }: OperationContext, state: State): Promise<void> {
   const choice = fraction(5)
+  if (choice < 0.12) return checkSearch(client, state)
   if (choice < 0.4) return checkPage(client, await taggedOf(client).page(SHAPE), state, 'pages')
   if (choice < 0.7) {
     const { simulation, cluster, access } = state.stage
@@ -107,6 +128,7 @@ async function checkFinalPage(client: Client, state: State): Promise<Page<Ticket
     await byTagOf(client).build({ timeoutMs: 10_000 })
     const page = await taggedOf(client).page(SHAPE)
     await checkPage(client, page, state, 'pages')
+    if (levelOf(state.stage) >= LEVELS.search) await checkSearch(client, state).catch(unless('unimplemented'))
     if ((await hasRightTotals(client)) === false) state.stage.problems.push('index-totals: wrong counts of odd records')
     return page
   } catch (error) {
@@ -123,7 +145,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   begin: (stage) => ({
     stage,
     wasUpgraded: levelOf(stage) >= LEVELS.totalIndexes,
-    tally: { pages: 0, livePages: 0, bookings: 0, rebuilds: 0, refusals: 0, oddWrites: 0 },
+    tally: { pages: 0, livePages: 0, bookings: 0, rebuilds: 0, refusals: 0, oddWrites: 0, searches: 0 },
   }),
   async act(turn, state) {
     try {
