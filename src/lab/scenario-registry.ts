@@ -53,6 +53,7 @@ import { SET } from './scenarios/set.ts'
 import { SPACES } from './scenarios/many-spaces.ts'
 import { RETURNED } from './scenarios/returning-servers.ts'
 import { USERS } from './scenarios/auth.ts'
+import { SHARDED_INDEXES } from './scenarios/sharded-indexes.ts'
 import { SHARDING } from './scenarios/sharding.ts'
 import { BOOTSTRAP_CRASHES } from './scenarios/bootstrap-crashes.ts'
 import { DEPLOYS } from './scenarios/deploys/scenario.ts'
@@ -99,6 +100,7 @@ export const SCENARIOS: readonly Scenario[] = [
   PARTIAL_PARTITION,
   SPACES,
   SHARDING,
+  SHARDED_INDEXES,
   AVAILABLE,
   CRDT_REPLICA_CHANGES,
   LEAVING,
