@@ -1,7 +1,7 @@
 /** Lists a space's secondary indexes with their sizes and builds, and queries one. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { parseConditions, type IndexStatus } from '../../src/client/index.ts'
+import { codecs, parseConditions, type IndexStatus, type ShardedSpace } from '../../src/client/index.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
 import { Command } from './command.tsx'
 import { escapeBytes, escapeText } from './escape.ts'
@@ -17,10 +17,17 @@ const MAX_VALUE_LENGTH = 200
 
 const nameOf = ({ prefix, fields }: IndexStatus): string => JSON.stringify([prefix, ...fields])
 
+/** The indexes of a sharded space are not those of the client that a poll gets. */
+function useShardedSpace(): () => ShardedSpace | undefined {
+  const { cluster, route, kind } = usePage()
+  return () => (kind === 'wide' ? cluster.sharded(route.space) : undefined)
+}
+
 export function Indexes(): JSX.Element {
+  const sharded = useShardedSpace()
   const { space, place, item } = usePage().route
   const listing = usePoll(
-    async (client, signal) => client.indexes({ prefix: place, timeoutMs: READ_MS, signal }),
+    async (client, signal) => (sharded() ?? client).indexes({ prefix: place, timeoutMs: READ_MS, signal }),
     [place.join()],
   )
   return (
@@ -78,6 +85,11 @@ function Row({ index }: { readonly index: IndexStatus }): JSX.Element {
       <td data-title="State">
         {state}
         {scannedKeys !== undefined && <small>{count(scannedKeys, 'key', 'keys')} read</small>}
+        {index.shards?.map((shard) => (
+          <small key={shard.name}>
+            {shard.name}: {shard.state}
+          </small>
+        ))}
         {failure !== undefined && <small>{escapeText(failure)}</small>}
       </td>
       <td data-title="Size">
@@ -91,7 +103,11 @@ function Row({ index }: { readonly index: IndexStatus }): JSX.Element {
 }
 
 function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
-  const { fields } = index
+  // The options of an index, such as [each 1]tickets/, precede its fields.
+  const fields = index.fields.filter((field) => !/^\[(?:each \d|all|flat)\]/.test(field))
+  const under = /^\[each \d\](.*)$/s.exec(index.fields[0] ?? '')?.[1]
+  const [typedTenant, setTypedTenant] = useState('')
+  const [tenant, setTenant] = useState('')
   const required = fields.slice(0, fields.findIndex((field) => field.endsWith('[]')) + 1)
   const template = (names: readonly string[]): string =>
     JSON.stringify(Object.fromEntries(names.map((name) => [name.replaceAll(/^\[lower\]|\[.*$/gs, ''), ''])))
@@ -107,8 +123,18 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
         onSubmit={(event) => {
           event.preventDefault()
           setConditions(typed)
+          setTenant(typedTenant)
         }}
       >
+        {under !== undefined && (
+          <input
+            type="search"
+            aria-label="The tenant’s prefix"
+            placeholder="acme/"
+            value={typedTenant}
+            onInput={({ currentTarget }) => setTypedTenant(currentTarget.value)}
+          />
+        )}
         <input
           type="search"
           aria-label="Conditions in JSON"
@@ -118,7 +144,15 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
         />
         <button>Query</button>
       </form>
-      <Results key={conditions} index={index} conditions={conditions} />
+      {under !== undefined && tenant === '' ? (
+        <p class="empty">Tenants share this index. Enter the prefix of one.</p>
+      ) : (
+        <Results
+          key={tenant + conditions}
+          index={under === undefined ? index : { ...index, prefix: tenant + under }}
+          conditions={conditions}
+        />
+      )}
     </>
   )
 }
@@ -131,10 +165,12 @@ function Results({
   readonly conditions: string
 }): JSX.Element {
   const { space } = usePage().route
+  const sharded = useShardedSpace()
   const [after, setAfter] = useState('')
   const page = usePoll(
     async (client, signal) => {
-      const query = client.with({ prefix }).index(fields).where(parseConditions(conditions))
+      const options = { prefix, codec: codecs.json(), perPartition: false }
+      const query = (sharded()?.with(options) ?? client.with(options)).index(fields).where(parseConditions(conditions))
       return query.page({ limit: PAGE_SIZE, after, timeoutMs: READ_MS, signal })
     },
     [after],

@@ -34,7 +34,7 @@ const VIEWS: readonly View[] = [
   { name: 'overview', title: 'Overview', Show: Overview },
   { name: 'files', title: 'Objects', Show: ObjectBrowser },
   { name: 'data', title: 'Keys', kinds: ['strong', 'wide'], Show: Data },
-  { name: 'indexes', title: 'Indexes', kinds: ['strong'], Show: Indexes },
+  { name: 'indexes', title: 'Indexes', kinds: ['strong', 'wide'], Show: Indexes },
   { name: 'history', title: 'History', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },
   { name: 'locks', title: 'Locks', kinds: ['strong'], Show: Locks },

@@ -1,5 +1,12 @@
 /** `skein index list | query | build | drop`. An index is named by its prefix and its fields. */
-import { parseConditions, type Client, type Index, type IndexStatus } from '../../client/index.ts'
+import {
+  codecs,
+  parseConditions,
+  type Client,
+  type Index,
+  type IndexStatus,
+  type ViewOptions,
+} from '../../client/index.ts'
 import { text } from '../../platform/base/index.ts'
 import { DATA_OPTIONS, withSpace } from '../client-session.ts'
 import { commandLine } from '../command-name.ts'
@@ -22,19 +29,35 @@ const COLUMNS: readonly Column[] = [
   { title: 'state', leaveOut: 0 },
 ]
 
+/** A strong or a sharded space. */
+type IndexedSpace = Pick<Client, 'indexes'> & {
+  with(options: ViewOptions<unknown>): { index(fields: readonly string[]): Index<unknown> }
+}
+
+/** Naming `perPartition` keeps a sharded view from warning about its prefix. */
+const indexOf = (space: IndexedSpace, prefix: string, fields: readonly string[]): Index<unknown> =>
+  space.with({ prefix, codec: codecs.json(), perPartition: false }).index(fields)
+
 const connected =
-  (act: (client: Client, words: readonly string[], output: Output, parsed: Parsed) => Promise<void>): Verb['run'] =>
-  async (words, parsed, output) =>
-    withSpace(parsed, async (client) => {
-      await act(client, words, output, parsed)
+  (
+    act: (client: IndexedSpace, words: readonly string[], output: Output, parsed: Parsed) => Promise<void>,
+  ): Verb['run'] =>
+  async (words, parsed, output) => {
+    const use = async (space: IndexedSpace): Promise<number> => {
+      await act(space, words, output, parsed)
       return EXIT.ok
-    })
+    }
+    return withSpace(parsed, use, { sharded: use })
+  }
 
 export const INDEX_COMMAND: Command = noun({
   name: 'index',
   group: 'keys',
   summary: 'list, query, build or drop secondary indexes',
-  details: ['Experimental. An index is named by its view’s prefix and its fields, separated by commas.'],
+  details: [
+    'Experimental. An index is named by its view’s prefix and its fields, separated by commas.',
+    'One that tenants share, such as "[each 1]tickets/,status", is queried with a tenant’s prefix: acme/tickets/.',
+  ],
   options: DATA_OPTIONS,
   examples: ['index list', 'index drop tickets/ status,createdMs'],
   verbs: [
@@ -63,7 +86,7 @@ export const INDEX_COMMAND: Command = noun({
       summary: 'create or restart an index, and wait until it is ready',
       usage: 'PREFIX FIELDS',
       run: connected(async (client, [prefix = '', fields = ''], output) => {
-        await client.with({ prefix }).index(fieldsIn(fields)).build()
+        await indexOf(client, prefix, fieldsIn(fields)).build()
         if (output.json) output.object({ built: true })
         else output.print('the index is ready')
       }),
@@ -86,9 +109,14 @@ const fieldsIn = (list: string): readonly string[] =>
   Array.from(`,${list}`.matchAll(/, *((?:\[default="(?:[^"\\]|\\.)*"\]|[^,])*)/g), ([, field = '']) => field)
 
 /** A query with a misspelt field must not create an index. */
-async function existingIndex(client: Client, [prefix = '', fields = '']: readonly string[]): Promise<Index<unknown>> {
-  const found = (await client.indexes({ prefix })).find(
-    (index) => index.prefix === prefix && [fields, fieldsIn(fields).join()].includes(index.fields.join()),
+async function existingIndex(
+  client: IndexedSpace,
+  [prefix = '', fields = '']: readonly string[],
+): Promise<Index<unknown>> {
+  // An index per partition is listed without a prefix, and queried with a tenant's.
+  const listed = fields.startsWith('[each ') ? '' : prefix
+  const found = (await client.indexes({ prefix: listed })).find(
+    (index) => index.prefix === listed && [fields, fieldsIn(fields).join()].includes(index.fields.join()),
   )
   if (found === undefined)
     refuse(
@@ -96,17 +124,26 @@ async function existingIndex(client: Client, [prefix = '', fields = '']: readonl
       `there is no index of ${JSON.stringify(prefix)} by ${fields}`,
       `List them with: ${commandLine('index list')}`,
     )
-  return client.with({ prefix }).index(found.fields)
+  return indexOf(client, prefix, found.fields)
 }
 
-async function list(client: Client, [prefix = '']: readonly string[], output: Output): Promise<void> {
+async function list(client: IndexedSpace, [prefix = '']: readonly string[], output: Output): Promise<void> {
   const indexes = await client.indexes({ prefix })
   if (output.json) return output.object({ indexes })
   if (indexes.length === 0) return output.print('no indexes')
-  const rows = indexes.map((index) => {
+  const rows = indexes.flatMap((index) => {
     const numbers = [index.entries, index.sizeBytes, index.oddRecords, index.unreadableRecords]
     const cells = [index.prefix, index.fields.join(), ...numbers.map((number) => `${number ?? '-'}`), stateOf(index)]
-    return { cells: cells.map((cell) => ({ text: inOneLine(cell) })) }
+    const ofShards = (index.shards ?? []).map(({ name, entries, state }) => [
+      '',
+      `  ${name}`,
+      `${entries}`,
+      '',
+      '',
+      '',
+      state,
+    ])
+    return [cells, ...ofShards].map((row) => ({ cells: row.map((cell) => ({ text: inOneLine(cell) })) }))
   })
   for (const line of table(output, COLUMNS, rows)) output.print(line)
 }
@@ -116,7 +153,7 @@ function stateOf({ state, scannedKeys, failure }: IndexStatus): string {
   return failure === undefined ? state : `${state}: ${failure}`
 }
 
-async function query(client: Client, words: readonly string[], output: Output, parsed: Parsed): Promise<void> {
+async function query(client: IndexedSpace, words: readonly string[], output: Output, parsed: Parsed): Promise<void> {
   const matches = (await existingIndex(client, words)).where(parseConditions(words[2] ?? ''))
   if (parsed.flag('count')) {
     const count = await matches.count()
