@@ -1,6 +1,8 @@
 /** Indexes of a sharded space, in a simulated cluster. */
 import assert from 'node:assert/strict'
-import { oneOf, type Client, type Query, type ShardedView } from '../index.ts'
+import { z } from 'zod'
+import { enableAuth } from '../../lab/scenarios/mixed/users.ts'
+import { codecs, connectClient, oneOf, type Client, type Query, type ShardedView } from '../index.ts'
 import { keysOf, type Ticket } from '../keys/indexes/tickets.testkit.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
@@ -192,3 +194,80 @@ async function restart({ cluster, simulation }: Scene): Promise<void> {
   for (const server of cluster.servers) server.start()
   await simulation.sleep(5_000)
 }
+
+clusterTest(
+  'a query rejects while one of its shards is down, and other partition keys answer',
+  async (scene) => {
+    const [ann] = scene.clients
+    await ann.spaces.createSharded('desk', { splits: ['g/', 'n/'], replicas: 1 })
+    const tenants = ['a', 'm', 'z']
+    for (const tenant of tenants) await tenantOf(ann, tenant).tickets.put('1', { status: 'open', n: 1 })
+    const all = deskOf(ann).index(FIELDS).where()
+    await tenantOf(ann, 'a').byStatus.build()
+    assert.equal(await all.count(), 3)
+    const failed = new Set<string>()
+    for (const server of scene.cluster.servers) {
+      server.crash({ keepWrites: true, silent: false })
+      await scene.simulation.sleep(5_000)
+      const own = await Promise.allSettled(
+        tenants.map(async (tenant) => tenantOf(ann, tenant).byStatus.where().count()),
+      )
+      const down = tenants.filter((_, at) => own[at]?.status === 'rejected')
+      assert.ok(down.length < tenants.length)
+      if (down.length > 0) await assert.rejects(all.page(), { retryable: true })
+      for (const tenant of down) failed.add(tenant)
+      server.start()
+      await scene.simulation.sleep(5_000)
+    }
+    assert.equal(failed.size, tenants.length)
+  },
+  {},
+  {},
+  3,
+)
+
+clusterTest('a reader may query the shards, but neither create nor drop an index', async (scene) => {
+  const [ann] = scene.clients
+  const { length } = await createDesk(ann, ['g/'])
+  await deskOf(ann).index(FIELDS).build()
+  for (const user of ['reader', 'stranger']) await ann.users.add(user, user)
+  await ann.spaces.allow('desk', 'reader', 'read')
+  await enableAuth(ann)
+  const as = (username: string): ShardedView<Ticket> =>
+    deskOf(
+      connectClient(scene.simulation.process(username).world, {
+        endpoints: scene.cluster.endpoints,
+        auth: { username, password: username },
+      }),
+    )
+  const [reader, stranger] = [as('reader'), as('stranger')]
+  const denied = { code: 'permission-denied' }
+  assert.equal(await reader.index(FIELDS).where({ status: 'open' }).count(), length)
+  await assert.rejects(reader.index(['n']).where().count(), denied)
+  await assert.rejects(reader.index(FIELDS).drop(), denied)
+  await assert.rejects(stranger.index(FIELDS).where().count(), denied)
+  await assert.rejects(stranger.indexes(), denied)
+})
+
+clusterTest(
+  'below their feature level, indexes of shards and of tenants are refused',
+  async (scene) => {
+    const [ann] = scene.clients
+    await createDesk(ann, ['g/'])
+    const tooNew = { code: 'unimplemented' }
+    await assert.rejects(deskOf(ann).index(FIELDS).where().count(), tooNew)
+    await assert.rejects(deskOf(ann).index(FIELDS).build(), tooNew)
+    await assert.rejects(ann.with({ prefix: 'a/t/' }).index(['n'], { perPartition: true }).where().count(), tooNew)
+    await split(scene, 'n/')
+  },
+  { beginsAsOlder: true },
+)
+
+clusterTest('a schema’s audit reads every shard', async ({ clients: [ann] }) => {
+  await createDesk(ann, ['0/', 'g/', 'n/'])
+  await deskOf(ann).put('z/t/loud', { status: 'OPEN' as 'open', n: 1 })
+  const codec = codecs.json(z.object({ status: z.string().toLowerCase(), n: z.number().default(0) }))
+  const index = deskOf(ann).with({ codec }).index(FIELDS, { under: 't/' })
+  assert.equal(await index.where({ status: 'closed' }).count(), (TENANTS.length * EACH) / 2)
+  await assert.rejects(index.where({ status: 'open' }).count(), { code: 'codec-failed', message: /z\/t\/loud/ })
+})

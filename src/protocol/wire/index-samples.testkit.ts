@@ -41,6 +41,7 @@ export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
   ready: { ...INDEX_SIZES, phase: { type: 'ready' } },
   failed: { ...INDEX_SIZES, phase: { type: 'failed', key: 't/3', reason: 'too long' } },
   dropped: { ...INDEX_SIZES, phase: { type: 'dropped' } },
+  trimming: { ...INDEX_SIZES, phase: { type: 'ready' }, totals: undefined, trimFrom: '\x04a' },
   upgraded: {
     ...INDEX_SIZES,
     phase: { type: 'ready' },
