@@ -15,6 +15,7 @@ import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
 import { benchSearch } from './search/index.ts'
+import { benchShardedIndexes } from './sharded-indexes.ts'
 import { benchSizing } from './sizing/index.ts'
 import { benchSleepers } from './steps/sleepers.ts'
 import { benchSteps } from './steps/throughput.ts'
@@ -52,6 +53,8 @@ indexes [RECORDS]
     CPU time of builds, writes, pages and counts with secondary indexes, against PostgreSQL's jsonb.
 search [RECORDS]
     CPU time, bytes and relevance of text search, against SQLite's FTS5. Needs Node.js 24 and Debian's dict-gcide.
+sharded-indexes [RECORDS]
+    CPU time of a page within one partition key, and of one across all, at 1 and 100 shards.
 index-build [RECORDS]
     An index of a million records on three servers: elections, the slowest put, and a restart halfway.
 steps
@@ -105,6 +108,7 @@ else if (what === 'cost') await benchCost(count === undefined ? [] : [count, ...
 else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'search') await benchSearch(Number(count ?? (isSmoke ? 500 : 22_000)), isSmoke)
+else if (what === 'sharded-indexes') await benchShardedIndexes(Number(count ?? (isSmoke ? 1_000 : 50_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
