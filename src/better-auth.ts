@@ -1,7 +1,8 @@
 /** The `skein/better-auth` entry point: a database adapter for better-auth. It loads the client only. Experimental. */
+import { getCurrentAuthContext } from '@better-auth/core/context'
 import type { BetterAuthOptions } from 'better-auth'
 import { createAdapterFactory, type DBAdapter } from 'better-auth/adapters'
-import { createAdapter, Tables, type AdapterHost } from './client/better-auth/index.ts'
+import { createAdapter, savepointOf, shareTransaction, Tables, type AdapterHost } from './client/better-auth/index.ts'
 import type { Client } from './client/index.ts'
 import { refuse, unknownOption } from './platform/base/index.ts'
 import { asyncContext } from './platform/world/node/index.ts'
@@ -54,7 +55,11 @@ export function skeinAdapter(
           async transaction(body) {
             // The application's hooks run in `body`, but have no `tx`. So `strict` must not refuse their own calls.
             const outside = asyncContext.capture()
-            return transact(async (tx) => outside(async () => body(adapterOn(async (inner) => inner(tx)))))
+            const discardEarlierRun = savepointOf(await getCurrentAuthContext().catch(() => undefined))
+            return transact(async (tx) => {
+              discardEarlierRun()
+              return outside(async () => shareTransaction(tx, async (shared) => body(adapterOn(shared))))
+            })
           },
         },
         adapter({ schema, getDefaultModelName }) {

@@ -190,7 +190,8 @@ function mayUsePackage(path: string, name: string): boolean {
   if (name === 'mrmime') return moduleOf(path) === 'cli'
   // Optional peer dependencies, which are loaded on use.
   if (name === 'ioredis' || name === 'pg') return path === 'src/cli/migration/drivers.ts'
-  if (name === 'better-auth') return path === 'src/better-auth.ts' || path === 'src/client/better-auth/peer.d.ts'
+  if (name === 'better-auth' || name === '@better-auth/core')
+    return path === 'src/better-auth.ts' || path === 'src/client/better-auth/peer.d.ts'
   // Only its types.
   if (name === 'bullmq') return moduleOf(path) === 'client/bullmq' || path === 'src/bullmq.ts'
   return name === '@noble/hashes'

@@ -1,15 +1,15 @@
 /** The calls that better-auth makes of a database, after its factory has renamed the fields and encoded the dates. */
-import { refuse } from '../../platform/base/index.ts'
-import type { Tx } from '../index.ts'
+import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
+import type { IndexScalar, Tx } from '../index.ts'
 import { matcherOf, type AuthCondition, type AuthOrder, type AuthRow } from './conditions.ts'
-import { planLookup } from './plan.ts'
+import { isScalar, planLookup } from './plan.ts'
 import { selectRows, type RowSelection, type ScanListener } from './select.ts'
+import type { AdapterTransact } from './shared-transaction.ts'
 import { keyOfId, type AuthTable, type Tables } from './tables.ts'
 
 export type AdapterHost = {
   readonly tables: Tables
-  /** Runs a function in a transaction of its own, or in the one that better-auth has begun. */
-  readonly transact: <R>(body: (tx: Tx) => Promise<R>) => Promise<R>
+  readonly transact: AdapterTransact
   /** better-auth's own name of a model, from the database's. */
   readonly modelKeyOf: (model: string) => string
   readonly hasSerialIds: boolean
@@ -120,12 +120,28 @@ async function createRow(
   return insert(tx, table, { ...data, id })
 }
 
-async function insert(tx: Tx, { name, view }: AuthTable, row: AuthRow): Promise<AuthRow> {
+async function insert(tx: Tx, table: AuthTable, row: AuthRow, replaced: AuthRow = {}): Promise<AuthRow> {
+  const { name, view } = table
   const key = keyOfId(row['id'])
   if ((await tx.get(view, key)) !== undefined)
     refuse('already-exists', `the table ${name} already has a row with this id`)
+  await checkUnique(tx, table, row, replaced)
   tx.do(view.op.put(key, row))
   return row
+}
+
+/** The view would refuse a duplicate only at the commit, but better-auth expects the error from the call, to explain it. */
+async function checkUnique(tx: Tx, { name, indexes }: AuthTable, row: AuthRow, replaced: AuthRow): Promise<void> {
+  for (const { fields, isUnique, open } of indexes) {
+    const hasValue = fields.every((field) => row[field] !== null && isScalar(row[field]))
+    if (!isUnique || !hasValue || fields.every((field) => row[field] === replaced[field])) continue
+    const holders = open().where(Object.fromEntries(fields.map((field) => [field, row[field] as IndexScalar])))
+    if ((await tx.first(holders)) === undefined) continue
+    const field = fields.join(', ')
+    throw new SkeinError(
+      failure('unique-violation', `the table ${name} already has a row with this ${field}`, { field }),
+    )
+  }
 }
 
 const updating =
@@ -134,10 +150,11 @@ const updating =
     const next = { ...row, ...changesOf(row) }
     const key = keyOfId(row['id'])
     if (keyOfId(next['id']) === key) {
+      await checkUnique(tx, table, next, row)
       tx.do(table.view.op.put(key, next))
       return next
     }
-    await insert(tx, table, next)
+    await insert(tx, table, next, row)
     tx.do(table.view.op.delete(key))
     return next
   }

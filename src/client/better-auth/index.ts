@@ -8,4 +8,5 @@
  * to database adapters, and the behaviour of its SQL adapters.
  */
 export { createAdapter, type AdapterHost } from './adapter.ts'
+export { savepointOf, shareTransaction } from './shared-transaction.ts'
 export { Tables } from './tables.ts'

@@ -6,6 +6,11 @@ declare module 'better-auth' {
   export type BetterAuthOptions = { readonly advanced?: { readonly database?: { readonly generateId?: unknown } } }
 }
 
+declare module '@better-auth/core/context' {
+  /** Rejects outside an endpoint. It is deprecated, but 1.7.0 lacks its successor. */
+  export function getCurrentAuthContext(): Promise<import('./shared-transaction.ts').AuthEndpoint>
+}
+
 declare module 'better-auth/adapters' {
   export type DBAdapter = { readonly id: string }
 

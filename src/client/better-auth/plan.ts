@@ -77,7 +77,7 @@ function scoreOf({ index, fixed, range }: IndexUse): number {
   return (isOneRow ? 100 : 0) + 3 * specific + fixed.length + (range === undefined ? 0 : 2)
 }
 
-const isScalar = (value: unknown): value is IndexScalar =>
+export const isScalar = (value: unknown): value is IndexScalar =>
   value === null || ['string', 'number', 'boolean'].includes(typeof value)
 
 /** The values to which a condition fixes a field. An object, which may come from a request, equals no indexed value. */

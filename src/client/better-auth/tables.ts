@@ -51,13 +51,15 @@ export type AuthTable = {
 
 /** What better-auth and its plugins look up or sort by, but do not declare. */
 const UNDECLARED_INDEXES: Readonly<Record<string, readonly string[]>> = {
-  account: ['accountId'],
   invitation: ['teamId'],
   rateLimit: ['lastRequest'],
   user: ['createdAt'],
   verification: ['expiresAt'],
   walletAddress: ['address'],
 }
+
+/** better-auth checks this before it links an account, but not atomically, and refuses every log-in once there are two. */
+const ACCOUNT_IDENTITY = { fields: ['accountId', 'providerId'], unique: true } as const
 
 export class Tables {
   /** The last serial id of each table. */
@@ -119,7 +121,8 @@ function indexesOf(key: string, model: AuthModel): readonly Omit<TableIndex, 'op
       UNDECLARED_INDEXES[key]?.includes(field) === true
     return isLookedUp && field !== 'id' && isScalarType(type) ? { fields: [field], unique } : []
   })
-  return [...single, ...(model.indexes ?? [])].map(({ fields, unique }) => ({
+  const implied = key === 'account' ? [ACCOUNT_IDENTITY] : []
+  return [...single, ...implied, ...(model.indexes ?? [])].map(({ fields, unique }) => ({
     fields: fields.map((field) => columnOf(model, field)),
     isUnique: unique === true,
   }))

@@ -86,6 +86,21 @@ test('ten sign-ups for one address make one user', async () => {
   await expect(adapter.create(twin)).rejects.toMatchObject({ code: 'unique-violation' })
 })
 
+test('the loser of two sign-ups gets no cookie', async () => {
+  const body = { name: 'Gus', email: 'gus@example.com', password }
+  const responses = await Promise.all([1, 2].map(() => api.signUpEmail({ body, asResponse: true })))
+  const outcomes = responses.map(({ status, headers }) => `${status} with ${headers.getSetCookie().length}`)
+  expect(outcomes.toSorted((a, b) => a.localeCompare(b))).toEqual(['200 with 1', '422 with 0'])
+})
+
+test('two callbacks at once link a social account once', async () => {
+  const { internalAdapter } = await auth.$context
+  const { id: userId } = await signUp('hal')
+  const key = { providerId: 'github', accountId: '7' }
+  await Promise.allSettled([1, 2].map(() => internalAdapter.linkAccount({ ...key, userId })))
+  expect((await internalAdapter.findAccountByKey(key)).userId).toBe(userId)
+})
+
 test('a social account is found by its provider’s id', async () => {
   const { internalAdapter } = await auth.$context
   const key = { providerId: 'github', accountId: '42' }
