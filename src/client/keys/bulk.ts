@@ -5,6 +5,7 @@ import type { Bytes } from '../bytes.ts'
 import type { Entry } from './entry.ts'
 import type { Operation } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
+import { sizeOfGuard } from './unique/constraints.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** Operations per transaction; etcd's default limit is 128. */
@@ -81,7 +82,7 @@ function* batchesOf(operations: Iterable<Operation<unknown>>): Generator<readonl
 
 /** Estimates an operation's size from its keys and values. */
 function sizeOf(request: RequestOp): number {
-  if (request.type === 'put') return request.put.key.length + request.put.value.length
+  if (request.type === 'put') return request.put.key.length + request.put.value.length + sizeOfGuard(request.put)
   if (request.type === 'enqueue')
     return [...request.enqueue.jobs, ...(request.enqueue.records?.table ?? [])].reduce(
       (sum, job) => sum + job.length,

@@ -10,6 +10,7 @@ import {
   fieldOf,
   indexedValue,
   layoutOfIndex,
+  parseIndexedRecord,
   scopedKeyOf,
   wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
@@ -33,6 +34,8 @@ export type Constrained = { readonly [UNIQUE]?: readonly Constraint[] }
 
 /** Each element is one compare of its put's guard. */
 const MAX_ELEMENTS = 100
+/** The framing of one. */
+const COMPARE_BYTES = 32
 
 export const constraintsOf = (put: object): readonly Constraint[] | undefined => (put as Constrained)[UNIQUE]
 
@@ -95,6 +98,18 @@ export function checkClaimable({ layout }: Constraint, { key }: PutRequest, reco
     const wanted = path.isArray ? `an array of at most ${MAX_ELEMENTS} elements, each ${scalar}` : scalar
     refuse('invalid-request', `cannot write ${excerpt(text(key))}: its unique field ${path.name} must be ${wanted}`)
   }
+}
+
+/** Estimates what a put's guard adds to a request: two compares for each value, with two bounds and the definition each. */
+export function sizeOfGuard(put: PutRequest): number {
+  const constraints = constraintsOf(put) ?? []
+  const record = constraints.length === 0 ? undefined : parseIndexedRecord(put.value)
+  let sizeBytes = 0
+  for (const constraint of constraints) {
+    const fixedBytes = put.key.length + 2 * constraint.layout.prefix.length + constraint.name.length + COMPARE_BYTES
+    for (const head of headsOf(constraint, record)) sizeBytes += 2 * (2 * head.length + fixedBytes)
+  }
+  return sizeBytes
 }
 
 /** The key as it ends an entry. */

@@ -246,6 +246,12 @@ clusterTest('a handler sees the unique puts that prefetched jobs have returned',
   assert.deepEqual([seen, errors], [['new=x'], []])
 })
 
+clusterTest('writeMany leaves room for the guards of long values', async ({ clients: [ann] }) => {
+  const { op } = usersOf(ann)
+  const puts = numbers(100).map((n) => op.put(n, { email: n + 'x'.repeat(4_000) }))
+  assert.equal((await ann.writeMany(puts)).done, 100)
+})
+
 clusterTest('values that differ only beyond the length of an entry are distinct', async ({ clients: [ann] }) => {
   const users = usersOf(ann)
   const long = 'x'.repeat(5_000)
