@@ -23,8 +23,8 @@ type ViewParts<T> = {
   readonly naming: Naming
   readonly writeBack: WriteBack | undefined
 }
-/** The latest reads of a key without a put between them, and the puts since. */
-type KeyAccess = { reads: number; puts: number; isParallel: boolean; isPending: boolean }
+/** The latest reads of a key without a put between them, and the puts since. `lastStep` orders the last of them. */
+type KeyAccess = { reads: number; puts: number; isParallel: boolean; isPending: boolean; lastStep: number }
 
 /** Enumerable, so that shallow copies of a view keep it. */
 const VIEW_PARTS: unique symbol = Symbol.for('skein.viewParts')
@@ -54,6 +54,7 @@ export class Run {
   readonly #space: string
   readonly #locks: LockHolder
   #pendingReads = 0
+  #step = 0
   #isOver = false
   /** Why `tx.do` has thrown. The function must not commit the rest by catching that. */
   #refusal: RunOutcome<never> | undefined
@@ -118,7 +119,7 @@ export class Run {
     const access = this.#accesses.get(name)
     const before = access?.puts === 0 ? access : undefined
     const isParallel = before !== undefined && (before.isParallel || before.isPending)
-    const current = { reads: (before?.reads ?? 0) + 1, puts: 0, isParallel, isPending: false }
+    const current = { reads: (before?.reads ?? 0) + 1, puts: 0, isParallel, isPending: false, lastStep: ++this.#step }
     this.#accesses.set(name, current)
     const own = this.writes.get(key)
     if (own !== undefined) return own.put && this.#decode({ codec, writeBack }, key, 0, own.put.value)
@@ -149,11 +150,23 @@ export class Run {
     const { codec, naming, writeBack } = this.#partsOf((query?.view ?? source) as TxView<T>)
     checkRange(range)
     if (query !== undefined) checkOptionNames('tx.range of a query', range, ['limit', 'reverse', 'after'])
+    const startStep = this.#step
     const pairs = await this.#pairs(naming, query, range)
+    if (query !== undefined) for (const { key } of pairs) this.#onQueried(latin1(key), startStep)
     return pairs.map(({ key, value, modRevision = 0 }) => ({
       key: text(key.subarray(naming.prefix.length)),
       value: this.#decode({ codec, writeBack }, key, modRevision, value),
     }))
+  }
+
+  /** A query counts as a further read of a record only if the function has used that record while it was pending. */
+  #onQueried(name: string, startStep: number): void {
+    const access = this.#accesses.get(name)
+    const lastStep = ++this.#step
+    if (access !== undefined && access.lastStep > startStep)
+      this.#accesses.set(name, { ...access, reads: access.reads + 1, isParallel: true, lastStep })
+    else if (access?.puts === 0) access.lastStep = lastStep
+    else this.#accesses.set(name, { reads: 1, puts: 0, isParallel: false, isPending: false, lastStep })
   }
 
   async #first<T>(query: Query<T>, options: TxRange): Promise<{ key: string; value: T } | undefined> {
@@ -212,6 +225,7 @@ export class Run {
 
   #onPut(name: string): void {
     const [access, writeBack] = [this.#accesses.get(name), this.#writeBacks.get(name)]
+    if (access !== undefined) access.lastStep = ++this.#step
     if (access !== undefined && ++access.puts > 1 && access.reads > 1) {
       this.hasLostUpdate = true
       this.hasParallelUpdate ||= access.isParallel
