@@ -1,7 +1,13 @@
 /** Turns the conditions of one branch of a query into an interval of index entries, and checks a query's options. */
 import { latin1, refuse, unknownOption } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { EntryInterval, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
+import type {
+  EncodedRecord,
+  EntryInterval,
+  FieldPath,
+  IndexDefinition,
+  IndexLayout,
+} from '../../../protocol/wire/index.ts'
 import {
   ALL_ENTRIES,
   EMPTY_WORD,
@@ -118,11 +124,22 @@ export function matchingEntry(
   return entriesWithin(layout, latin1(kv.key), parseIndexedRecord(kv.value), interval)[0]
 }
 
+/** Records as one index encodes them, by identity. */
+export type Encodings = Map<object, EncodedRecord>
+
 /** The record's entry without the fixed fields, if one of a query's branches matches it. */
-export function positionAmong(plans: readonly QueryPlan[], kv: Pick<KeyValue, 'key' | 'value'>): string | undefined {
-  const record = parseIndexedRecord(kv.value)
-  if (plans[0] === undefined || record === undefined) return undefined
-  const encoded = encodeRecord(plans[0].layout, latin1(kv.key), record)
+export function positionAmong(
+  plans: readonly QueryPlan[],
+  kv: Pick<KeyValue, 'key' | 'value'>,
+  known?: Encodings,
+): string | undefined {
+  let encoded = known?.get(kv)
+  if (encoded === undefined) {
+    const record = parseIndexedRecord(kv.value)
+    if (plans[0] === undefined || record === undefined) return undefined
+    encoded = encodeRecord(plans[0].layout, latin1(kv.key), record)
+    known?.set(kv, encoded)
+  }
   for (const { head, interval, terms = [] } of plans) {
     const [entry] = encodedWithin(encoded, interval)
     if (entry !== undefined && hasTerms(encoded.elements, terms)) return entry.slice(head.length)

@@ -1,5 +1,6 @@
 /** What queries refuse, and the limits of `oneOf` and `filter`, in a simulated cluster. */
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import {
   connectClient,
   gt,
@@ -13,7 +14,7 @@ import {
   type Query,
   type Tx,
 } from '../../index.ts'
-import { clusterTest, type Scene } from '../../simulated.testkit.ts'
+import { clusterTest, runScene, type Scene } from '../../simulated.testkit.ts'
 import { deskOf, fill, keysOf, type Ticket } from './tickets.testkit.ts'
 
 const INVALID = { code: 'invalid-request' }
@@ -74,6 +75,41 @@ clusterTest('a function warns if it writes a key that it has read only directly'
     assert.match(warnings[i] ?? '', /use tx\.get/)
   }
 })
+
+clusterTest('concurrent changes of one queried record warn, and successive ones do not', async (scene) => {
+  const [ann] = scene.clients
+  const { tickets, open } = deskOf(ann)
+  await fill(ann, 1)
+  const increment = async (tx: Tx): Promise<void> => {
+    const { key, value } = (await tx.first(open)) ?? assert.fail()
+    tx.do(tickets.op.put(key, { ...value, n: value.n + 1 }))
+  }
+  await ann.transact(async (tx) => {
+    await tx.getMany(tickets, ['0', '0'])
+    await increment(tx)
+    await increment(tx)
+  })
+  assert.deepEqual([(await open.first())?.value.n, scene.warnings], [2, []])
+  await ann.transact(async (tx) => Promise.all([increment(tx), increment(tx)]))
+  assert.match(scene.warnings.join(), /^lost-update/)
+})
+
+test('an import parses each of its own puts once, however often it queries', async (t) =>
+  runScene(async ({ clients: [ann] }) => {
+    const { tickets, byStatus } = deskOf(ann)
+    await byStatus.build()
+    const count = 100
+    await ann.transact(async (tx) => {
+      const parse = t.mock.method(JSON, 'parse')
+      for (let n = 0; n < count; n++) {
+        assert.equal(await tx.first(byStatus.where({ status: 'open', n })), undefined)
+        tx.do(tickets.op.put(`${n}`, { status: 'open', n }))
+      }
+      assert.ok(parse.mock.callCount() < 5 * count, `${parse.mock.callCount()} parses`)
+      tx.do(tickets.op.put('0', { status: 'closed', n: 0 }))
+      assert.equal((await tx.first(byStatus.where({ status: 'open' })))?.key, '1')
+    })
+  }))
 
 clusterTest('parsed JSON is never an operator under strict, and warns without it', async (scene) => {
   const [ann] = scene.clients

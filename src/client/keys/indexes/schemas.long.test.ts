@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { z } from 'zod'
 import { enableAuth, ROOT } from '../../../lab/scenarios/mixed/users.ts'
 import { utf8 } from '../../../platform/base/index.ts'
-import { codecs, connectClient, lower, withDefault, type Client, type StandardSchema } from '../../index.ts'
+import { codecs, gte, connectClient, lower, withDefault, type Client, type StandardSchema } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { withSchemaDefaults } from './inferred-defaults.ts'
 import { keysOf } from './tickets.testkit.ts'
@@ -161,6 +161,9 @@ clusterTest(
     )
     assert.equal(await team.count(), 10_200)
     await assert.rejects(team.first({ reverse: true }), /would miss/)
+    const fromM = byEmail.where({ team: 'a', email: gte('m') })
+    await fromM.page({ limit: 1 })
+    await assert.rejects(fromM.page({ limit: 1, count: true }), /would miss/)
     await assert.rejects(users.put('new', { team: 'a', email: 'Ann' }), /changes email/)
 
     await users.update('09999', (user) => user)

@@ -14,7 +14,7 @@ import { neverHolds } from '../messages.ts'
 import { comparePositions, forEachConcurrently, mergeOrdered, type PagedSource } from '../ordered-merge.ts'
 import type { Pair, ReadSet } from '../transact/read-set.ts'
 import type { Overlay } from '../transact/write-buffer.ts'
-import { positionAmong, type QueryPlan } from './conditions.ts'
+import { positionAmong, type Encodings, type QueryPlan } from './conditions.ts'
 import { intervalAfter } from './cursors.ts'
 import { keysOfView } from './scopes.ts'
 import {
@@ -65,7 +65,7 @@ export async function readQuery(
     }
     return { plan: branch.plan, positions, source }
   })
-  const ownRows = matchingPuts(branches, own, range)
+  const ownRows = matchingPuts(branches, own, range, encodingsOf(reads, branches))
   const isOwn = new Set<Row<Pair>>(ownRows)
   // The run's puts come first, to win over the stored versions at the same positions.
   const sources: PagedSource<Row<Pair>>[] = stored.map(({ source }) => source)
@@ -100,15 +100,24 @@ export async function readQuery(
   return found.map(({ kv }) => kv)
 }
 
+/** An import queries before each of its puts, and would otherwise parse all earlier ones each time. */
+function encodingsOf({ encodedPuts }: ReadSet, branches: readonly QueryBranch[]): Encodings {
+  const name = branches[0] === undefined ? '' : nameOfIndex(branches[0].plan.definition)
+  const encodings: Encodings = encodedPuts.get(name) ?? new Map()
+  encodedPuts.set(name, encodings)
+  return encodings
+}
+
 function matchingPuts(
   branches: readonly QueryBranch[],
   own: Overlay,
   { after, reverse }: RowRange,
+  encodings: Encodings,
 ): readonly Row<Pair>[] {
   const plans = branches.map(({ plan }) => ({ ...plan, interval: intervalAfter(plan, after, reverse) }))
   const compare = comparePositions(reverse)
   const rows = own.puts.flatMap((kv) => {
-    const position = positionAmong(plans, kv)
+    const position = positionAmong(plans, kv, encodings)
     return position === undefined ? [] : { position, kv }
   })
   return rows.toSorted((a, b) => compare(a.position, b.position))

@@ -7,6 +7,7 @@ import { isTransient } from '../../wait-scope.ts'
 import { createBatcher } from '../batcher.ts'
 import type { Deadline } from '../deadline.ts'
 import { contains, spanOf } from '../footprint.ts'
+import type { Encodings } from '../indexes/conditions.ts'
 import { compareOf, hasModRevision, neverHolds } from '../messages.ts'
 import { createScan, type RangeCall } from '../scan.ts'
 import { keyStateOf, type KeyState } from './key-locks.ts'
@@ -37,6 +38,8 @@ export class ReadSet {
   /** The single keys that the function has got, by key in Latin-1. */
   readonly keys: Map<string, KeyState> = new Map()
   readonly ranges: RangeRead[] = []
+  /** The run's own puts as its queries have encoded them, by the name of the index. */
+  readonly encodedPuts: Map<string, Encodings> = new Map()
   /** The newest revision among the records that queries have returned. */
   newestQueried = 0
   /** Voids the run, even if the function has caught it. */

@@ -62,11 +62,19 @@ export class WriteBuffer {
   overlay(interval: Interval): Overlay {
     const span = spanOf(interval)
     if (this.#opaque.overlaps(span)) refuseOpaque()
-    const written = new Map([...this.keys].filter(([name]) => contains(span, name)))
+    const names: string[] = []
+    const puts: ExpiringPut[] = []
+    this.keys.forEach(({ put }, name) => {
+      if (!contains(span, name)) return
+      names.push(name)
+      if (put !== undefined) puts.push(put)
+    })
     const deleted = this.#deletedRanges.map(spanOf)
+    // Built at first use: a query before an insert finds nothing.
+    let written: ReadonlySet<string> | undefined
     return {
-      puts: [...written.values()].flatMap(({ put }) => put ?? []),
-      hides: (name) => written.has(name) || deleted.some((range) => contains(range, name)),
+      puts,
+      hides: (name) => (written ??= new Set(names)).has(name) || deleted.some((range) => contains(range, name)),
     }
   }
 
