@@ -8,6 +8,7 @@ const SELECTION = `${INDEXES}/selection.ts`
 
 const inQueries = (name: string) => ({ file: `${INDEXES}/queries.long.test.ts`, name })
 const inUnique = (name: string) => ({ file: 'src/client/keys/unique/unique.long.test.ts', name })
+const inAdapter = (name: string) => ({ file: 'src/client/better-auth/adapter.test.ts', name })
 const QUERY_MODEL = {
   file: `${INDEXES}/query-model.long.test.ts`,
   name: 'pages, counts and transactions of oneOf and filter agree with a plain model',
@@ -149,5 +150,92 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
     bug: 'a record cannot be edited if it is not among the first holders of its value',
     edits: [{ file: COMMIT, text: '(more && (await', replacement: '(!more && (await' }],
     test: inUnique('build names the duplicates of other writers and of an undo, which block no other edit'),
+  },
+  {
+    name: 'unique-holders-any-revision',
+    bug: 'a guard that moves a value checks only the number of its holders, so it misses one that has replaced the holder it read',
+    edits: [
+      {
+        file: 'src/client/keys/unique/guards.ts',
+        text: 'hasEntries(claim, all, keys.length, revision)',
+        replacement: 'hasEntries(claim, all, keys.length)',
+      },
+    ],
+    test: inUnique('a value that moves to a third record during a transfer is not given twice'),
+  },
+  {
+    name: 'unique-flush-waits-for-itself',
+    bug: 'a flush of prefetched jobs reads the holders of a value only after itself',
+    edits: [
+      {
+        file: 'src/client/keys/indexes/index-requests.ts',
+        text: 'deadline, isFlush(options))',
+        replacement: 'deadline, false)',
+      },
+    ],
+    test: inUnique('a handler sees the unique puts that prefetched jobs have returned'),
+  },
+  {
+    name: 'unique-ignores-schema-default',
+    bug: 'a unique field has no value in a record that lacks it, although the schema has a default',
+    edits: [
+      {
+        file: 'src/client/keys/unique/constraints.ts',
+        text: 'withSchemaDefaults(declared, codec, new WeakMap())',
+        replacement: 'declared',
+      },
+    ],
+    test: inUnique('a record that an older release writes without a field has its default'),
+  },
+  {
+    name: 'audit-ignores-count-window',
+    bug: 'a page with a count is checked only for the records that its page would miss',
+    edits: [
+      {
+        file: 'src/client/keys/indexes/schema-audit.ts',
+        text: 'return [...counted, last === undefined',
+        replacement: 'return [last === undefined',
+      },
+    ],
+    test: {
+      file: 'src/client/keys/indexes/schemas.long.test.ts',
+      name: 'only the queries that would miss a transformed record reject',
+    },
+  },
+  {
+    name: 'auth-batch-not-rechecked',
+    bug: 'updateMany and deleteMany change a row that has stopped matching since they selected it',
+    edits: [
+      {
+        file: 'src/client/better-auth/adapter.ts',
+        text: 'row !== undefined && matches(row)',
+        replacement: 'row !== undefined',
+      },
+    ],
+    test: inAdapter('a bulk change skips the rows that have stopped matching'),
+  },
+  {
+    name: 'auth-calls-overlap',
+    bug: 'the calls of one transaction of better-auth run concurrently',
+    edits: [
+      {
+        file: 'src/client/better-auth/shared-transaction.ts',
+        text: 'last.then(async () => call(tx))',
+        replacement: 'call(tx)',
+      },
+    ],
+    test: inAdapter('concurrent calls in one transaction lose no write'),
+  },
+  {
+    name: 'auth-account-linked-twice',
+    bug: 'a provider’s account can be linked twice',
+    edits: [
+      {
+        file: 'src/client/better-auth/tables.ts',
+        text: "'providerId'], unique: true",
+        replacement: "'providerId'], unique: false",
+      },
+    ],
+    test: inAdapter('a provider’s account is linked only once'),
   },
 ]
