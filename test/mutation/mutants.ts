@@ -42,6 +42,7 @@ import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
 import { TOTAL_INDEX_MUTANTS } from './mutants/total-indexes.ts'
+import { SHARDED_INDEX_MUTANTS } from './mutants/sharded-indexes.ts'
 import { QUERY_MUTANTS } from './mutants/queries.ts'
 import { LEFTOVER_MUTANTS } from './mutants/leftovers.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
@@ -84,6 +85,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEFTOVER_MUTANTS,
   ...LIVE_MUTANTS,
   ...TOTAL_INDEX_MUTANTS,
+  ...SHARDED_INDEX_MUTANTS,
   ...QUERY_MUTANTS,
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,

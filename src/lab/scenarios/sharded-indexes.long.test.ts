@@ -1,0 +1,12 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { passSeeds } from './seeds.testkit.ts'
+
+test('sharded indexes agree with their records through splits, builds and drops', async () => {
+  await passSeeds({
+    scenario: 'sharded-indexes',
+    count: 3,
+    repeatEvery: 3,
+    shows: ({ tally }, seed) => assert.ok((tally?.['pages'] ?? 0) > 0, `seed ${seed} read no page`),
+  })
+})

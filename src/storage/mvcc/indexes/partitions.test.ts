@@ -1,0 +1,153 @@
+/** What a tenant's hand-made requests can learn, and what a split does to the indexes of a store. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { txnRequest } from '../../../../test/support/mvcc-requests.ts'
+import { EMPTY, fromLatin1, text, utf8, type Result } from '../../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, TXN_RESPONSE, type RequestOp } from '../../../protocol/etcd/index.ts'
+import type { EntryInterval, IndexResponse } from '../../../protocol/wire/index.ts'
+import {
+  ALL_ENTRIES,
+  headOfPartition,
+  INDEX_COMPARE,
+  INDEX_COUNT_GUARD,
+  INDEX_RECORD,
+  INDEX_RESPONSE,
+  indexedKeys,
+  markersOf,
+  successor,
+} from '../../../protocol/wire/index.ts'
+import type { RangeCursor } from '../index.ts'
+import { IndexedReplica } from './replica.testkit.ts'
+
+const SHARED = { prefix: EMPTY, fields: ['[each 1]t/', 'n'] }
+const PLAIN = { prefix: EMPTY, fields: ['n'] }
+const MOVED = { start: utf8('m/'), end: EMPTY }
+
+const put = (key: string, value: unknown): RequestOp => ({
+  type: 'put',
+  put: { key: utf8(key), value: utf8(JSON.stringify(value)), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
+})
+
+const entriesOf = (partition: string): EntryInterval => ({ from: headOfPartition(partition), to: successor(headOfPartition(partition)) })
+
+function open({ store, definition }: IndexedReplica, prefix: string, { from, to }: EntryInterval): RangeCursor {
+  const shape = { limit: 10, reverse: false, revision: 0, withCount: true, withIncomplete: true, knowsTotal: true, terms: [] }
+  const interval = { from: fromLatin1(from), to: fromLatin1(to) }
+  return store.read({ indexCall: 'query', ...definition, ...indexedKeys(utf8(prefix)), ...interval, ...shape })
+}
+
+function finish(cursor: RangeCursor): Result<IndexResponse> {
+  while (!cursor.step(100));
+  const result = cursor.result()
+  return result.ok ? INDEX_RESPONSE.decode(result.value.body) : result
+}
+
+function query(replica: IndexedReplica, prefix: string, interval: EntryInterval): IndexResponse {
+  const response = finish(open(replica, prefix, interval))
+  return response.ok ? response.value : assert.fail(response.error.message)
+}
+
+function problemOf({ store }: IndexedReplica): string | undefined {
+  const work = store.checkIndexes()
+  for (;;) {
+    const { done, value } = work.next()
+    if (done === true) return value
+  }
+}
+
+/** Copies the moved keys, and returns the number of steps. */
+function transfer(parent: IndexedReplica, child: IndexedReplica): number {
+  const { writer } = child.engine
+  let steps = 0
+  for (let start: Uint8Array | undefined = MOVED.start; start !== undefined; steps++) {
+    const page = parent.store.handover.page({ ...MOVED, start })
+    child.store.handover.inherit(parent.store.handover.indexes(), writer)
+    child.store.handover.take(page.pairs, writer)
+    start = page.next
+  }
+  child.store.handover.open(parent.store.revision, writer)
+  return steps
+}
+
+test('a tenant’s request cannot reach the entries of another', () => {
+  const replica = new IndexedReplica(SHARED)
+  replica.write([put('a/t/secret', {}), put('b/t/1', { n: 1 }), put('c/t/secret', { n: 1 })])
+  replica.settle('create')
+  const own = query(replica, 'b/t/', entriesOf('b/'))
+  assert.deepEqual([own.kvs.map(({ key }) => text(key)), own.count, own.incomplete], [['b/t/1'], 1, []])
+  assert.equal(query(replica, 'a/t/', entriesOf('a/')).incomplete.length, 1)
+  const { from, to } = entriesOf('b/')
+  const foreign = [entriesOf('c/'), ALL_ENTRIES, markersOf(0), { from, to: '\xff' }, { from: '', to }]
+  for (const interval of foreign) assert.equal(finish(open(replica, 'b/t/', interval)).ok, false)
+  // Permission for some of a partition's keys is none for the partition.
+  assert.equal(finish(open(replica, 'b/t/1', entriesOf('b/'))).ok, false)
+
+  const holds = (interval: EntryInterval): boolean => {
+    const index = INDEX_COMPARE.encode({ definition: SHARED, ...interval, count: 1, revision: undefined })
+    const never = { result: COMPARE_RESULT.less, target: COMPARE_TARGET.mod, operand: { type: 'mod', revision: 0 } } as const
+    const body = replica.apply({ type: 'txn', request: txnRequest([{ ...never, ...indexedKeys(utf8('b/t/')), index }], []) })
+    const response = TXN_RESPONSE.decode(body ?? assert.fail())
+    return response.ok && response.value.succeeded
+  }
+  assert.deepEqual([holds(entriesOf('b/')), holds(entriesOf('c/'))], [true, false])
+})
+
+test('the progress of a build shows a tenant no other key', () => {
+  const replica = new IndexedReplica(SHARED)
+  for (let n = 0; n < 600; n++) replica.write([put(`a/t/${n}`, { n })])
+  replica.change('create')
+  replica.change('step')
+  const record = INDEX_RECORD.decode(query(replica, 'b/t/', entriesOf('b/')).indexes[0] ?? EMPTY)
+  assert.ok(record.ok)
+  assert.deepEqual([record.value.phase, record.value.entryCount], [{ type: 'building', nextKey: '', scannedKeys: 0 }, 0])
+})
+
+test('a parent hides and trims the moved entries, and counts its odd records again', () => {
+  const parent = new IndexedReplica(PLAIN)
+  for (let n = 0; n < 1_200; n++) parent.write([put(`a/${n}`, { n }), put(`z/${n}`, { n })])
+  parent.write([put('a/odd', { n: {} }), put('z/odd', { n: 'long'.repeat(500) }), put('z/unreadable', 1)])
+  parent.settle('create', 'upgrade')
+  const running = open(parent, '', ALL_ENTRIES)
+  assert.equal(running.step(1), false)
+  parent.store.handover.give(MOVED.start, parent.engine.writer)
+  assert.equal(query(parent, 'a/', ALL_ENTRIES).count, 1_201)
+  parent.change('step')
+  assert.equal(problemOf(parent), undefined)
+  const overtaken = finish(running)
+  assert.equal(overtaken.ok || overtaken.error.code, 'part-moved')
+  parent.restart()
+  parent.store.handover.resumeEnd(MOVED.start)
+  const { entryCount, totals } = parent.settle()
+  assert.deepEqual([entryCount, totals?.oddCount, totals?.unreadableCount, problemOf(parent)], [1_201, 1, 0, undefined])
+})
+
+test('a build that has passed the new end is complete', () => {
+  const parent = new IndexedReplica(PLAIN)
+  for (let n = 0; n < 400; n++) parent.write([put(`a/${n}`, { n }), put(`z/${n}`, { n })])
+  parent.change('create')
+  parent.change('step')
+  parent.store.handover.give(MOVED.start, parent.engine.writer)
+  assert.equal(parent.settle().entryCount, 400)
+})
+
+test('a child indexes what it takes in bounded steps, and trusts no stamp before it opens', () => {
+  const definition = { prefix: EMPTY, fields: ['tags[]'] }
+  const [parent, child] = [new IndexedReplica(definition), new IndexedReplica(definition)]
+  const tags = Array.from({ length: 200 }, (_, n) => n)
+  for (let n = 0; n < 30; n++) parent.write([put(`z/${n}`, { tags })])
+  parent.settle('create', 'upgrade')
+  assert.equal(transfer(parent, child), 3)
+  const [index] = child.store.indexes()
+  assert.deepEqual([index?.phase.type, index?.entryCount, problemOf(child)], ['ready', 6_000, undefined])
+  const stale = { definition, ...ALL_ENTRIES, count: 0, revision: parent.store.revision - 1 }
+  assert.equal(child.holds(INDEX_COUNT_GUARD.encode(stale)), false)
+})
+
+test('a child builds an index that arrives after its first keys', () => {
+  const [parent, child] = [new IndexedReplica(PLAIN), new IndexedReplica(PLAIN)]
+  parent.write([put('z/1', { n: 1 })])
+  child.store.handover.take(parent.store.handover.page(MOVED).pairs, child.engine.writer)
+  parent.settle('create')
+  transfer(parent, child)
+  assert.equal(child.settle().entryCount, 1)
+})
