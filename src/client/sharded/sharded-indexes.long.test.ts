@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { z } from 'zod'
 import { enableAuth } from '../../lab/scenarios/mixed/users.ts'
-import { codecs, connectClient, oneOf, type Client, type Query, type ShardedView } from '../index.ts'
+import { codecs, connectClient, oneOf, words, type Client, type Query, type ShardedView } from '../index.ts'
 import { keysOf, type Ticket } from '../keys/indexes/tickets.testkit.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
@@ -270,4 +270,24 @@ clusterTest('a schema’s audit reads every shard', async ({ clients: [ann] }) =
   const index = deskOf(ann).with({ codec }).index(FIELDS, { under: 't/' })
   assert.equal(await index.where({ status: 'closed' }).count(), (TENANTS.length * EACH) / 2)
   await assert.rejects(index.where({ status: 'open' }).count(), { code: 'codec-failed', message: /z\/t\/loud/ })
+})
+
+clusterTest('a search finds the same records in one shard and across several, also after a split', async (scene) => {
+  const [ann] = scene.clients
+  await ann.spaces.createSharded('desk', { splits: ['g/'] })
+  const notes = ann.space('desk', { kind: 'sharded' }).with<{ text: string; n: number }>({})
+  for (const [n, tenant] of TENANTS.entries()) {
+    await notes.put(`${tenant}/t/hit`, { text: `Café refund ${tenant}`, n })
+    await notes.put(`${tenant}/t/miss`, { text: 'café menu', n })
+  }
+  const all = notes.index([words(['text']), 'n'], { under: 't/' }).where().search('cafe refu')
+  const own = notes.with({ prefix: 'r/t/' }).index([words(['text']), 'n'], { perPartition: true }).where().search('cafe refu')
+  const check = async (): Promise<void> => {
+    const page = await all.page({ limit: 3, reverse: true, count: true })
+    assert.deepEqual([keysOf(page), page.count, keysOf(await own.page())], ['z/t/hit,r/t/hit,m/t/hit', TENANTS.length, 'hit'])
+    assert.equal(keysOf(await all.page({ reverse: true, after: page.next })), 'f/t/hit,a/t/hit')
+  }
+  await check()
+  await split(scene, 'n/')
+  await check()
 })
