@@ -25,6 +25,11 @@ export class IntervalLookup<T> {
     }
   }
 
+  forEach(visit: (value: T, interval: EntryInterval) => void): void {
+    for (const byPrefix of this.#byLength.values())
+      for (const items of byPrefix.values()) for (const { interval, value } of items) visit(value, interval)
+  }
+
   forEachContaining(entry: string, visit: (value: T) => void): void {
     for (const [length, byPrefix] of this.#byLength)
       for (const { interval, value } of byPrefix.get(entry.slice(0, length)) ?? [])

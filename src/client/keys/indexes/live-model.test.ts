@@ -85,6 +85,22 @@ test('live pages and counts are states that existed, and end with the newest', a
   )
 })
 
+test('a record with an oversized array reloads only the queries that it matches', async () =>
+  runScene(async ({ simulation, clients: [reader, writer], callsOf }) => {
+    const byTag = reader.with({ prefix: 'r/' }).index(['status', 'tags[]'])
+    const live = byTag.where({ status: 'a', tags: 2_500 }).follow({ count: true })
+    await live.ready
+    const put = async (status: string): Promise<void> => {
+      await writer.put('r/1', JSON.stringify({ status, tags: Array.from({ length: 3_000 }, (_, n) => n) }))
+      await simulation.sleep(500)
+    }
+    assert.deepEqual(await callsOf(async () => put('b')), ['KV/Put'])
+    await put('a')
+    assert.deepEqual([live.current.entries.length, live.current.count], [1, 1])
+    await put('b')
+    assert.deepEqual([live.current.entries.length, live.current.count], [0, 0])
+  }))
+
 test('the lookup finds exactly the intervals that contain an entry', async () => {
   await checkCases({ word: 'live-model', count: 50 }, async (dice) => {
     const word = (): string => Array.from({ length: dice.between(0, 4) }, () => dice.pick('a', 'b', 'c')).join('')

@@ -3,7 +3,13 @@ import { latin1 } from '../../../platform/base/index.ts'
 import type { LifetimeHost } from '../../following-lifetime.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EncodedRecord, IndexLayout, KeyInterval } from '../../../protocol/wire/index.ts'
-import { encodeRecord, entriesOfEncoded, nameOfIndex, parseIndexedRecord } from '../../../protocol/wire/index.ts'
+import {
+  encodedWithin,
+  encodeRecord,
+  entriesOfEncoded,
+  nameOfIndex,
+  parseIndexedRecord,
+} from '../../../protocol/wire/index.ts'
 import type { DeadlineHost } from '../deadline.ts'
 import type { WatchBatch } from '../../types.ts'
 import { IntervalLookup } from './interval-lookup.ts'
@@ -119,8 +125,6 @@ function onEvent(feed: Feed, { kv, prevKv }: WatchBatch['events'][number]): void
   const [previous, next] = [prevKv && parseIndexedRecord(prevKv.value), parseIndexedRecord(kv.value)]
   for (const { layout, queries } of feed.indexes.values()) {
     const versions = [previous, next].map((record) => record && encodeRecord(layout, key, record))
-    // Its entries could take far more memory than the record.
-    if (versions.some((version) => version?.isOversized)) return reloadAll(feed)
     const before = matchesOf(queries, prevKv ?? kv, versions[0])
     const after = matchesOf(queries, kv, versions[1])
     for (const query of new Set([...before.keys(), ...after.keys()]))
@@ -135,11 +139,14 @@ function matchesOf(
 ): ReadonlyMap<AnyQuery, MatchedVersion> {
   const matches = new Map<AnyQuery, MatchedVersion>()
   if (encoded === undefined) return matches
-  for (const entry of entriesOfEncoded(encoded))
-    queries.forEachContaining(entry, (query) => {
-      const match = matches.get(query) ?? { record, elements: encoded.elements, entries: [] }
-      match.entries.push(entry)
-      matches.set(query, match)
-    })
+  const add = (query: AnyQuery, entry: string): void => {
+    const match = matches.get(query) ?? { record, elements: encoded.elements, entries: [] }
+    match.entries.push(entry)
+    matches.set(query, match)
+  }
+  // All the entries of an oversized array could take far more memory than the record.
+  if (encoded.isOversized)
+    queries.forEach((query, interval) => encodedWithin(encoded, interval).forEach((entry) => add(query, entry)))
+  else for (const entry of entriesOfEncoded(encoded)) queries.forEachContaining(entry, (query) => add(query, entry))
   return matches
 }
