@@ -73,7 +73,7 @@ export function headsOf({ definition, layout }: Constraint, record: object | und
   for (const path of layout.paths) {
     const value = indexedValue(record, path)
     if (path.isArray) {
-      const elements = new Set((Array.isArray(value) ? value : []).filter(isClaimable).map(encodeField))
+      const elements = new Set((Array.isArray(value) ? value : [value]).filter(isClaimable).map(encodeField))
       heads = heads.flatMap((head) => Array.from(elements, (element) => `${head}${element}`))
     } else heads = isClaimable(value) ? heads.map((head) => `${head}${encodeField(value)}`) : []
   }

@@ -246,6 +246,13 @@ clusterTest('a handler sees the unique puts that prefetched jobs have returned',
   assert.deepEqual([seen, errors], [['new=x'], []])
 })
 
+clusterTest('build names a duplicate that stands in place of an array', async ({ clients: [ann] }) => {
+  await ann.put('l/a', '{"ids":[1]}')
+  await ann.put('l/b', '{"ids":1}')
+  const lists = ann.with({ prefix: 'l/', unique: [['ids[]']] })
+  await assert.rejects(lists.index(['ids[]']).build(), TAKEN)
+})
+
 clusterTest('writeMany leaves room for the guards of long values', async ({ clients: [ann] }) => {
   const { op } = usersOf(ann)
   const puts = numbers(100).map((n) => op.put(n, { email: n + 'x'.repeat(4_000) }))
