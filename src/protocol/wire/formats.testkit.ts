@@ -36,7 +36,8 @@ import {
 import type { CrdtMessage, Change, DottedValue, VersionVector } from './crdt-types.ts'
 import { LOCK_RECORD, SHARD_STEP, STEP_RESPONSE } from './cross-shard.ts'
 import { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './shard-split.ts'
-import type { SplitEntry, ShardSplits } from './shard-split.ts'
+import type { ShardSplits } from './shard-split.ts'
+import { SPLIT_ENTRIES } from './split-samples.testkit.ts'
 import {
   decodeFollowEntry,
   decodeFollowRecord,
@@ -229,30 +230,6 @@ const memberRecords: Readonly<Record<string, MemberRecord>> = {
   'leaving standby': { ...notStarted, joining: false, replaces: undefined, leaves: true, kind: 'standby' },
 }
 
-const splitEntries: Readonly<Record<string, SplitEntry>> = {
-  begin: { type: 'begin', child: G, at: utf8('m/') },
-  drop: { type: 'drop', child: G },
-  give: { type: 'give', child: G },
-  given: { type: 'given', child: G },
-  discard: { type: 'discard', child: G },
-  receive: { type: 'receive' },
-  'take pages': {
-    type: 'take',
-    from: { type: 'key', key: EMPTY },
-    to: { type: 'key', key: utf8('n') },
-    pairs: [
-      { key: utf8('m'), stored: utf8('first') },
-      { key: utf8('mm'), stored: EMPTY },
-    ],
-  },
-  'take changes': {
-    type: 'take',
-    from: { type: 'change', main: 0x010203040506, sub: 0 },
-    to: { type: 'change', main: 0x010203040506, sub: 7 },
-    pairs: [],
-  },
-  open: { type: 'open', revision: 258 },
-}
 const txn = { shard: G, index: logIndex(258) }
 const vote = { shard: groupId(9), index: logIndex(5) }
 const deletion = {
@@ -428,7 +405,7 @@ export const SAMPLES: readonly Sample[] = [
   }),
   ...samplesOf('record of a member', encodeMemberRecord, decodeMemberRecord, memberRecords),
   ...samplesOf('bounds of a part', encodeShardBounds, decodeShardBounds, { first: low, middle, last: high }),
-  ...samplesOf('entry of a cut', encodeSplitEntry, decodeSplitEntry, splitEntries),
+  ...samplesOf('entry of a cut', encodeSplitEntry, decodeSplitEntry, SPLIT_ENTRIES),
   ...samplesOf('cuts of a part', encodeShardSplits, decodeShardSplits, shardSplits),
   ...samplesOf('step across shards', SHARD_STEP.encode, SHARD_STEP.decode, {
     begin: { type: 'begin', request: deletion },
