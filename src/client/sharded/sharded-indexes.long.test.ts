@@ -280,11 +280,21 @@ clusterTest('a search finds the same records in one shard and across several, al
     await notes.put(`${tenant}/t/hit`, { text: `Café refund ${tenant}`, n })
     await notes.put(`${tenant}/t/miss`, { text: 'café menu', n })
   }
-  const all = notes.index([words(['text']), 'n'], { under: 't/' }).where().search('cafe refu')
-  const own = notes.with({ prefix: 'r/t/' }).index([words(['text']), 'n'], { perPartition: true }).where().search('cafe refu')
+  const all = notes
+    .index([words(['text']), 'n'], { under: 't/' })
+    .where()
+    .search('cafe refu')
+  const own = notes
+    .with({ prefix: 'r/t/' })
+    .index([words(['text']), 'n'], { perPartition: true })
+    .where()
+    .search('cafe refu')
   const check = async (): Promise<void> => {
     const page = await all.page({ limit: 3, reverse: true, count: true })
-    assert.deepEqual([keysOf(page), page.count, keysOf(await own.page())], ['z/t/hit,r/t/hit,m/t/hit', TENANTS.length, 'hit'])
+    assert.deepEqual(
+      [keysOf(page), page.count, keysOf(await own.page())],
+      ['z/t/hit,r/t/hit,m/t/hit', TENANTS.length, 'hit'],
+    )
     assert.equal(keysOf(await all.page({ reverse: true, after: page.next })), 'f/t/hit,a/t/hit')
   }
   await check()

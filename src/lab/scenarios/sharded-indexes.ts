@@ -42,11 +42,15 @@ type State = {
   readonly tally: { pages: number; transactions: number; definitions: number; shards: number }
 }
 
-const deskOf = (client: Client): ShardedView<DeskRecord> => client.space(SPACE, { kind: 'sharded' }).with<DeskRecord>({})
+const deskOf = (client: Client): ShardedView<DeskRecord> =>
+  client.space(SPACE, { kind: 'sharded' }).with<DeskRecord>({})
 const ticketsOf = (client: Client, tenant: string): ShardedView<DeskRecord> =>
   deskOf(client).with({ prefix: `${tenant}t/`, perPartition: true })
 const everywhereOf = (client: Client): Index<DeskRecord, typeof FIELDS> => deskOf(client).index(FIELDS, { under: 't/' })
-const extraOf = (client: Client, number: number): Index<unknown> => deskOf(client).with<unknown>({}).index([`extra${number}`])
+const extraOf = (client: Client, number: number): Index<unknown> =>
+  deskOf(client)
+    .with<unknown>({})
+    .index([`extra${number}`])
 
 /** In the order of the index, which alternates between the tenants. */
 const FIXED_KEYS: readonly string[] = Array.from({ length: FIXED_PER_TENANT }, (_, i) =>
@@ -58,13 +62,23 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   summary: 'indexes of a sharded space agree with their records through splits, builds and drops',
   server: { tuning: { givenKeptMs: GIVEN_KEPT_MS } },
   needsFeatureLevel: () => true,
-  begin: (stage) => ({ stage, extras: [], problems: [], tally: { pages: 0, transactions: 0, definitions: 0, shards: 0 } }),
+  begin: (stage) => ({
+    stage,
+    extras: [],
+    problems: [],
+    tally: { pages: 0, transactions: 0, definitions: 0, shards: 0 },
+  }),
   async prepare(client, _state, sleep) {
     while (!(await createSpace(client))) await sleep(POLL_MS)
     const desk = deskOf(client)
     for (const tenant of TENANTS) {
-      const puts = FIXED_KEYS.flatMap((key, n) => (key.startsWith(tenant) ? desk.op.put(key, { status: 'fixed', n }) : []))
-      await desk.txn().do(...puts).commit()
+      const puts = FIXED_KEYS.flatMap((key, n) =>
+        key.startsWith(tenant) ? desk.op.put(key, { status: 'fixed', n }) : [],
+      )
+      await desk
+        .txn()
+        .do(...puts)
+        .commit()
     }
   },
   async act(turn, state) {
@@ -136,7 +150,8 @@ async function checkPartition(client: Client, tenant: string, { problems, tally 
     await tx.range(tickets.index(FIELDS).where()),
     await tx.range(tickets),
   ])
-  const compare = (a: DeskRecord, b: DeskRecord): number => (a.status === b.status ? a.n - b.n : a.status < b.status ? -1 : 1)
+  const compare = (a: DeskRecord, b: DeskRecord): number =>
+    a.status === b.status ? a.n - b.n : a.status < b.status ? -1 : 1
   const [found, expected] = [queried, records.toSorted((a, b) => compare(a.value, b.value))].map((entries) =>
     entries.map(({ key, value }) => `${key}=${value.n}`).join(),
   )
@@ -152,7 +167,8 @@ async function checkCover(client: Client, limit: number, reverse: boolean, { pro
   let after: string | undefined
   do {
     const page = await fixed.page({ limit, reverse, after, count: true })
-    if (page.count !== FIXED_KEYS.length) problems.push(`index-cover: a count of ${FIXED_KEYS.length} was ${page.count}`)
+    if (page.count !== FIXED_KEYS.length)
+      problems.push(`index-cover: a count of ${FIXED_KEYS.length} was ${page.count}`)
     keys.push(...page.entries.map(({ key }) => key))
     after = page.next
     tally.pages++
@@ -191,7 +207,8 @@ async function problemsOfShards(client: Client, { extras, tally }: State): Promi
     // The index per partition is missing in a shard that no tenant's query has reached.
     const isRight = shards.every(({ state, entries }, at) => state === 'missing' || entries === owned[at])
     const entries = shards.map((shard) => shard.entries).join()
-    if (!isRight) problems.push(`index-entries: shards with ${owned.join()} keys have ${entries} entries in ${fields.join()}`)
+    if (!isRight)
+      problems.push(`index-entries: shards with ${owned.join()} keys have ${entries} entries in ${fields.join()}`)
   }
   tally.shards = starts.length
   return problems

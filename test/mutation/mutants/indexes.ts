@@ -62,8 +62,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/mvcc/indexes/index-reads.ts',
-        text: "index?.phase.type !== 'ready'",
-        replacement: 'index === undefined',
+        text: "index.phase.type !== 'ready'",
+        replacement: "index.phase.type === 'dropped' || index.phase.type === 'failed'",
       },
     ],
     test: MODEL,

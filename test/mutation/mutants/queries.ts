@@ -30,8 +30,8 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: `${INDEXES}/cursors.ts`,
-        text: 'crc32c(fromLatin1(head), seed)',
-        replacement: 'crc32c(fromLatin1(head.slice(0, 1)), seed)',
+        text: "crc32c(fromLatin1(head + terms.join('')), seed)",
+        replacement: "crc32c(fromLatin1(head.slice(0, 1) + terms.join('')), seed)",
       },
     ],
     test: CURSORS,

@@ -3,7 +3,11 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 import type { NamedTest } from '../../../src/cli/lab/mutant-tests.ts'
 
 const STORAGE = 'src/storage/mvcc/indexes'
-const [READS, SPLITS, PERMITTED] = [`${STORAGE}/index-reads.ts`, `${STORAGE}/index-splits.ts`, `${STORAGE}/permitted-entries.ts`]
+const [READS, SPLITS, PERMITTED] = [
+  `${STORAGE}/index-reads.ts`,
+  `${STORAGE}/index-splits.ts`,
+  `${STORAGE}/permitted-entries.ts`,
+]
 const TRANSFER = 'src/storage/mvcc/range-transfer.ts'
 const FAN_OUT = 'src/client/sharded/sharded-indexes.ts'
 
@@ -14,7 +18,12 @@ const TRIMS = inStore('a parent hides and trims the moved entries, and counts it
 const TAKES = inStore('a child indexes what it takes in bounded steps, and trusts no stamp before it opens')
 const RESTART = inCluster('a parent shard builds only its own keys, also after a restart')
 
-const mutant = (name: string, bug: string, [file, text, replacement]: readonly [string, string, string], test: NamedTest): Mutant => ({
+const mutant = (
+  name: string,
+  bug: string,
+  [file, text, replacement]: readonly [string, string, string],
+  test: NamedTest,
+): Mutant => ({
   name,
   bug,
   edits: [{ file, text, replacement }],
@@ -22,21 +31,114 @@ const mutant = (name: string, bug: string, [file, text, replacement]: readonly [
 })
 
 export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
-  mutant('tenant-interval-unbounded', 'a tenant’s query may run on into the next partition', [PERMITTED, ' && to <= interval.to', ''], FORGED),
-  mutant('tenant-sees-foreign-marker', 'a query returns another tenant’s record as one that lacks a field', [READS, 'markersOf(at, head)', 'markersOf(at, head.slice(0, 0))'], FORGED),
-  mutant('tenant-sees-build-progress', 'a tenant learns another’s key from the progress of a build', [PERMITTED, "nextKey: '', ", ''], inStore('the progress of a build shows a tenant no other key')),
-  mutant('shard-keeps-moved-entries', 'a parent shard trims only its first entries', [SPLITS, 'entries[TRIMMED_PER_STEP]', 'entries[TRIMMED_PER_STEP + 1]'], TRIMS),
-  mutant('shard-returns-moved-entries', 'a parent shard returns the records that its child returns too', [READS, "return key >= first && (end === '\\0' || key < end)", "return key >= first && end !== ''"], TRIMS),
-  mutant('shard-query-outlives-split', 'a query continues after a split, and misses the trimmed entries', [SPLITS, "(last === '\\0' || last > end)", 'last > end'], TRIMS),
-  mutant('shard-build-ignores-split', 'a build that has passed the new end keeps the moved keys’ entries', [SPLITS, "phase.type === 'building' && indexes.hasMoved(phase.nextKey)", "phase.type === 'building' && phase.nextKey === '\\xff'"], inStore('a build that has passed the new end is complete')),
-  mutant('shard-builds-moved-keys', 'a build reads moved keys, which each replica removes at its own pace', [`${STORAGE}/index-commands.ts`, 'if (store.indexes.hasMoved(key)) return false', ''], RESTART),
-  mutant('shard-forgets-its-end', 'a restarted parent shard indexes its moved keys', ['src/replication/replica/spaces/splits.ts', 'handover.resumeEnd(last.start)', 'void last'], RESTART),
-  mutant('child-trusts-old-stamps', 'a count from before a split holds in the child, whatever has changed', [SPLITS, 'stampedAfter: revision', 'stampedAfter: 0 * revision'], TAKES),
-  mutant('child-takes-unbounded-entries', 'one step of a split indexes any number of entries', [TRANSFER, 'MAX_INDEX_ENTRIES = 2_000', 'MAX_INDEX_ENTRIES = Infinity'], TAKES),
-  mutant('child-skips-late-build', 'an index that arrives during a split lacks the keys that came before it', [SPLITS, 'own === undefined && !hasKeys', 'own === undefined || !hasKeys'], inStore('a child builds an index that arrives after its first keys')),
-  mutant('child-forgets-drop', 'a child shard lacks its parent’s drop, so a query creates the index again', [SPLITS, "indexes.find(definition)?.phase.type !== 'dropped'", "indexes.find(definition)?.phase.type === 'ready'"], inCluster('a child shard inherits its indexes, cursors survive, and the parent trims')),
-  mutant('shard-drop-unconfirmed', 'a drop with a stale shard map misses the child', [FAN_OUT, 'await requests.queryIfReady({ ...definition, keys }, NO_READ, attempt.limits())', 'void keys'], inCluster('a drop or build with a stale shard map reaches the new child')),
-  mutant('shard-counted-twice', 'a shard that is read again for a page is counted again', [FAN_OUT, 'if (first === undefined) firstResults.push((first = result))', 'firstResults.push(result)'], inCluster('pages, counts, oneOf and filter merge all shards')),
-  mutant('live-count-across-shards', 'a live count across shards compares the revisions of different shards', ['src/client/keys/indexes/shared-query.ts', 'page.revision === 0', 'page.revision < 0'], inCluster('a live query across shards converges through a split')),
-  mutant('unique-unchecked-across-shards', 'a commit across partition keys writes a duplicate', ['src/client/sharded/cross-shard-txn.ts', 'request.success.some(isConstrained)', 'request.failure.some(isConstrained)'], inCluster('transactions and unique fields hold within a partition key, and refuse more')),
+  mutant(
+    'tenant-interval-unbounded',
+    'a tenant’s query may run on into the next partition',
+    [PERMITTED, ' && to <= interval.to', ''],
+    FORGED,
+  ),
+  mutant(
+    'tenant-sees-foreign-marker',
+    'a query returns another tenant’s record as one that lacks a field',
+    [READS, 'markersOf(at, head)', 'markersOf(at, head.slice(0, 0))'],
+    FORGED,
+  ),
+  mutant(
+    'tenant-sees-build-progress',
+    'a tenant learns another’s key from the progress of a build',
+    [PERMITTED, "nextKey: '', ", ''],
+    inStore('the progress of a build shows a tenant no other key'),
+  ),
+  mutant(
+    'shard-keeps-moved-entries',
+    'a parent shard trims only its first entries',
+    [SPLITS, 'entries[TRIMMED_PER_STEP]', 'entries[TRIMMED_PER_STEP + 1]'],
+    TRIMS,
+  ),
+  mutant(
+    'shard-returns-moved-entries',
+    'a parent shard returns the records that its child returns too',
+    [READS, "return key >= first && (end === '\\0' || key < end)", "return key >= first && end !== ''"],
+    TRIMS,
+  ),
+  mutant(
+    'shard-query-outlives-split',
+    'a query continues after a split, and misses the trimmed entries',
+    [SPLITS, "(last === '\\0' || last > end)", 'last > end'],
+    TRIMS,
+  ),
+  mutant(
+    'shard-build-ignores-split',
+    'a build that has passed the new end keeps the moved keys’ entries',
+    [
+      SPLITS,
+      "phase.type === 'building' && indexes.hasMoved(phase.nextKey)",
+      "phase.type === 'building' && phase.nextKey === '\\xff'",
+    ],
+    inStore('a build that has passed the new end is complete'),
+  ),
+  mutant(
+    'shard-builds-moved-keys',
+    'a build reads moved keys, which each replica removes at its own pace',
+    [`${STORAGE}/index-commands.ts`, 'if (store.indexes.hasMoved(key)) return false', ''],
+    RESTART,
+  ),
+  mutant(
+    'shard-forgets-its-end',
+    'a restarted parent shard indexes its moved keys',
+    ['src/replication/replica/spaces/splits.ts', 'handover.resumeEnd(last.start)', 'void last'],
+    RESTART,
+  ),
+  mutant(
+    'child-trusts-old-stamps',
+    'a count from before a split holds in the child, whatever has changed',
+    [SPLITS, 'stampedAfter: revision', 'stampedAfter: 0 * revision'],
+    TAKES,
+  ),
+  mutant(
+    'child-takes-unbounded-entries',
+    'one step of a split indexes any number of entries',
+    [TRANSFER, 'MAX_INDEX_ENTRIES = 2_000', 'MAX_INDEX_ENTRIES = Infinity'],
+    TAKES,
+  ),
+  mutant(
+    'child-skips-late-build',
+    'an index that arrives during a split lacks the keys that came before it',
+    [SPLITS, 'own === undefined && !hasKeys', 'own === undefined || !hasKeys'],
+    inStore('a child builds an index that arrives after its first keys'),
+  ),
+  mutant(
+    'child-forgets-drop',
+    'a child shard lacks its parent’s drop, so a query creates the index again',
+    [SPLITS, "indexes.find(definition)?.phase.type !== 'dropped'", "indexes.find(definition)?.phase.type === 'ready'"],
+    inCluster('a child shard inherits its indexes, cursors survive, and the parent trims'),
+  ),
+  mutant(
+    'shard-drop-unconfirmed',
+    'a drop with a stale shard map misses the child',
+    [FAN_OUT, 'await requests.queryIfReady({ ...definition, keys }, NO_READ, attempt.limits())', 'void keys'],
+    inCluster('a drop or build with a stale shard map reaches the new child'),
+  ),
+  mutant(
+    'shard-counted-twice',
+    'a shard that is read again for a page is counted again',
+    [FAN_OUT, 'if (first === undefined) firstResults.push((first = result))', 'firstResults.push(result)'],
+    inCluster('pages, counts, oneOf and filter merge all shards'),
+  ),
+  mutant(
+    'live-count-across-shards',
+    'a live count across shards compares the revisions of different shards',
+    ['src/client/keys/indexes/shared-query.ts', 'page.revision === 0', 'page.revision < 0'],
+    inCluster('a live query across shards converges through a split'),
+  ),
+  mutant(
+    'unique-unchecked-across-shards',
+    'a commit across partition keys writes a duplicate',
+    [
+      'src/client/sharded/cross-shard-txn.ts',
+      'request.success.some(isConstrained)',
+      'request.failure.some(isConstrained)',
+    ],
+    inCluster('transactions and unique fields hold within a partition key, and refuse more'),
+  ),
 ]

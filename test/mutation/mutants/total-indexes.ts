@@ -123,7 +123,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: `${STORAGE}/index-compare.ts`,
-        text: 'index.totals.stampedAfter <= guard.value.revision',
+        text: 'index.totals.stampedAfter <= decoded.read.revision',
         replacement: 'true',
       },
     ],

@@ -25,13 +25,31 @@ const MOVED = { start: utf8('m/'), end: EMPTY }
 
 const put = (key: string, value: unknown): RequestOp => ({
   type: 'put',
-  put: { key: utf8(key), value: utf8(JSON.stringify(value)), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
+  put: {
+    key: utf8(key),
+    value: utf8(JSON.stringify(value)),
+    lease: 0n,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  },
 })
 
-const entriesOf = (partition: string): EntryInterval => ({ from: headOfPartition(partition), to: successor(headOfPartition(partition)) })
+const entriesOf = (partition: string): EntryInterval => ({
+  from: headOfPartition(partition),
+  to: successor(headOfPartition(partition)),
+})
 
 function open({ store, definition }: IndexedReplica, prefix: string, { from, to }: EntryInterval): RangeCursor {
-  const shape = { limit: 10, reverse: false, revision: 0, withCount: true, withIncomplete: true, knowsTotal: true, terms: [] }
+  const shape = {
+    limit: 10,
+    reverse: false,
+    revision: 0,
+    withCount: true,
+    withIncomplete: true,
+    knowsTotal: true,
+    terms: [],
+  }
   const interval = { from: fromLatin1(from), to: fromLatin1(to) }
   return store.read({ indexCall: 'query', ...definition, ...indexedKeys(utf8(prefix)), ...interval, ...shape })
 }
@@ -84,8 +102,15 @@ test('a tenant’s request cannot reach the entries of another', () => {
 
   const holds = (interval: EntryInterval): boolean => {
     const index = INDEX_COMPARE.encode({ definition: SHARED, ...interval, count: 1, revision: undefined })
-    const never = { result: COMPARE_RESULT.less, target: COMPARE_TARGET.mod, operand: { type: 'mod', revision: 0 } } as const
-    const body = replica.apply({ type: 'txn', request: txnRequest([{ ...never, ...indexedKeys(utf8('b/t/')), index }], []) })
+    const never = {
+      result: COMPARE_RESULT.less,
+      target: COMPARE_TARGET.mod,
+      operand: { type: 'mod', revision: 0 },
+    } as const
+    const body = replica.apply({
+      type: 'txn',
+      request: txnRequest([{ ...never, ...indexedKeys(utf8('b/t/')), index }], []),
+    })
     const response = TXN_RESPONSE.decode(body ?? assert.fail())
     return response.ok && response.value.succeeded
   }
@@ -99,7 +124,10 @@ test('the progress of a build shows a tenant no other key', () => {
   replica.change('step')
   const record = INDEX_RECORD.decode(query(replica, 'b/t/', entriesOf('b/')).indexes[0] ?? EMPTY)
   assert.ok(record.ok)
-  assert.deepEqual([record.value.phase, record.value.entryCount], [{ type: 'building', nextKey: '', scannedKeys: 0 }, 0])
+  assert.deepEqual(
+    [record.value.phase, record.value.entryCount],
+    [{ type: 'building', nextKey: '', scannedKeys: 0 }, 0],
+  )
 })
 
 test('a parent hides and trims the moved entries, and counts its odd records again', () => {
