@@ -25,7 +25,9 @@ export async function openFts5(articles: readonly Article[]): Promise<Fts5 | und
   const usedBytes = (): number =>
     Number(
       db
-        .prepare('select (page_count - freelist_count) * page_size as n from pragma_page_count, pragma_freelist_count, pragma_page_size')
+        .prepare(
+          'select (page_count - freelist_count) * page_size as n from pragma_page_count, pragma_freelist_count, pragma_page_size',
+        )
         .all()[0]?.['n'],
     )
   db.exec('create table articles (id integer primary key, title text, body text)')

@@ -11,7 +11,18 @@ import { CHECKPOINT_WAIT_MS, shown } from '../performance/section.ts'
 import { hasDictionary, readDictionary, scrambled, type Article } from './corpus.ts'
 import { openFts5, type Fts5 } from './fts5.ts'
 
-const INPUTS = ['zygoma', 'the', 'water plant', 'the of a zygoma', 'music iron', 's', 'co', 'inter', 'water s', 'the zq']
+const INPUTS = [
+  'zygoma',
+  'the',
+  'water plant',
+  'the of a zygoma',
+  'music iron',
+  's',
+  'co',
+  'inter',
+  'water s',
+  'the zq',
+]
 const PAGE_SIZE = 20
 const RANKS = 10
 const LOAD_BATCH = 500
@@ -31,7 +42,12 @@ export async function benchSearch(records: number, isSmoke: boolean): Promise<vo
     const { searchFor, sizeBytes } = await load(cluster, client, articles)
     const textBytes = articles.reduce((sum, { title, body }) => sum + Buffer.byteLength(title + body), 0)
     const sizes = [textBytes, sizeBytes, fts5.sizeBytes].map((bytes) => shown(bytes / articles.length))
-    console.log(tableOf([['records', 'bytes of text', "Skein's index", "FTS5's index"], [shown(articles.length), ...sizes]]))
+    console.log(
+      tableOf([
+        ['records', 'bytes of text', "Skein's index", "FTS5's index"],
+        [shown(articles.length), ...sizes],
+      ]),
+    )
     console.log(tableOf(await compareCpuTime(cluster, searchFor, fts5, isSmoke ? 3 : 200)))
     console.log(tableOf(await compareQuality(articles, searchFor, fts5, isSmoke ? 10 : 300)))
   } finally {
@@ -46,7 +62,8 @@ async function load(
 ): Promise<{ readonly searchFor: SearchFor; readonly sizeBytes: number }> {
   const view = client.with<Article>({ prefix: 'acme/articles/' })
   const put = (article: Article) => view.op.put(`${article.id}`.padStart(8, '0'), article)
-  for (let at = 0; at < articles.length; at += LOAD_BATCH) await client.writeMany(articles.slice(at, at + LOAD_BATCH).map(put))
+  for (let at = 0; at < articles.length; at += LOAD_BATCH)
+    await client.writeMany(articles.slice(at, at + LOAD_BATCH).map(put))
   const usedBytes = async (): Promise<number> => {
     await pause(CHECKPOINT_WAIT_MS)
     return (await client.status(endpoint)).dbSizeInUse
@@ -75,7 +92,11 @@ async function compareCpuTime(cluster: Cluster, searchFor: SearchFor, fts5: Fts5
     }
   const costs: (readonly [ours: number, theirs: number, ratio: number])[] = []
   for (const input of INPUTS) {
-    const ours = await costOf(async () => newest(input), () => ownMs() + cpuMs(cluster), calls)
+    const ours = await costOf(
+      async () => newest(input),
+      () => ownMs() + cpuMs(cluster),
+      calls,
+    )
     const theirs = await costOf(() => fts5.newest(input, PAGE_SIZE), ownMs, Math.ceil(calls / 4))
     costs.push([ours, theirs, ours / theirs])
   }
@@ -88,7 +109,12 @@ async function compareCpuTime(cluster: Cluster, searchFor: SearchFor, fts5: Fts5
 }
 
 /** The aim is at least FTS5's nDCG. With one relevant article, that is the mean of 1 / log2(1 + its rank). */
-async function compareQuality(articles: readonly Article[], searchFor: SearchFor, fts5: Fts5, count: number): Promise<string[][]> {
+async function compareQuality(
+  articles: readonly Article[],
+  searchFor: SearchFor,
+  fts5: Fts5,
+  count: number,
+): Promise<string[][]> {
   const wordsIn = (text: string, least: number): readonly string[] =>
     text.split(/[^\p{L}\p{N}]+/u).filter((word) => word.length >= least && /^[a-z]+$/i.test(word))
   const twoOf = (all: readonly string[], id: number): readonly string[] =>
@@ -97,15 +123,21 @@ async function compareQuality(articles: readonly Article[], searchFor: SearchFor
     'its title': ({ title }) => wordsIn(title, 1),
     'two of its words': ({ id, body }) => twoOf(wordsIn(body, 4), id),
   }
-  const gainOf = (ids: readonly number[], { id }: KnownItem): number => (ids.includes(id) ? 1 / Math.log2(2 + ids.indexOf(id)) : 0)
+  const gainOf = (ids: readonly number[], { id }: KnownItem): number =>
+    ids.includes(id) ? 1 / Math.log2(2 + ids.indexOf(id)) : 0
   const table = [[`nDCG@${RANKS} of an article, by`, 'Skein', 'FTS5']]
   const sample = articles.toSorted((a, b) => scrambled(a.id) - scrambled(b.id)).slice(0, count)
   for (const [kind, wordsOf] of Object.entries(kinds)) {
-    const items = sample.map((article) => ({ input: wordsOf(article).join(' '), id: article.id })).filter(({ input }) => input !== '')
+    const items = sample
+      .map((article) => ({ input: wordsOf(article).join(' '), id: article.id }))
+      .filter(({ input }) => input !== '')
     let [ours, theirs] = [0, 0]
     for (const item of items) {
       const best = await searchFor(item.input).best({ limit: RANKS })
-      ours += gainOf(best.map(({ value }) => value.id), item)
+      ours += gainOf(
+        best.map(({ value }) => value.id),
+        item,
+      )
       theirs += gainOf(fts5.best(item.input, RANKS), item)
     }
     table.push([kind, ...[ours, theirs].map((sum) => (sum / items.length).toFixed(3))])

@@ -33,4 +33,19 @@ describe('the console’s page of indexes', { skip: missing('chromium') }, () =>
     await page.getByRole('link', { name: 'tickets/40' }).click()
     await isSound(tab)
   })
+
+  test('it searches a text index', async () => {
+    const notes = stage.client.with({ prefix: 'notes/' })
+    await stage.client.writeMany(['Café', 'Tea'].map((title, n) => notes.op.put(`${n}`, { title })))
+    await notes.index(['[words]title']).build()
+    const tab = await stage.opened('#indexes/default')
+    const { page } = tab
+    await page.getByRole('link', { name: 'notes/ by [words]title' }).click()
+    await shows(page, 'notes/1')
+    await page.getByLabel('Words').fill('CAF')
+    await page.keyboard.press('Enter')
+    await page.getByRole('link', { name: 'notes/1' }).waitFor({ state: 'detached' })
+    await shows(page, 'notes/0')
+    await isSound(tab)
+  })
 })

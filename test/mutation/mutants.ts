@@ -41,6 +41,7 @@ import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
+import { SEARCH_MUTANTS } from './mutants/search.ts'
 import { TOTAL_INDEX_MUTANTS } from './mutants/total-indexes.ts'
 import { SHARDED_INDEX_MUTANTS } from './mutants/sharded-indexes.ts'
 import { QUERY_MUTANTS } from './mutants/queries.ts'
@@ -86,6 +87,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIVE_MUTANTS,
   ...TOTAL_INDEX_MUTANTS,
   ...SHARDED_INDEX_MUTANTS,
+  ...SEARCH_MUTANTS,
   ...QUERY_MUTANTS,
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,

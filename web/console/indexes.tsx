@@ -108,7 +108,10 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
   const under = /^\[each \d\](.*)$/s.exec(index.fields[0] ?? '')?.[1]
   const [typedTenant, setTypedTenant] = useState('')
   const [tenant, setTenant] = useState('')
-  const required = fields.slice(0, fields.findIndex((field) => field.endsWith('[]')) + 1)
+  const [typedWords, setTypedWords] = useState('')
+  const [words, setWords] = useState('')
+  const wordsAt = fields.findIndex((field) => field.startsWith('[words]'))
+  const required = fields.slice(0, wordsAt >= 0 ? wordsAt : fields.findIndex((field) => field.endsWith('[]')) + 1)
   const template = (names: readonly string[]): string =>
     JSON.stringify(Object.fromEntries(names.map((name) => [name.replaceAll(/^\[lower\]|\[.*$/gs, ''), ''])))
   const [typed, setTyped] = useState(required.length === 0 ? '' : template(required))
@@ -124,23 +127,18 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
           event.preventDefault()
           setConditions(typed)
           setTenant(typedTenant)
+          setWords(typedWords)
         }}
       >
         {under !== undefined && (
-          <input
-            type="search"
-            aria-label="The tenant’s prefix"
-            placeholder="acme/"
-            value={typedTenant}
-            onInput={({ currentTarget }) => setTypedTenant(currentTarget.value)}
-          />
+          <QueryInput label="The tenant’s prefix" placeholder="acme/" value={typedTenant} onChange={setTypedTenant} />
         )}
-        <input
-          type="search"
-          aria-label="Conditions in JSON"
-          placeholder={template(fields.slice(0, 1))}
+        {wordsAt >= 0 && <QueryInput label="Words" placeholder="Words" value={typedWords} onChange={setTypedWords} />}
+        <QueryInput
+          label="Conditions in JSON"
+          placeholder={template(fields.filter((_field, at) => at !== wordsAt).slice(0, 1))}
           value={typed}
-          onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+          onChange={setTyped}
         />
         <button>Query</button>
       </form>
@@ -148,7 +146,8 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
         <p class="empty">Tenants share this index. Enter the prefix of one.</p>
       ) : (
         <Results
-          key={tenant + conditions}
+          key={JSON.stringify([tenant, conditions, words])}
+          words={words}
           index={under === undefined ? index : { ...index, prefix: tenant + under }}
           conditions={conditions}
         />
@@ -157,10 +156,31 @@ function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
   )
 }
 
+type QueryInputProps = {
+  readonly label: string
+  readonly placeholder: string
+  readonly value: string
+  readonly onChange: (value: string) => void
+}
+
+function QueryInput({ label, placeholder, value, onChange }: QueryInputProps): JSX.Element {
+  return (
+    <input
+      type="search"
+      aria-label={label}
+      placeholder={placeholder}
+      value={value}
+      onInput={({ currentTarget }) => onChange(currentTarget.value)}
+    />
+  )
+}
+
 function Results({
   index: { prefix, fields },
   conditions,
+  words,
 }: {
+  readonly words: string
   readonly index: IndexStatus
   readonly conditions: string
 }): JSX.Element {
@@ -171,7 +191,7 @@ function Results({
     async (client, signal) => {
       const options = { prefix, codec: codecs.json(), perPartition: false }
       const query = (sharded()?.with(options) ?? client.with(options)).index(fields).where(parseConditions(conditions))
-      return query.page({ limit: PAGE_SIZE, after, timeoutMs: READ_MS, signal })
+      return (words === '' ? query : query.search(words)).page({ limit: PAGE_SIZE, after, timeoutMs: READ_MS, signal })
     },
     [after],
   )

@@ -2,21 +2,22 @@ import Link from 'next/link'
 import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
 import { requireUser } from '../lib/auth.ts'
-import { listsFor } from '../lib/lists.ts'
+import { listsFor, searchTickets } from '../lib/lists.ts'
 import { account, FREE_CREDITS, TAGS } from '../lib/store.ts'
 import { LogOut } from './account.tsx'
 import { submitTicket } from './actions.ts'
 import { Live } from './live.tsx'
 
-type Props = { searchParams: Promise<{ list?: string; after?: string }> }
+type Props = { searchParams: Promise<{ list?: string; after?: string; q?: string | string[] }> }
 
 export default async function Tickets({ searchParams }: Props): Promise<ReactNode> {
   const user = await requireUser()
-  const { list = 'all', after = '' } = await searchParams
+  const { list = 'all', after = '', q = '' } = await searchParams
   const pages = await Promise.all(
     listsFor(list, after).map(async ({ name, query, options }) => ({ name, page: await query.page(options) })),
   )
-  const { entries, next } = pages.find(({ name }) => name === list)?.page ?? notFound()
+  const shown = pages.find(({ name }) => name === list)?.page ?? notFound()
+  const { entries, next } = q === '' ? shown : { entries: await searchTickets(String(q)), next: undefined }
   const credits = (await account.get('credits'))?.value ?? FREE_CREDITS
   return (
     <>
@@ -30,6 +31,9 @@ export default async function Tickets({ searchParams }: Props): Promise<ReactNod
       <section>
         <Live source={`/live?${new URLSearchParams({ list, after })}`} />
         <h1>Tickets</h1>
+        <form role="search">
+          <input type="search" name="q" defaultValue={q} aria-label="Search" placeholder="Search" />
+        </form>
         <ul>
           {entries.map(({ key, value }) => (
             <li key={key}>

@@ -37,6 +37,15 @@ test('an operator builds, lists, queries and drops an index', async (t) => {
   const withOptions = 'tags[default="a,b"],[lower]status'
   await skein(`index build t/ ${withOptions}`)
   assert.equal(await skein(`index query t/ ${withOptions} {"tags":"a,b","status":"OPEN"} --count`), '3\n')
+  for (const [n, title] of ['Refund', 'Refunded', 'Other'].entries())
+    await skein(`put s/${n} {"title":"${title}","n":${n}}`)
+  const byText = '[words]title,body;n,createdMs'
+  assert.match(await skein(`index build s/ ${byText}`, false), /JSON list/)
+  await skein('index build s/ ["[words]title,body;n","createdMs"]')
+  assert.equal(await skein(`index query s/ ${byText} --search réf --count`), '2\n')
+  assert.equal(await skein(`index query s/ ${byText} --search ref --filters {"n":1} --count`), '1\n')
+  assert.match(await skein(`index query s/ ${byText} --search refund --best`), /^s\/0\n.*\ns\/1\n.*\n$/)
+  assert.match(await skein('index query t/ status,n --search open', false), /needs a text index/)
   await skein('index drop t/ status,n')
   assert.match(await skein('index query t/ status,n', false), /was dropped/)
 })

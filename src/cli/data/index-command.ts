@@ -5,6 +5,7 @@ import {
   type Client,
   type Index,
   type IndexStatus,
+  type SearchFilters,
   type ViewOptions,
 } from '../../client/index.ts'
 import { text } from '../../platform/base/index.ts'
@@ -57,6 +58,7 @@ export const INDEX_COMMAND: Command = noun({
   details: [
     'Experimental. An index is named by its view’s prefix and its fields, separated by commas.',
     'One that tenants share, such as "[each 1]tickets/,status", is queried with a tenant’s prefix: acme/tickets/.',
+    'To build a text index, give its fields as a JSON list, such as ["[words]title,body;status","createdMs"].',
   ],
   options: DATA_OPTIONS,
   examples: ['index list', 'index drop tickets/ status,createdMs'],
@@ -77,8 +79,14 @@ export const INDEX_COMMAND: Command = noun({
         reverse: flag('read in descending order'),
         after: option('CURSOR', 'continue after an earlier page (default: from the start)'),
         count: flag('print only the number of matches'),
+        search: option('TEXT', 'in a text index, match the records with these words (default: all records)'),
+        filters: option('JSON', 'the filters of --search, written like CONDITIONS (default: none)'),
+        best: flag('print the most relevant matches of --search, instead of a page'),
       },
-      examples: ['query tickets/ status,createdMs --limit 10'],
+      examples: [
+        'query tickets/ status,createdMs --limit 10',
+        'query tickets/ "[words]title,createdMs" --search refund',
+      ],
       run: connected(query),
     },
     {
@@ -86,7 +94,12 @@ export const INDEX_COMMAND: Command = noun({
       summary: 'create or restart an index, and wait until it is ready',
       usage: 'PREFIX FIELDS',
       run: connected(async (client, [prefix = '', fields = ''], output) => {
-        await indexOf(client, prefix, fieldsIn(fields)).build()
+        // The commas of words look like those between fields, so only a JSON list or an existing index tells them apart.
+        const isAmbiguous = !isJsonList(fields) && /\[words\].*,/s.test(fields)
+        const index = isAmbiguous
+          ? await existingIndex(client, [prefix, fields])
+          : indexOf(client, prefix, fieldsIn(fields))
+        await index.build()
         if (output.json) output.object({ built: true })
         else output.print('the index is ready')
       }),
@@ -104,9 +117,22 @@ export const INDEX_COMMAND: Command = noun({
   ],
 })
 
+const isJsonList = (list: string): boolean => /^\[\s*"/.test(list)
+
+/** `index` validates the elements. */
+function parseJsonList(list: string): readonly string[] {
+  try {
+    return JSON.parse(list) as readonly string[]
+  } catch {
+    return refuse('invalid-request', 'the fields begin like a JSON list, but are none')
+  }
+}
+
 /** Messages and the console print a space after each comma. A default in quotes may have commas of its own. */
 const fieldsIn = (list: string): readonly string[] =>
-  Array.from(`,${list}`.matchAll(/, *((?:\[default="(?:[^"\\]|\\.)*"\]|[^,])*)/g), ([, field = '']) => field)
+  isJsonList(list)
+    ? parseJsonList(list)
+    : Array.from(`,${list}`.matchAll(/, *((?:\[default="(?:[^"\\]|\\.)*"\]|[^,])*)/g), ([, field = '']) => field)
 
 /** A query with a misspelt field must not create an index. */
 async function existingIndex(
@@ -114,15 +140,26 @@ async function existingIndex(
   [prefix = '', fields = '']: readonly string[],
 ): Promise<Index<unknown>> {
   // An index per partition is listed without a prefix, and queried with a tenant's.
-  const listed = fields.startsWith('[each ') ? '' : prefix
-  const found = (await client.indexes({ prefix: listed })).find(
-    (index) => index.prefix === listed && [fields, fieldsIn(fields).join()].includes(index.fields.join()),
+  const parsed = fieldsIn(fields)
+  const listed = parsed[0]?.startsWith('[each ') === true ? '' : prefix
+  const hasFields = (index: IndexStatus): boolean =>
+    isJsonList(fields)
+      ? JSON.stringify(index.fields) === JSON.stringify(parsed)
+      : [fields, parsed.join()].includes(index.fields.join())
+  const [found, another] = (await client.indexes({ prefix: listed })).filter(
+    (index) => index.prefix === listed && hasFields(index),
   )
+  if (found !== undefined && another !== undefined)
+    refuse(
+      'invalid-request',
+      `several indexes are spelled ${fields}`,
+      `Give a JSON list, such as ${JSON.stringify(found.fields)}`,
+    )
   if (found === undefined)
     refuse(
       'not-found',
       `there is no index of ${JSON.stringify(prefix)} by ${fields}`,
-      `List them with: ${commandLine('index list')}`,
+      `List them with: ${commandLine('index list')}${fields.includes('[words]') ? '\nTo build a new text index, give its fields as a JSON list.' : ''}`,
     )
   return indexOf(client, prefix, found.fields)
 }
@@ -154,13 +191,29 @@ function stateOf({ state, scannedKeys, failure }: IndexStatus): string {
 }
 
 async function query(client: IndexedSpace, words: readonly string[], output: Output, parsed: Parsed): Promise<void> {
-  const matches = (await existingIndex(client, words)).where(parseConditions(words[2] ?? ''))
+  const [searched, filters] = [parsed.text('search'), parsed.text('filters')]
+  if (searched === undefined && (filters !== undefined || parsed.flag('best')))
+    refuse('invalid-request', '--filters and --best need --search')
+  if (parsed.flag('best') && (parsed.flag('count') || parsed.flag('reverse') || parsed.text('after') !== undefined))
+    refuse(
+      'invalid-request',
+      '--best has an order of its own and no pages, so it takes no --count, --reverse or --after',
+    )
+  const all = (await existingIndex(client, words)).where(parseConditions(words[2] ?? ''))
+  const search =
+    searched === undefined
+      ? undefined
+      : all.search(searched, parseConditions(filters ?? '') as SearchFilters<unknown, readonly string[]>)
+  const matches = search ?? all
   if (parsed.flag('count')) {
     const count = await matches.count()
     return output.json ? output.object({ count }) : output.print(`${count}`)
   }
   const limit = parsed.number('limit', 1, 1_000) ?? DEFAULT_LIMIT
-  const page = await matches.page({ limit, reverse: parsed.flag('reverse'), after: parsed.text('after') })
+  const page =
+    search !== undefined && parsed.flag('best')
+      ? { entries: await search.best({ limit }), next: undefined }
+      : await matches.page({ limit, reverse: parsed.flag('reverse'), after: parsed.text('after') })
   if (output.json) return output.object(page)
   for (const { keyBytes, bytes } of page.entries)
     output.print(`${inOneLine(text(keyBytes))}\n${inOneLine(text(bytes))}`)

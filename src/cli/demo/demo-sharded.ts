@@ -2,7 +2,7 @@
  * `skein demo wide`: fills a sharded space beyond any one server's quota. Each claim is verified before it is printed.
  */
 import { formatSize } from '../../ops/health/index.ts'
-import { retry, type Client, type SpaceInfo, type ShardedSpace } from '../../client/index.ts'
+import { retry, words, type Client, type SpaceInfo, type ShardedSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'
 import type { DemoServers } from './demo-servers.ts'
@@ -17,6 +17,7 @@ const SERVERS = 6
 const SPLIT_KEYS = Array.from('cegikmoqsuwy', (letter) => `${letter}/`)
 const VALUE_BYTES = 100_000
 const WRITERS = 8
+const SEARCHED = 'cafe zur'
 const LIMIT_MS = 60_000
 const POLL_MS = 100
 
@@ -76,6 +77,26 @@ export async function runShardedDemo(
   narrate(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, {
     found: found.size,
   })
+
+  chapter('One search covers every shard.')
+  const matches = await searchProfiles(users)
+  narrate(`"${SEARCHED}" finds the ${matches} users who run a café in Zürich, with one server still down.`, { matches })
+}
+
+/** Gives each partition key a profile, and returns how many match. */
+async function searchProfiles(users: ShardedSpace): Promise<number> {
+  const profiles = users.with<{ readonly bio: string }>({})
+  const keys = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}/profile`)
+  const expected = keys.filter((_key, at) => at % 5 === 0)
+  await forEachConcurrently(keys, async (key) =>
+    profiles.put(key, { bio: expected.includes(key) ? 'Runs a café in Zürich' : 'Runs a café in Lisbon' }),
+  )
+  const byBio = profiles.index([words(['bio'])], { under: 'profile' })
+  await byBio.build({ timeoutMs: LIMIT_MS })
+  const { entries } = await byBio.where().search(SEARCHED).page()
+  const matched = entries.map(({ key }) => key)
+  expect(matched.join() === expected.join(), `the search has found ${matched.join()}, not ${expected.join()}`)
+  return matched.length
 }
 
 /** Retries `act` on retryable errors, to outlast a leader failover, which takes seconds on a busy machine. */

@@ -71,6 +71,7 @@ test('a sharded space exceeds the per-server quota and survives the loss of a se
   const filled = steps.find((step) => 'quotaBytes' in step)
   assert.ok(Number(filled?.['sizeBytes']) >= 4 * Number(filled?.['quotaBytes']))
   assert.equal(steps.find((step) => 'found' in step)?.['found'], filled?.['keys'])
+  assert.equal(steps.find((step) => 'matches' in step)?.['matches'], 6)
 })
 
 test('two offline phones edit a note, and show both values after syncing', SLOW, async () => {

@@ -9,8 +9,7 @@ import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
 import type { WatchOptions } from '../types.ts'
-import type { WordsField } from '../keys/search/words-field.ts'
-import type { Index, IndexedField, IndexField, IndexOptions, Page, PageOptions } from '../keys/indexes/types.ts'
+import type { Index, IndexedField, IndexOptions, Page, PageOptions } from '../keys/indexes/types.ts'
 import type { Following, FollowOptions } from '../following.ts'
 
 export type { Following, FollowOptions }
@@ -138,10 +137,7 @@ export interface View<T> extends TransactCalls {
    * const { entries, next } = await byName.where({ name: startsWith('A') }).page({ limit: 50 })
    * ```
    */
-  index<const Fields extends readonly (IndexedField<T> | WordsField<IndexField<T>, IndexedField<T>>)[]>(
-    fields: Fields,
-    options?: IndexOptions,
-  ): Index<T, Fields>
+  index<const Fields extends readonly IndexedField<T>[]>(fields: Fields, options?: IndexOptions): Index<T, Fields>
   /** Watches one key or a range, and the whole view if neither is given. */
   watch(options?: ViewWatchOptions): ViewWatch<T>
   /**

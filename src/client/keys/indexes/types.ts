@@ -4,6 +4,7 @@ import type { Entry } from '../entry.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Following, FollowOptions } from '../../following.ts'
 import type { SearchableQuery } from '../search/search-types.ts'
+import type { WordsField } from '../search/words-field.ts'
 import type { BoundValue, FieldRange, IndexScalar, OneOf } from './operators.ts'
 
 export type { IndexScalar }
@@ -25,8 +26,10 @@ export type IndexField<T, Depth extends readonly unknown[] = []> = unknown exten
                 : `${Name}.${IndexField<T[Name], [...Depth, unknown]>}`
         }[keyof T & string]
 
-/** A field of an index's definition: a path, perhaps inside `lower` or `withDefault`. */
-export type IndexedField<T> = `${'' | '[lower]'}${IndexField<T>}${'' | `[default=${string}]`}`
+type ValueField<T> = `${'' | '[lower]'}${IndexField<T>}${'' | `[default=${string}]`}`
+
+/** A field of an index's definition: a path, perhaps inside `lower` or `withDefault`, or the result of `words`. */
+export type IndexedField<T> = ValueField<T> | WordsField<IndexField<T>, ValueField<T>>
 
 /** The path of such a field. */
 export type IndexedPath<Field extends string> = Field extends `[lower]${infer Rest}`

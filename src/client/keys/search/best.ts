@@ -7,7 +7,7 @@ import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { termOf, type FieldPath, type SearchWord } from '../../../protocol/wire/index.ts'
 import { countSelected, selectPage, type QueryBranch, type Selection, type SendRead } from '../indexes/selection.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
-import { inverseFrequency, rankByBm25 } from './bm25.ts'
+import { inverseFrequency, LENGTH_NORMALIZATION, rankByBm25 } from './bm25.ts'
 
 export type RankedSearch = {
   readonly selection: Selection
@@ -27,7 +27,7 @@ export async function selectBest(search: RankedSearch, limit: number, send: Send
   const matches = await lastMatches(selection, words.length === 0 ? limit : MAX_BEST, send)
   // All have every word, so the words' frequencies would tell little.
   const unweighted = words.map((word) => ({ ...word, weight: 1 }))
-  const ranked = rankByBm25(matches, texts, unweighted).slice(0, limit)
+  const ranked = rankByBm25(matches, texts, unweighted, LENGTH_NORMALIZATION.fullMatches).slice(0, limit)
   if (ranked.length === limit || words.length < 2) return ranked
   const partial = await partialMatches(search, matches, send)
   return [...ranked, ...partial.slice(0, limit - ranked.length)]
@@ -71,5 +71,5 @@ async function partialMatches(
     isPrefix,
     weight: inverseFrequency(count, total),
   }))
-  return rankByBm25([...candidates.values()], texts, weighted)
+  return rankByBm25([...candidates.values()], texts, weighted, LENGTH_NORMALIZATION.partialMatches)
 }

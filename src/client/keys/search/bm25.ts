@@ -7,7 +7,8 @@ export type WeightedWord = SearchWord & { readonly weight: number }
 type FieldCounts = { length: number; readonly frequencies: number[] }
 
 const K1 = 1.2
-const B = 0.75
+/** BM25's b. Among records that all have the words, the best is the one in which they are densest. */
+export const LENGTH_NORMALIZATION = { fullMatches: 1, partialMatches: 0.75 } as const
 /** The first field is usually a title. */
 const FIRST_FIELD_WEIGHT = 5
 /** A word that only begins with the last searched one counts less than that word itself. */
@@ -22,6 +23,7 @@ export function rankByBm25<Record extends { readonly value: Uint8Array }>(
   records: readonly Record[],
   texts: readonly FieldPath[],
   words: readonly WeightedWord[],
+  b: number,
 ): readonly Record[] {
   if (records.length < 2 || words.length === 0) return records
   const counted = records.map((record) => ({ record, fields: countWords(record.value, texts, words) }))
@@ -30,7 +32,7 @@ export function rankByBm25<Record extends { readonly value: Uint8Array }>(
   )
   const scoreOf = ({ length, frequencies }: FieldCounts, at: number): number => {
     if (length === 0) return 0
-    const saturation = K1 * (1 - B + (B * length) / (averages[at] as number))
+    const saturation = K1 * (1 - b + (b * length) / (averages[at] as number))
     const score = words.reduce((sum, { weight }, wordAt) => {
       const frequency = frequencies[wordAt] as number
       return sum + (weight * frequency * (K1 + 1)) / (frequency + saturation)

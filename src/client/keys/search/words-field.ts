@@ -5,9 +5,9 @@ import { MAX_WORDS_SOURCES, parseField, spellWords, type FieldPath } from '../..
 /** The result of `words`. Its two properties exist only as types. */
 export type WordsField<Text extends string = string, Filter extends string = string> = `[words]${string}` & {
   /** The fields with text. */
-  readonly textFields?: readonly Text[]
+  readonly textFields: readonly Text[]
   /** The fields that a search can filter by. */
-  readonly filterFields?: readonly Filter[]
+  readonly filterFields: readonly Filter[]
 }
 
 /** The options of `words`. */

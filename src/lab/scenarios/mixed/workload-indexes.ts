@@ -13,7 +13,12 @@ import { spaceOf } from './operator.ts'
 import { eventually, hasCode, insist, unless } from './retry.ts'
 import type { MixedWorkload } from './workload.ts'
 
-type Ticket = { readonly tags: readonly (string | number)[]; readonly rank: number; readonly title?: string; readonly note?: string }
+type Ticket = {
+  readonly tags: readonly (string | number)[]
+  readonly rank: number
+  readonly title?: string
+  readonly note?: string
+}
 type State = {
   readonly stage: Stage
   /** It outlives the workload's other clients, so that its live query can catch up. */
@@ -21,7 +26,10 @@ type State = {
   live?: Following<Page<Ticket>> | undefined
   /** Whether the cluster has had the feature `totalIndexes` since before any index existed. */
   readonly wasUpgraded: boolean
-  readonly tally: Record<'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals' | 'oddWrites' | 'searches', number>
+  readonly tally: Record<
+    'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals' | 'oddWrites' | 'searches',
+    number
+  >
 }
 
 const PREFIX = 'tickets/'
@@ -30,7 +38,12 @@ const TAGS = [['a'], ['b'], ['a', 'b'], []] as const
 const LONG_TITLE = 'x'.repeat(1_900)
 const OVERSIZED = Array.from({ length: 2_001 }, (_, n) => n)
 /** Whether each matches `SEARCHED`. */
-const NOTES: Readonly<Record<string, boolean>> = { 'Café refund': true, 'refused, cafe': true, 'cafes refund': false, café: false }
+const NOTES: Readonly<Record<string, boolean>> = {
+  'Café refund': true,
+  'refused, cafe': true,
+  'cafes refund': false,
+  café: false,
+}
 const SEARCHED = 'CAFE refu'
 const SHAPE = { limit: 4, count: true } as const
 
@@ -81,7 +94,11 @@ async function checkSearch(client: Client, { stage, tally }: State): Promise<voi
 async function write({ client, fraction, integer }: OperationContext, { stage, tally }: State): Promise<unknown> {
   const key = `${integer(1, KEYS)}`
   const notes = Object.keys(NOTES)
-  const ticket = { tags: TAGS[integer(2, TAGS.length)] ?? [], rank: integer(3, 20) - 10, note: notes[integer(7, notes.length)] ?? '' }
+  const ticket = {
+    tags: TAGS[integer(2, TAGS.length)] ?? [],
+    rank: integer(3, 20) - 10,
+    note: notes[integer(7, notes.length)] ?? '',
+  }
   if (fraction(4) < 0.1) return ticketsOf(client).deleteRange({ prefix: key })
   if (fraction(4) < 0.3) return ticketsOf(client).put(key, ticket, { ttlSeconds: 2 })
   if (fraction(4) < 0.8 || levelOf(stage) < LEVELS.totalIndexes) return client.put(PREFIX + key, JSON.stringify(ticket))
@@ -93,7 +110,9 @@ async function write({ client, fraction, integer }: OperationContext, { stage, t
 /** Undefined if a write came between the two reads, or the index has not counted yet. */
 async function hasRightTotals(client: Client): Promise<boolean | undefined> {
   const { revision } = await taggedOf(client).page(SHAPE)
-  const status = (await client.indexes({ prefix: PREFIX })).find(({ prefix, fields }) => prefix === PREFIX && fields[0] === 'tags[]')
+  const status = (await client.indexes({ prefix: PREFIX })).find(
+    ({ prefix, fields }) => prefix === PREFIX && fields[0] === 'tags[]',
+  )
   const all = await ticketsOf(client).page({ limit: 1_000 })
   if (all.revision !== revision || all.next !== undefined || status?.oddRecords === undefined) return undefined
   const readable = all.entries.filter(({ bytes }) => text(bytes).startsWith('{'))
