@@ -31,8 +31,7 @@ export function words<const Text extends string, const Filter extends string = n
     refuse('invalid-request', "words takes its options as an object, such as { filters: ['status'] }")
   const problem = unknownOption('words', options, ['filters'])
   if (problem !== undefined) refuse('invalid-request', problem)
-  // Text is a string or an array of strings, and has one spelling for both.
-  const texts = pathsOf('fields', fields).map((path) => ({ ...path, isArray: false }))
+  const texts = pathsOf('fields', fields).map(withoutBrackets)
   if (texts.length === 0) refuse('invalid-request', "words needs a field with text, such as words(['title'])")
   if (texts.some(({ isLower, fallback }) => isLower || fallback !== undefined))
     refuse('invalid-request', 'the text fields of words take neither lower nor withDefault: words have no case')
@@ -41,6 +40,9 @@ export function words<const Text extends string, const Filter extends string = n
     refuse('invalid-request', 'the paths and defaults of words are too long together')
   return field as WordsField<Text, Filter>
 }
+
+/** Text is a string or an array of strings, and has one spelling for both. */
+const withoutBrackets = (path: FieldPath): FieldPath => ({ ...path, isArray: false })
 
 function pathsOf(what: string, fields: unknown): readonly FieldPath[] {
   if (!Array.isArray(fields) || fields.length > MAX_WORDS_SOURCES)
