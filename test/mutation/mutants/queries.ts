@@ -238,4 +238,16 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
     ],
     test: inAdapter('a provider’s account is linked only once'),
   },
+  {
+    name: 'event-stream-split-character',
+    bug: 'the browser decodes each chunk alone, which breaks a character that two chunks share',
+    edits: [
+      {
+        file: 'src/platform/world/web/read-event-stream.ts',
+        text: 'decoder.decode(step.value, { stream: true })',
+        replacement: 'decoder.decode(step.value)',
+      },
+    ],
+    test: { file: 'src/platform/world/web/read-event-stream.test.ts', name: 'a message may be split at any byte' },
+  },
 ]
