@@ -135,3 +135,42 @@ clusterTest(
     )
   },
 )
+
+clusterTest(
+  'a text index waits for a finished upgrade',
+  async ({ clients: [ann] }) => {
+    const search = (await deskOf(ann, [['one']])).articles
+      .index([words(['title'])])
+      .where()
+      .search('on')
+    await assert.rejects(search.count(), { code: 'unimplemented' })
+    await ann.maintenance.finishUpgrade()
+    assert.equal(await search.count(), 1)
+  },
+  { beginsAsOlder: true },
+)
+
+clusterTest('a search covers one partition or all shards of a sharded space', async ({ clients: [ann] }) => {
+  await ann.spaces.createWide('desks', { cuts: ['m/'] })
+  const desks = ann.space('desks', { kind: 'wide' })
+  const everyone = desks.with<Article>({})
+  const titles = { 'a/t/1': 'printer jam', 'z/t/2': 'printer', 'a/t/3': 'jam', 'z/t/4': 'the printer has a jam' }
+  for (const [n, [key, title]] of Object.entries(titles).entries()) await everyone.put(key, { title, n })
+
+  const search = everyone
+    .index([words(['title']), 'n'], { under: 't/' })
+    .where()
+    .search('printer ja')
+  const first = await search.page({ limit: 1, count: true })
+  const second = await search.page({ after: first.next })
+  assert.deepEqual([keysOf(first.entries), first.count, keysOf(second.entries)], ['a/t/1', 2, 'z/t/4'])
+  assert.equal(keysOf(await search.best()), 'a/t/1,z/t/4,z/t/2,a/t/3')
+
+  const own = desks.with<Article>({ prefix: 'z/t/', perPartition: true })
+  const printers = own
+    .index([words(['title']), 'n'])
+    .where()
+    .search('print')
+  await desks.transact(async (tx) => tx.do(own.op.put('5', { title: 'printers', n: await tx.count(printers) })))
+  assert.equal(keysOf((await printers.page()).entries), '2,5,4')
+})
