@@ -301,3 +301,27 @@ clusterTest('a search finds the same records in one shard and across several, al
   await split(scene, 'n/')
   await check()
 })
+
+clusterTest('a live count across shards that begins during writes counts each once', async (scene) => {
+  const [ann, bob] = scene.clients
+  const { length } = await createDesk(ann, ['g/', 'n/'])
+  const index = deskOf(bob).index(FIELDS)
+  await index.build()
+  const load = { writes: 0, isOn: true }
+  const writing = Promise.all(
+    TENANTS.map(async (tenant) => {
+      while (load.isOn) await deskOf(ann).put(`${tenant}/t/new${load.writes++}`, { status: 'open', n: 0 })
+    }),
+  )
+  // Writes commit while some of these count for the first time.
+  const live = []
+  for (let limit = 1; limit <= 10; limit++) {
+    live.push(index.where({ status: 'open' }).follow({ limit, count: true }))
+    await live.at(-1)?.ready
+  }
+  load.isOn = false
+  await writing
+  await scene.simulation.sleep(3_000)
+  for (const one of live) assert.equal(one.current.count, length + load.writes)
+  for (const one of live) one.close()
+})

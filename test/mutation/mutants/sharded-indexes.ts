@@ -129,7 +129,7 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
     'live-count-across-shards',
     'a live count across shards compares the revisions of different shards',
     ['src/client/keys/indexes/shared-query.ts', 'page.revision === 0', 'page.revision < 0'],
-    inCluster('a live query across shards converges through a split'),
+    inCluster('a live count across shards that begins during writes counts each once'),
   ),
   mutant(
     'unique-unchecked-across-shards',
