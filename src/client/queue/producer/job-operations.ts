@@ -12,6 +12,7 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { observe, withDueTime } from '../inspection/observe-job.ts'
 import { keyIn, type Records } from '../key-layout.ts'
+import { hasCode } from '../session.ts'
 import { followUpOf, isLater } from '../state/job-state.ts'
 import { branch, exists, missing, placeholder } from '../state/transition.ts'
 import { isUnchanged, resetFollowUp, type ObservedJob } from '../state/unclaimed.ts'
@@ -144,23 +145,30 @@ function sequenceOperation(
   const success: RequestOp[] = [placeholder(records, id, largest).request]
   let plan: SequencePlan = { guards: [], change: undefined }
   let outcomes: readonly unknown[] = []
+  const prepare: NonNullable<Operation<unknown>['prepare']> = async (options, whole) => {
+    await time.synced(options)
+    const { stored, guards } = await readJob(host, id, calls, options)
+    const dated = calls.map((call) =>
+      'options' in call ? { ...call, options: inClusterTime(time, call.options) } : call,
+    )
+    const played = runSequence(stateOfStored(records, stored), dated, time.clusterMs())
+    if (played.outcomes.includes('active')) throw activeJobError(id)
+    outcomes = played.outcomes.map((outcome) => (typeof outcome === 'object' ? { id, ...outcome } : outcome))
+    plan = { guards, change: await changeTo(host, stored, played.state, options) }
+    success.splice(0, success.length, ...(plan.change === undefined ? [] : [plan.change.request]))
+    try {
+      await plan.change?.prepare?.(options, whole)
+    } catch (error) {
+      // The replacement reads the job again, and a worker has taken it in between.
+      if (!hasCode(error, 'already-exists')) throw error
+      await prepare(options, whole)
+    }
+  }
   const operation: Operation<unknown> = {
     space: records.space,
     request: { type: 'txn', txn: { compare: [], success, failure: [] } },
     ...(records.space === 'default' && { queues: [records.nameBytes] }),
-    async prepare(options, whole) {
-      await time.synced(options)
-      const { stored, guards } = await readJob(host, id, calls, options)
-      const dated = calls.map((call) =>
-        'options' in call ? { ...call, options: inClusterTime(time, call.options) } : call,
-      )
-      const played = runSequence(stateOfStored(records, stored), dated, time.clusterMs())
-      if (played.outcomes.includes('active')) throw activeJobError(id)
-      outcomes = played.outcomes.map((outcome) => (typeof outcome === 'object' ? { id, ...outcome } : outcome))
-      plan = { guards, change: await changeTo(host, stored, played.state, options) }
-      success.splice(0, success.length, ...(plan.change === undefined ? [] : [plan.change.request]))
-      await plan.change?.prepare?.(options, whole)
-    },
+    prepare,
     guards: () => [...plan.guards.map(({ compare }) => compare), ...(plan.change?.guards?.() ?? [])],
     excludes: () => plan.change?.excludes?.() ?? [],
     // The change's own result repeats an outcome, but reading it emits its warnings.

@@ -135,19 +135,20 @@ clusterTest('equal ids are deduplicated in a transaction function, a nesting and
   assert.deepEqual([jobs.map((job) => job?.value), await restock.size()], [[1, 1, 1, 1], 4])
 })
 
-clusterTest('a sequence is planned again if a worker takes the job meanwhile', async ({ clients: [ann, bob] }) => {
-  for (let round = 0; round < 20; round++) {
-    const [queue, other] = [ann.queue<string>(`q${round}`), bob.queue<string>(`q${round}`)]
+clusterTest('a sequence is planned again if a worker takes the job meanwhile', async ({ clients, simulation }) => {
+  const outcomes = new Set<boolean>()
+  for (let round = 0; round < 120; round++) {
+    const [queue, other] = clients.map((client) => client.queue<string>(`q${round}`)) as [Queue, Queue]
+    await other.push('warm-up').then(async () => (await other.take()).complete())
     await queue.push('old', { id })
-    const take = async () => {
-      for (let i = 0; i < round % 4; i++) await other.size()
-      return other.tryTake()
-    }
+    const last = round % 2 === 0 ? queue.op.push('new', { id, withOutcome }) : queue.op.promote(id)
     const [results, taken] = await Promise.all([
-      commit(ann, [queue.op.cancel(id), queue.op.push('new', { id, withOutcome })]),
-      take(),
+      simulation.sleep(Math.max(0, 6 - round / 10)).then(async () => commit(clients[0], [queue.op.cancel(id), last])),
+      simulation.sleep(Math.max(0, round / 10 - 6)).then(async () => other.tryTake()),
     ])
-    const isReplaced = taken?.value !== 'old'
-    assert.deepEqual(results, [isReplaced, { id, isNew: isReplaced }])
+    const isCancelled = taken?.value !== 'old'
+    outcomes.add(isCancelled)
+    assert.deepEqual(results, [isCancelled, round % 2 === 0 && { id, isNew: isCancelled }], `round ${round}`)
   }
+  assert.equal(outcomes.size, 2)
 })
