@@ -26,10 +26,10 @@ export type IndexField<T, Depth extends readonly unknown[] = []> = unknown exten
                 : `${Name}.${IndexField<T[Name], [...Depth, unknown]>}`
         }[keyof T & string]
 
-type ValueField<T> = `${'' | '[lower]'}${IndexField<T>}${'' | `[default=${string}]`}`
-
 /** A field of an index's definition: a path, perhaps inside `lower` or `withDefault`, or the result of `words`. */
-export type IndexedField<T> = ValueField<T> | WordsField<IndexField<T>, ValueField<T>>
+export type IndexedField<T> =
+  | `${'' | '[lower]'}${IndexField<T>}${'' | `[default=${string}]`}`
+  | WordsField<IndexField<T>, `${'' | '[lower]'}${IndexField<T>}${'' | `[default=${string}]`}`>
 
 /** The path of such a field. */
 export type IndexedPath<Field extends string> = Field extends `[lower]${infer Rest}`

@@ -25,7 +25,7 @@ function drawSearch(dice: Dice, view: View<Note>): Drawn {
   const tags = dice.chance(0.3) ? dice.subset(TAGS, 0.6) : undefined
   const [least, minStock] = [dice.pick(undefined, 2), dice.pick(0, 0, 2)]
   const search = view
-    .index(['team', words(['title', 'body'], { filters: ['status', 'tags[]'] }), 'n'], {
+    .index(['team', words(['title', 'body[]'], { filters: ['status', 'tags[]'] }), 'n'], {
       perPartition: dice.chance(0.5),
     })
     .where({ team: oneOf(...teams), ...(least !== undefined && { n: gte(least).lt(least + 5) }) })

@@ -5,17 +5,15 @@ import type { OneOf } from '../indexes/operators.ts'
 import type { IndexedPath, IndexValue, Query } from '../indexes/types.ts'
 import type { WordsField } from './words-field.ts'
 
-type FilterPaths<Field> = string extends Field
-  ? string
-  : Field extends WordsField<string, infer Filter>
-    ? IndexedPath<Filter>
-    : never
-
 /** Values for any of the `filters` of an index's `words`. */
 export type SearchFilters<T, Fields extends readonly string[]> = {
-  readonly [Field in FilterPaths<Fields[number]> as Field extends `${infer Name}[]` ? Name : Field]?:
-    | IndexValue<T, Field>
-    | OneOf<IndexValue<T, Field>>
+  readonly [
+    Field in string extends Fields[number]
+      ? string
+      : IndexedPath<Extract<Fields[number], WordsField>['filterFields'][number]> as Field extends `${infer Name}[]`
+      ? Name
+      : Field
+  ]?: IndexValue<T, Field> | OneOf<IndexValue<T, Field>>
 }
 
 /** The result of `where`. */
