@@ -28,6 +28,7 @@ import { writeMany } from './bulk.ts'
 import { commitWithLeases, keepingTtl, putResponseIn } from './expiring-puts.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import { createHistory, readBounds } from './history.ts'
+import { withOptionalPuts } from './optional-puts.ts'
 import { createScan } from './scan.ts'
 import { notifySent } from './send-listeners.ts'
 import { touch, type LeaseCaches } from './touch.ts'
@@ -152,7 +153,7 @@ function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: KeyContext
     notifySent(request, response)
     return response
   }
-  const sendGuarded = withUniqueGuards(context, send)
+  const sendGuarded = withOptionalPuts(withUniqueGuards(context, send))
   const commit: typeof send = (request, options) =>
     commitWithLeases(ttlLeases, request, (leased) => sendGuarded(leased, options))
   const commitGiven = async (

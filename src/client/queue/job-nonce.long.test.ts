@@ -99,7 +99,7 @@ stepsTest(
 stepsTest('a role that lacks the metadata still pushes a job with an id', async ({ client, cluster, simulation }) => {
   const { users } = client
   await users.roles.add('producer')
-  for (const prefix of ['q/jobs/', 'q/later/']) await users.roles.allow('producer', 'readwrite', { prefix })
+  for (const prefix of ['q/jobs/', 'q/later/', 'data/']) await users.roles.allow('producer', 'readwrite', { prefix })
   for (const name of ['root', 'producer']) await users.add(name, 'password').then(async () => users.grant(name, name))
   await users.enable()
   const auth = { username: 'producer', password: 'password' }
@@ -108,6 +108,19 @@ stepsTest('a role that lacks the metadata still pushes a job with an id', async 
   await queue.push(1, { id: 'a' })
   await queue.pushMany([2, 3], { each: (value) => ({ id: `b${String(value)}` }) })
   await assert.rejects(queue.push(4, { id: 'c', attempts: 2 }), { code: 'permission-denied' })
-  assert.equal((await producer.range({ prefix: 'q/jobs/' })).count, 3)
+
+  const data = producer.with({ prefix: 'data/' })
+  const pushes = ['a', 'd', 'd'].map((id) => queue.op.push(5, { id, withOutcome: true }))
+  const outcome = await producer
+    .txn()
+    .do(...pushes)
+    .commit()
+  assert.deepEqual(outcome.succeeded && outcome.results.map(({ isNew }) => isNew), [false, true, false])
+  await producer.transact(async (tx) =>
+    tx.do(data.op.put('order', (await tx.get(data, 'order')) ?? 1), queue.op.push(6, { id: 'e' })),
+  )
+  const forbidden = producer.txn().do(queue.op.push(7, { id: 'f' }), producer.with({}).op.put('other', 1))
+  await assert.rejects(forbidden.commit(), { code: 'permission-denied' })
+  assert.deepEqual([(await producer.range({ prefix: 'q/jobs/' })).count, await data.count()], [5, 1])
   producer.close()
 })

@@ -9,7 +9,8 @@ import { isUnclaimable, isWidePlace, type Records } from '../key-layout.ts'
 import { explainLackOfOrder, packedOperation, type Batching } from '../packed.ts'
 import { branch } from '../state/transition.ts'
 import { add, addPlain, type NewJob } from '../state/unclaimed.ts'
-import { metadataOfPush, needsMetadata, type PushOptions, type PushOutcome, type PushTimes } from './push-options.ts'
+import type { PushOptions, PushOutcome, PushTimes } from './push-options.ts'
+import { metadataOfPush, needsMetadata, NONCE } from './push-options.ts'
 
 export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
   readonly client: StoreCalls
@@ -46,7 +47,10 @@ export function newJobOf(
   const featureChecks =
     (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
   if (isWidePlace(options)) featureChecks.push(packedOperation(records, 'index'))
-  return { id, value, metadata, featureChecks, isPlain: !needsMetadata(options), hasCustomId: options.id !== undefined }
+  const hasCustomId = options.id !== undefined
+  const hasNonce = hasCustomId && options[NONCE] !== false
+  const metadataKey = needsMetadata(options) ? 'required' : hasNonce ? 'optional' : 'none'
+  return { id, value, metadata, featureChecks, metadataKey, hasCustomId }
 }
 
 /** A job that no worker can claim would wait for ever, although its push has succeeded. */

@@ -114,8 +114,9 @@ export function hasPlace({ id, priority, front, delayMs, at, atMs, group, keepRe
 const storedPriority = (options: PushOptions): number | undefined =>
   (options.id === undefined && !isWidePlace(options)) || options.priority === 0 ? undefined : options.priority
 
+/** Whether a job has options that only its metadata can hold. */
 export function needsMetadata(options: PushTimes): boolean {
-  if (options.afterActive === true || (options.id !== undefined && options[NONCE] !== false)) return true
+  if (options.afterActive === true) return true
   const { delayMs, at, atMs, keepResult, group } = options
   const given = delayMs ?? at ?? atMs ?? keepResult ?? group ?? storedPriority(options)
   return given !== undefined || isWidePlace(options) || hasRetryOptions(options)

@@ -21,7 +21,7 @@ import { addition, checkClaimable, explainRejection, type PushHost } from './add
 import { enqueueOperation } from './enqueue.ts'
 import { FormFinder, isDenied, KEYS_ONLY } from './form.ts'
 import type { PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
-import { checkOptions, hasPlace, needsMetadata, NONCE, startOf } from './push-options.ts'
+import { checkOptions, hasPlace, startOf } from './push-options.ts'
 import { isEnqueued, planPushes, type Form, type Push, type PushStep } from './push-plan.ts'
 import { replaceJob, replacingJob } from './replace.ts'
 
@@ -188,10 +188,6 @@ async function commit(
     // A role may cover `jobs/`, but not the metadata that another call's job has.
     if (!how.isOrdered && pushes.length > 1 && isDenied(error))
       return (await Promise.all(pushes.map(async (one) => again([one])))).flat()
-    // A push with only an id has needed no such permission before 0.11.0.
-    const plain = pushes.map(({ value, options }): Push => ({ value, options: { ...options, [NONCE]: false } }))
-    const hasNonces = pushes.some(({ options }) => needsMetadata(options))
-    if (isDenied(error) && hasNonces && !plain.some(({ options }) => needsMetadata(options))) return again(plain)
     return failAll(pushes)(error)
   }
 }

@@ -1,5 +1,6 @@
 /** The transitions that producers and operators make. Only `terminate` changes a job that a worker is running. */
 import type { Entry } from '../../keys/entry.ts'
+import { optionalPut } from '../../keys/optional-puts.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { promoted, replaced, withAttempts, type JobMetadata, type StoredMetadata } from '../job-metadata.ts'
 import { dueKey, type Records } from '../key-layout.ts'
@@ -27,8 +28,8 @@ export type NewJob = {
   readonly id: string
   readonly value: Uint8Array
   readonly metadata: JobMetadata
-  /** Whether it has no options, so that its metadata needs no key. */
-  readonly isPlain: boolean
+  /** Without options, a key only serves to store a nonce, which a role that lacks `about/` does without (STEP-12). */
+  readonly metadataKey: 'required' | 'optional' | 'none'
   readonly hasCustomId: boolean
   /** Operations that servers reject if they would ignore one of the options. */
   readonly featureChecks: Writes
@@ -39,7 +40,7 @@ export const addPlain = ({ jobs }: Records, id: string, value: Uint8Array): Oper
 
 /** Adds a job. The guards fail if its id is in use. */
 export function add(records: Records, job: NewJob, nowMs: number): JobTransition {
-  const { jobs, later, about } = records
+  const { jobs, later } = records
   const { id, value, metadata } = job
   const { atMs = nowMs } = metadata
   return {
@@ -48,10 +49,16 @@ export function add(records: Records, job: NewJob, nowMs: number): JobTransition
     writes: [
       ...beforeAdding(records, job),
       // The metadata goes first, so that the servers index the job once, in its final place.
-      ...(job.isPlain ? [] : [about.op.put(id, metadata)]),
+      ...putMetadata(records, job),
       ...(atMs > nowMs ? delay(records, id, value, atMs) : [jobs.op.put(id, value)]),
     ],
   }
+}
+
+function putMetadata({ about }: Records, { id, metadata, metadataKey }: NewJob): Writes {
+  if (metadataKey === 'none') return []
+  const put = about.op.put(id, metadata)
+  return [metadataKey === 'optional' ? optionalPut(put) : put]
 }
 
 function beforeAdding({ results }: Records, { id, metadata, hasCustomId, featureChecks }: NewJob): Writes {
