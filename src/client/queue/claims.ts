@@ -4,7 +4,7 @@
  */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { ResponseOp } from '../../protocol/etcd/index.ts'
-import type { JobDefaults } from '../../protocol/wire/index.ts'
+import { isPlainAttempt, type JobDefaults } from '../../protocol/wire/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
@@ -80,7 +80,8 @@ export const attemptOf = ({ about }: Claim): number => (about === undefined ? 1 
 
 /** Whether a worker may hold such a job without running it. Losing the worker costs the job an attempt. */
 export function mayPrefetch({ isOn }: Batching, { about, batch }: Claim): boolean {
-  return about === undefined || (isOn && batch !== undefined && about.value.attempts > 1)
+  if (about === undefined || isPlainAttempt(about.value, attemptsOf(about))) return true
+  return isOn && batch !== undefined && about.value.attempts > 1
 }
 
 /** The attempt after which the job is dead-lettered, unless it loses more workers. */

@@ -27,6 +27,8 @@ export type JobMetadata = RunMetadata & {
   readonly pushedMs?: number
   /** What its idempotency keys derive from, unless that is its id (`job-nonce.ts`). */
   readonly nonce?: string
+  /** Whether the push had no option but its id, so that the job is prefetched like one without metadata. */
+  readonly isPlain?: boolean
   readonly group?: string
   /** Whether the job has a slot of its group. Servers set it at the first claim. */
   readonly slot?: boolean

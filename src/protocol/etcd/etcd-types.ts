@@ -201,7 +201,7 @@ export type TakeRequest = {
   /** Maximum number of jobs to claim. */
   readonly most: number
   /**
-   * Number of extra jobs to prefetch. Only jobs without an attempt record qualify: losing the worker costs each an
+   * Number of extra jobs to prefetch. Only jobs without options or attempts qualify: losing the worker costs each an
    * attempt, which could dead-letter a job that has few left.
    */
   readonly spare: number

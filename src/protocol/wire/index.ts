@@ -331,6 +331,7 @@ export {
   hasLimits,
   isGroupName,
   isJobMetadata,
+  isPlainAttempt,
   isValidDefault,
   isWholeUpTo,
   jsonObjectIn,

@@ -126,6 +126,10 @@ export const MAX_PARKED_JOBS = 1_000
 export const allowsPrefetch = (flow: FlowSettings | undefined): boolean =>
   !hasLimits(flow) && flow?.defaults?.attempts !== 1
 
+/** Whether this is the first attempt of a job that has metadata only for its nonce. Like a plain job, it may be prefetched. */
+export const isPlainAttempt = (metadata: { isPlain?: unknown; run?: unknown }, attempt: number): boolean =>
+  metadata.isPlain === true && metadata.run === undefined && attempt === 1
+
 export function isGroupName(group: unknown): group is string {
   return typeof group === 'string' && group !== '' && isWellFormedText(group) && utf8(group).length <= MAX_GROUP_BYTES
 }

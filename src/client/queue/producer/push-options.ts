@@ -131,6 +131,7 @@ export function metadataOfPush(id: string, options: PushTimes, nowMs: number, ra
     ...(options.front === true && { front: true }),
     ...(pushedMs(id) === undefined && { pushedMs: Math.round(nowMs) }),
     ...(hasOwnNonce && { nonce: options[NONCE] || randomNonce(random) }),
+    ...(options.id !== undefined && !needsMetadata(options) && { isPlain: true }),
     ...(keepResult !== undefined && { keepResult: inOneUnit(keepResult) }),
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),

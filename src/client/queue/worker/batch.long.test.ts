@@ -50,6 +50,32 @@ clusterTest('short jobs are claimed and completed in batches, and start in order
   client.close()
 })
 
+clusterTest('jobs with an id are prefetched like plain ones, unless they have options', async (scene) => {
+  await push(scene, 0)
+  const { client, asked } = counting(scene, 'worker')
+  const values = Array.from({ length: 100 }, (_, i) => i)
+  const callsFor = async (options: PushOptions): Promise<number> => {
+    const queue = scene.clients[0].queue('q', codecs.json<number>())
+    await queue.pushMany(values, { ...options, each: (value) => ({ id: `job ${value}` }) })
+    const [before, begun] = [asked(), new Array<readonly number[]>()]
+    const worker = client.queue('q', codecs.json<number>()).work(async ({ value, attempt }) => {
+      begun.push([value, attempt])
+      // The rest of its batch is requeued.
+      if (value === 30) await scene.simulation.sleep(200)
+    })
+    await untilEmpty(scene)
+    await worker.stop()
+    assert.deepEqual(
+      begun,
+      values.map((value) => [value, 1]),
+    )
+    return asked() - before
+  }
+  const [plain, withOptions] = [await callsFor({}), await callsFor({ attempts: 2 })]
+  assert.ok(plain < 45 && withOptions >= 100, `${plain} and ${withOptions} calls`)
+  client.close()
+})
+
 clusterTest('a job with few attempts is never prefetched, since a crash would cost it one', async (scene) => {
   await push(scene, 40, 1)
   const { client, asked } = counting(scene, 'worker')

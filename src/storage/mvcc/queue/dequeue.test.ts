@@ -137,6 +137,22 @@ test('packed jobs are counted up to a limit, and jobs with keys are claimed up t
   assert.deepEqual([jobs.length, waiting], [MAX_TAKEN, MAX_WAITING_COUNTED])
 })
 
+test('a job with only a nonce is prefetched for its first attempt, but not by an older command', () => {
+  const table: readonly (readonly [Level, autoPacks: boolean, metadata: object, names: string])[] = [
+    ['counts', true, { isPlain: true }, 'a b c'],
+    ['packing', true, { isPlain: true }, 'a'],
+    ['counts', false, { isPlain: true }, 'a'],
+    ['counts', true, {}, 'a'],
+    ['counts', true, { isPlain: true, writes: 0 }, 'a'],
+    ['counts', true, { isPlain: true, run: 'begun' }, 'a'],
+  ]
+  for (const [level, autoPacks, metadata, names] of table) {
+    const queue = new TestQueue(level, { batched: false })
+    queue.run([aboutOp('b', metadata), ...['a', 'b', 'c'].map(jobOp)])
+    assert.equal(queue.take(1, { spare: 9, autoPacks }).names, names, JSON.stringify([level, autoPacks, metadata]))
+  }
+})
+
 test('a job with options is prefetched only from a batched queue, and if it has another attempt', () => {
   const table: readonly (readonly [settings: object, autoPacks: boolean, options: string, names: string])[] = [
     [BATCHED, true, OPTIONS, 'a b c'],

@@ -16,7 +16,7 @@ import { allowsPrefetch, locateJob, type JobDefaults, type PackedJob } from '../
 import { adjustPacking } from './auto-packing.ts'
 import { findDueJobs, postpone, promoteDueJobs } from './due-jobs.ts'
 import { claimPacked, sweepLostBatches } from './held-batches.ts'
-import { claimedRecord, firstRecord, notBefore, startedRecord } from './job-record.ts'
+import { claimedRecord, firstRecord, isPlainRecord, notBefore, startedRecord } from './job-record.ts'
 import { keyFits } from '../key-layout.ts'
 import { MAX_EXPIRED, MAX_PACKED_COUNTED, MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from '../limits.ts'
 import { lacksRanks, type IndexedQueue } from './indexed-queue.ts'
@@ -40,6 +40,8 @@ export type TakeCommand = {
   readonly withFlowControl: boolean
   readonly withJobOrder: boolean
   readonly withPacking: boolean
+  /** Whether a job that has metadata only for its nonce may be prefetched. */
+  readonly withNonces?: boolean
   /** When a revision was written, to about a second. Undefined if the history does not tell. */
   readonly timeOf: (revision: number) => number | undefined
 }
@@ -105,6 +107,7 @@ type Wanted = {
   readonly counted: number
   /** Whether packed jobs with options may be prefetched, unless a lost worker would use up their attempts. */
   readonly sparesOptions: boolean
+  readonly sparesNonces: boolean
 }
 
 type TakenJob = {
@@ -151,7 +154,9 @@ function claimJobs(
   const limit = Math.min(most + spare, holdsMore ? Infinity : MAX_TAKEN)
   // An older worker would prefetch more from a longer backlog.
   const counted = packing === 'automatic' && request.autoPacks !== true ? MAX_WAITING_COUNTED : Infinity
-  const wanted = { most, limit, counted, sparesOptions: holdsMore && request.autoPacks === true }
+  const sparesOptions = holdsMore && request.autoPacks === true
+  const sparesNonces = command.withNonces === true && request.autoPacks === true
+  const wanted = { most, limit, counted, sparesOptions, sparesNonces }
   const parked = countParked(taking, request)
   const plan = queue.isControlled ? planTake(taking, flow, Math.min(most, MAX_TAKEN), parked) : undefined
   const { chosen, groups, early, waiting } = select(taking, wanted, plan)
@@ -223,7 +228,7 @@ const asMetadata = memoize((value: Uint8Array) =>
  */
 function choose(
   { write, queues, queue, timeMs }: TakeContext,
-  { most, limit, sparesOptions }: Wanted,
+  { most, limit, sparesOptions, sparesNonces }: Wanted,
   segments: SegmentReader,
 ): {
   chosen: readonly (ReadyJob | PackedJob)[]
@@ -272,7 +277,7 @@ function choose(
     // Stop at the first job that cannot be claimed, to preserve queue order.
     isFull =
       unpacked++ === MAX_TAKEN ||
-      (isSpare && about !== undefined) ||
+      (isSpare && about !== undefined && !(sparesNonces && isPlainRecord(about))) ||
       (chosen.length > 0 && sizeBytes + job.length > MAX_TAKEN_BYTES)
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     chosen.push({ id, job, about })

@@ -1,7 +1,8 @@
 /** Reads and rewrites a job's metadata, `about/ID`. Clients write it, so it is untrusted. */
 import { fromLatin1, latin1, memoizeRecent, utf8 } from '../../../platform/base/index.ts'
 import type { JobDefaults } from '../../../protocol/wire/index.ts'
-import { DEFAULT_NAMES, escapeGroup, isGroupName, isJobMetadata, jsonObjectIn } from '../../../protocol/wire/index.ts'
+import { DEFAULT_NAMES, escapeGroup, isGroupName, isJobMetadata } from '../../../protocol/wire/index.ts'
+import { isPlainAttempt, jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { storedLayout, storedValue } from '../version-encoding.ts'
 
 /** The record of a job without options, as clients write it. Old log entries are replayed, so it must never change. */
@@ -39,6 +40,13 @@ export function notBefore(about: Uint8Array | undefined): number {
   if (about === undefined || !mentions(about, MAY_HAVE_TIME)) return 0
   const atMs = jsonObjectIn(storedValue(about))?.['atMs']
   return typeof atMs === 'number' && atMs < MAX_TIME_MS ? atMs : 0
+}
+
+/** Whether the job has no options, and its next claim is its first attempt. */
+export function isPlainRecord(about: Uint8Array): boolean {
+  const fields = jsonObjectIn(storedValue(about))
+  if (!isJobMetadata(fields)) return false
+  return isPlainAttempt(fields, storedLayout(about).version + 1 - (fields['writes'] as number))
 }
 
 /** The job's group as it appears in keys, and whether the job has a slot of it. Undefined if it has no group. */

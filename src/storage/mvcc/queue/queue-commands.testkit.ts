@@ -12,7 +12,7 @@ import { isTombstone, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
 /** The features of a log command. Each level includes those before it. */
-const LEVELS = ['plain', 'batches', 'flow', 'order', 'packing'] as const
+const LEVELS = ['plain', 'batches', 'flow', 'order', 'packing', 'counts'] as const
 export type Level = (typeof LEVELS)[number]
 
 export const BATCHED = { batched: true } as const
@@ -114,6 +114,7 @@ export class TestQueue {
       withFlowControl: has('flow'),
       withJobOrder: has('order'),
       withPacking: has('packing'),
+      withCounts: has('counts'),
     })
     const decoded = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
     if (!decoded.ok) return nameOf(decoded)
