@@ -121,6 +121,31 @@ stepsTest('a role that lacks the metadata still pushes a job with an id', async 
   )
   const forbidden = producer.txn().do(queue.op.push(7, { id: 'f' }), producer.with({}).op.put('other', 1))
   await assert.rejects(forbidden.commit(), { code: 'permission-denied' })
-  assert.deepEqual([(await producer.range({ prefix: 'q/jobs/' })).count, await data.count()], [5, 1])
+  assert.deepEqual([(await producer.range({ prefix: 'q/jobs/' })).count, (await data.get('order'))?.value], [5, 1])
   producer.close()
+})
+
+stepsTest('equal ticks of two queues have different keys', async ({ client, ran, until }) => {
+  for (const queue of [client.queue('a'), client.queue('b')]) {
+    await queue.schedules.set('billing', { every: '10s' }, null)
+    queue.work(async (job) => job.step('charge', (step) => void ran.push(step.idempotencyKey)))
+  }
+  await until(() => ran.length >= 4)
+  assert.equal(new Set(ran).size, ran.length)
+})
+
+stepsTest('the children of a map that a retry resets have new keys', async (scene) => {
+  const { client, queue, ran, note, work, push, reaches } = scene
+  const children = client.queue('children')
+  children.work(async (job) => job.step('charge', (step) => void ran.push(step.idempotencyKey)))
+  work(async (job) => {
+    await note(job, 'price')
+    await job.map('all', children, [1])
+    await job.fail('broken', { final: true })
+  })
+  await push()
+  await reaches('dead')
+  await queue.dead.retry('a', { from: 'price' })
+  await reaches('dead')
+  assert.equal(new Set(ran.filter((one) => one !== 'price')).size, 2)
 })

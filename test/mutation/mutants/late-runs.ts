@@ -164,4 +164,19 @@ export const LATE_RUN_MUTANTS: readonly Mutant[] = [
     edits: edit('steps/resting.ts', ' || header.modRevision < claimedAt', ''),
     test: repair('the rest of a lost worker does not expose the next one'),
   },
+  {
+    name: 'nonce-needs-permission',
+    bug: 'a role that lacks the metadata can no longer push a job with an id',
+    edits: edit('state/unclaimed.ts', "metadataKey === 'optional' ? optionalPut(put) : put", 'put'),
+    test: nonce('a role that lacks the metadata still pushes a job with an id'),
+  },
+  {
+    name: 'nonce-job-with-options-prefetched',
+    bug: 'a lost worker costs an attempt of a job that has few, and has not started',
+    edits: edit('producer/push-options.ts', '&& !needsMetadata(options) && { isPlain: true }', '&& { isPlain: true }'),
+    test: {
+      file: 'src/client/queue/worker/batch.long.test.ts',
+      name: 'jobs with an id are prefetched like plain ones, unless they have options',
+    },
+  },
 ]

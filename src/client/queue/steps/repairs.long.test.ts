@@ -166,3 +166,34 @@ stepsTest('the rest of a lost worker does not expose the next one', async (scene
   await until(() => ran.length === 2)
   assert.equal(await queue.cancel('a'), false)
 })
+
+stepsTest('a retry does not repeat the writes of an onTimeout', async (scene) => {
+  const { queue, data, increment, note, work, push, reaches } = scene
+  const onTimeout = async (tx: Tx): Promise<undefined> => void (await increment(tx))
+  work(async (job) => {
+    await note(job, 'price')
+    await job.waitFor('payment', async (tx) => tx.get(data, 'payment'), { timeout: '2s', onTimeout })
+    await job.fail('broken', { final: true })
+  })
+  await push()
+  await reaches('dead')
+  await queue.dead.retry('a', { from: 'price' })
+  await reaches('dead')
+  assert.equal((await data.get('count'))?.value, 1)
+})
+
+stepsTest('a job.continue of a branch that has lost does not replace the result', async ({ run, warnings }) => {
+  const result = await run(async (job) => {
+    if (job.value !== null) return 'continued'
+    await job.race('first', {
+      async slow() {
+        const next = job.continue(1)
+        await job.sleep('long', '1d')
+        return next
+      },
+      quick: async () => job.sleep('short', '2s'),
+    })
+    return 'completed'
+  })
+  assert.deepEqual([result, warnings], ['completed', []])
+})
