@@ -188,5 +188,5 @@ export type {
 } from './keys/indexes/types.ts'
 export type { BoundValue, FieldRange, OneOf } from './keys/indexes/operators.ts'
 export type { EventStreamOptions } from './event-stream.ts'
-export type { BestOptions, Search, SearchableQuery, SearchFilters } from './keys/search/search-types.ts'
+export type { BestOptions, Search, SearchableQuery, SearchFilters } from './keys/indexes/types.ts'
 export type { WordsField, WordsOptions } from './keys/search/words-field.ts'

@@ -8,7 +8,7 @@ import { createQuery, withFilter, type IndexedView, type QueryHost } from '../in
 import { atOneRevision, plansOf, type QueryBranch, type Selection } from '../indexes/selection.ts'
 import { entryOf } from '../entry.ts'
 import { MAX_BEST, selectBest, type RankedSearch } from './best.ts'
-import type { Search } from './search-types.ts'
+import type { Search } from '../indexes/types.ts'
 
 /** The query that `where` has returned. */
 export type SearchedQuery<T> = {
