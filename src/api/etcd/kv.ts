@@ -111,9 +111,8 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoPacked = writing('doPacked', costOfTxn)
   const writeDoCounted = writing('doCounted', costOfTxn)
   /** A `do` is logged as the newest kind of command that the cluster knows. */
-  const newestWriter = (): Use<TxnRequest> => {
-    if (requests.hasFeature('indexes')) return writeDoCounted
-    if (requests.hasFeature('jobPacking')) return writeDoPacked
+  const writerOf = (request: TxnRequest): Use<TxnRequest> => {
+    if (requests.hasFeature('jobPacking')) return usesCounts(request) ? writeDoCounted : writeDoPacked
     if (requests.hasFeature('jobOrder')) return writeDoOrdered
     if (requests.hasFeature('flowControl')) return writeDoControlled
     return requests.hasFeature('batches') ? writeDoBatched : writeDo
@@ -135,7 +134,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     if (missing !== undefined) withFeature(requests, missing, call, () => doAll(request, bytes, call, codec))
     else if (isReadOnlyTxn(request) && requests.hasFeature('batches'))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
-    else newestWriter()(request, bytes, call, codec)
+    else writerOf(request)(request, bytes, call, codec)
   }
 
   return new Map<string, UnaryHandler>([

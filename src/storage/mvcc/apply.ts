@@ -64,7 +64,7 @@ export type MvccOperation =
       readonly withFlowControl?: boolean
       readonly withJobOrder?: boolean
       readonly withPacking?: boolean
-      /** Whether a compare's `count` decides, and a job with only a nonce is prefetched. */
+      /** Whether a compare's `count` decides. */
       readonly withCounts?: boolean
       /** Whether the leader has proposed it by itself, so that it has no user. */
       readonly isAutomatic?: boolean
@@ -290,7 +290,7 @@ function* runQueueTxn(
   // Before the transaction, so that a replay after a crash sees the same index as the first run did.
   if (withFlowControl) for (const queue of queuesToControl(request)) queues.control(sliceOf(state).writer, queue)
   const timeOf = (revision: number): number | undefined => writtenMs(state.notes, state, revision, timeMs)
-  const command = { timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces: withCounts, timeOf }
+  const command = { timeMs, withBatches, withFlowControl, withJobOrder, withPacking, timeOf }
   const name = queueToIndex(request, timeMs)
   if (name !== undefined) yield* queues.prepare(name, state, () => sliceOf(state), command)
   const ops = queueOps({
