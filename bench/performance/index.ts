@@ -61,7 +61,8 @@ async function runSection(args: readonly [Effort, string, ...string[]]): Promise
   const startMs = performance.now()
   console.error(`Measuring ${name}, which takes up to six minutes...`)
   // Not `startProcess`, whose SIGKILL would keep the child from killing its servers.
-  const child = spawn(process.execPath, [CHILD, ...args], {
+  const { execArgv = [] } = SECTIONS.find((section) => section.name === name) ?? {}
+  const child = spawn(process.execPath, [...execArgv, CHILD, ...args], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     timeout: SECTION_LIMIT_MS,
   })

@@ -24,7 +24,13 @@ const SMOKE_MS = 200
 type Driver = { readonly generator: LoadGenerator; readonly waitMs: number }
 type Percentiles = { readonly p50: number; readonly p99: number }
 
-export const latency: Section = { name: 'latency', title: 'Latency', measure }
+export const latency: Section = {
+  name: 'latency',
+  title: 'Latency',
+  // With the default size, the load generator's own scavenges are up to half of the measured tail.
+  execArgv: ['--max-semi-space-size=1'],
+  measure,
+}
 
 async function measure(effort: Effort): Promise<Result> {
   const isSmoke = effort === 'smoke'

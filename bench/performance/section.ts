@@ -17,6 +17,8 @@ export type Result = {
 export type Section = {
   readonly name: string
   readonly title: string
+  /** Node.js options of the section's own process, which runs the clients. Servers do not inherit them. */
+  readonly execArgv?: readonly string[]
   /** Without it, the section only compares builds. */
   readonly measure?: (effort: Effort) => Promise<Result>
   /** Measures against the version of Skein that is built in `directory`, instead of the peers. */
