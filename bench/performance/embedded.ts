@@ -1,4 +1,4 @@
-/** An application with an embedded server, against the same application with BullMQ and one Redis. */
+/** An application with an embedded server, against the same application with BullMQ and one Redis, and with SQLite. */
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
@@ -8,6 +8,7 @@ import { wakeUpsOf } from '../cpu-usage.ts'
 import { medianOf, memoryMib, pause } from '../operations/row.ts'
 import { startRedis } from '../redis.ts'
 import type { Command, Pace, Report, Setup } from './application.ts'
+import { besideSqlite } from './sqlite.ts'
 import { CHECKPOINT_WAIT_MS, inTurns, ratioCell, ROUNDS, shown, WRITE_ROUND_MS, type Section } from './section.ts'
 
 const APPLICATION = fileURLToPath(new URL('application.js', import.meta.url))
@@ -55,11 +56,13 @@ export const embedded: Section = {
       table.push(...(await jobRows(sides, rounds, scale)))
       for (const { stop } of sides) await stop()
     }
+    const records = await besideSqlite(rounds, scale)
+    table.push(...records.rows)
     return {
-      peers: [`Redis ${/v=(\S+)/.exec(await run('redis-server', ['--version']))?.[1]}`],
+      peers: [...records.peers, `Redis ${/v=(\S+)/.exec(await run('redis-server', ['--version']))?.[1]}`],
       about: `Each instance of an application pushes and runs jobs through one client, with \`attempts: 3\` on each push and a \
 concurrency of ${CONCURRENCY} in all. The queue has no settings. Redis fsyncs every write but has no replica, so the guarantees are \
-equal only with one instance. The ratio is Skein's figure divided by BullMQ's.`,
+equal only with one instance. ${records.about} The ratio is Skein's figure divided by the peer's.`,
       table,
     }
   },

@@ -1,4 +1,5 @@
 /** SQLite's FTS5 in this process, over an external content table. */
+import { openSqlite } from '../node-sqlite.ts'
 import type { Article } from './corpus.ts'
 
 export type Fts5 = {
@@ -9,19 +10,10 @@ export type Fts5 = {
   readonly best: (input: string, limit: number) => readonly number[]
 }
 
-type Statement = {
-  run(...values: readonly unknown[]): unknown
-  all(...values: readonly unknown[]): readonly Readonly<Record<string, unknown>>[]
-}
-type Sqlite = { DatabaseSync: new (path: string) => { exec(sql: string): void; prepare(sql: string): Statement } }
-
-const SQLITE = 'node:sqlite'
-
 /** Undefined in a runtime without `node:sqlite`. `best` weights the title as Skein does. */
 export async function openFts5(articles: readonly Article[]): Promise<Fts5 | undefined> {
-  const sqlite = (await import(SQLITE).catch(() => undefined)) as Sqlite | undefined
-  if (sqlite === undefined) return undefined
-  const db = new sqlite.DatabaseSync(':memory:')
+  const db = await openSqlite(':memory:')
+  if (db === undefined) return undefined
   const usedBytes = (): number =>
     Number(
       db
