@@ -319,7 +319,7 @@ describe('the console', { skip: missing('chromium') }, () => {
       await page.getByRole('link', { name: 'Keys' }).click()
       await page.locator('.names').getByRole('link', { name: 'board/', exact: true }).waitFor()
       assert.deepEqual(await page.locator('.names li').allInnerTexts(), ['board/'])
-      await page.getByRole('link', { name: 'History', exact: true }).click()
+      await page.getByRole('link', { name: 'Past revisions', exact: true }).click()
       await page.locator('summary .key', { hasText: 'board/news' }).waitFor()
       await page.getByRole('link', { name: 'Queues' }).click()
       await page.locator('a[href="#queues/default/board%2Fmails"]').click()

@@ -223,7 +223,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await go('Locks')
     const row = page.getByRole('row').filter({ hasText: 'deploy' })
     await row.getByText(`(pid ${process.pid})`).waitFor()
-    await go('History')
+    await go('Past revisions')
     await page.locator('summary .key').first().waitFor()
     assert.equal(await page.locator('summary .key').first().innerText(), 'config/colour')
     await isSound(tab)

@@ -15,17 +15,21 @@ export type ConsoleStage = {
 }
 
 /** Call inside `describe`. The result is usable once the tests run. `options` go to each server, and `onStart` is called before any of them runs. */
-export function consoleStage(options: readonly string[] = [], onStart?: (client: Client) => void): ConsoleStage {
+export function consoleStage(
+  options: readonly string[] = [],
+  onStart?: (client: Client) => void,
+  size = 3,
+): ConsoleStage {
   let browser: Browser
   let servers: ServerProcesses
   let client: Client
   before(async () => {
-    servers = await serverProcesses(3, options)
+    servers = await serverProcesses(size, options)
     client = connectClient(openNodeWorld({ onFail: assert.fail }), { endpoints: servers.endpoints })
     onStart?.(client)
-    for (let i = 0; i < 3; i++) servers.start(i)
+    for (let i = 0; i < size; i++) servers.start(i)
     browser = await openBrowser()
-    for (let i = 0; i < 3; i++) await servers.healthy(i)
+    for (let i = 0; i < size; i++) await servers.healthy(i)
   })
   after(async () => {
     client?.close()

@@ -6,6 +6,7 @@ import { type Cluster, HOME } from './cluster.ts'
 import { Badge } from './controls.tsx'
 import { escapeText } from './escape.ts'
 import { createHistoryReader } from './history-reader.ts'
+import type { RecentJobs } from './lone-server-figures.ts'
 import { useMemo } from 'preact/hooks'
 import { usePage } from './page.tsx'
 import { type PollState, usePolledRequest } from './poll.ts'
@@ -28,11 +29,13 @@ async function deadIn(cluster: Cluster, { space, queue }: QueueHistory): Promise
   return (await dead.catch(() => undefined))?.count ?? 0
 }
 
-/** The dead-letter queues that have jobs, largest first. */
-export function useDeadLetterQueues(): PollState<readonly DeadLetterQueue[]> {
+/** `deadLetters` are the dead-letter queues that have jobs, largest first. */
+type QueueSummary = { readonly deadLetters: readonly DeadLetterQueue[]; readonly jobs: RecentJobs }
+
+export function useQueueSummary(): PollState<QueueSummary> {
   const { cluster, logins } = usePage()
   const reader = useMemo(() => createHistoryReader(cluster), [cluster])
-  const read = async (): Promise<readonly DeadLetterQueue[]> => {
+  const read = async (): Promise<QueueSummary> => {
     const all = (await reader.readSection('queues', TIMEOUT_MS)).flatMap(({ queues = [] }) => queues)
     const byName = (queues: readonly QueueHistory[]) => new Map(queues.map((one) => [`${one.space} ${one.queue}`, one]))
     const reported = byName(all.filter(({ dead }) => dead !== undefined))
@@ -42,7 +45,12 @@ export function useDeadLetterQueues(): PollState<readonly DeadLetterQueue[]> {
       const dead = reported.has(name) ? 0 : await deadIn(cluster, one)
       if (dead > 0 && found.push({ ...one, dead }) === reported.size + MAX_COUNTED) break
     }
-    return found.toSorted((a, b) => b.dead - a.dead)
+    const inLastHour = (outcome: keyof RecentJobs): number =>
+      all.flatMap(({ minutes }) => minutes?.[outcome] ?? []).reduce<number>((sum, jobs) => sum + (jobs ?? 0), 0)
+    return {
+      deadLetters: found.toSorted((a, b) => b.dead - a.dead),
+      jobs: { done: inLastHour('done'), failed: inLastHour('failed') },
+    }
   }
   return usePolledRequest(read, [logins], { everyMs: EVERY_MS, times: 5 })
 }

@@ -15,6 +15,7 @@ import { usePoll } from './poll.ts'
 import { READ_PACE, type Read, readWithStaleFallback } from './stale-reads.ts'
 import { hrefOf } from './route.ts'
 import { StaleWarning, PollResult } from './poll-result.tsx'
+import { ValuePreview } from './value-preview.tsx'
 
 const FIRST = 100
 
@@ -72,7 +73,7 @@ export function Folder(): JSX.Element {
         {kind === 'strong' && <a href={hrefOf({ view: 'history', space, place })}>History of this prefix</a>}
         <a href={hrefOf({ view: 'changes', space, place })}>Watch changes</a>
         {kind === 'wide' && (
-          <span class="dim">A sharded space has no History view: each shard has its own revisions.</span>
+          <span class="dim">A sharded space has no view of past revisions: each shard has its own revisions.</span>
         )}
       </p>
       <Command words={['get', '--prefix', '--keys-only']} space={space} keys={[place]} />
@@ -109,7 +110,8 @@ function Readable(): JSX.Element | null {
   )
 }
 
-function Name({ entry: { name, isFolder, sizeBytes } }: { readonly entry: Entry }): JSX.Element {
+function Name({ entry }: { readonly entry: Entry }): JSX.Element {
+  const { name, isFolder, sizeBytes } = entry
   const { space, place, item } = usePage().route
   const isChosen = !isFolder && item !== undefined && equalBytes(item, name)
   const href = hrefOf({ view: 'data', space, ...(isFolder ? { place: name } : { place, item: name }) })
@@ -119,6 +121,7 @@ function Name({ entry: { name, isFolder, sizeBytes } }: { readonly entry: Entry 
       <a href={href} class={isFolder ? 'inner' : undefined} aria-current={isChosen ? 'true' : undefined}>
         {/* A key may equal its folder's prefix, which leaves an empty short name. */}
         <bdi>{short === '' ? escapeBytes(name) : short}</bdi>
+        {!isFolder && <ValuePreview entry={entry} />}
         {sizeBytes !== undefined && <span class="size">{formatSize(sizeBytes)}</span>}
       </a>
     </li>

@@ -9,19 +9,22 @@ import {
   rate,
   series,
 } from '../../src/ops/health/index.ts'
-import type { Tone } from './controls.tsx'
 import { escapeText } from './escape.ts'
 import type { HistoryRecord } from './history-reader.ts'
+import { backupFigure, type Figure, jobsFigure, type RecentJobs } from './lone-server-figures.ts'
 import type { Survey } from './survey.ts'
 import { clockTime, count, formatLatency, perSecond } from './units.ts'
 
 const RECENT_MS = 60_000
 
-type Figure = { readonly name: string; readonly value: string; readonly note: string; readonly tone?: Tone | false }
+type Props = {
+  readonly survey: Survey
+  readonly record: HistoryRecord | undefined
+  readonly jobs: RecentJobs | undefined
+}
 
-type Props = { readonly survey: Survey; readonly record: HistoryRecord | undefined }
-
-export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }, record }: Props): JSX.Element {
+export function KeyMetrics({ survey, record, jobs }: Props): JSX.Element {
+  const { health, spaces, objects, large, isWhole } = survey
   const { probes } = health.cluster
   const { total, up } = countServers(health.cluster, large)
   const down = total - up
@@ -32,7 +35,7 @@ export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }
     objects?.isMeasured !== false &&
     spaces.every(({ kind, sizeBytes }) => kind === 'available' || sizeBytes !== undefined)
   const names = new Set(spaces.map(({ name, part }) => part?.of ?? name))
-  const metrics: readonly Figure[] = [
+  const ofCluster = (): readonly Figure[] => [
     {
       name: 'Servers',
       value: `${up} of ${total}`,
@@ -40,6 +43,9 @@ export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }
       tone: down > 0 && 'bad',
     },
     isWhole ? marginFigure(health) : { name: 'Failure margin', value: '–', note: '' },
+  ]
+  const metrics: readonly Figure[] = [
+    ...(total === 1 && down === 0 ? [jobsFigure(jobs), backupFigure(survey)] : ofCluster()),
     ...trafficMetrics(record).map(({ name, value, note, tone = false }) => ({
       name,
       value,

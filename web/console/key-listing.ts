@@ -17,6 +17,8 @@ export type Entry = {
   readonly isFolder: boolean
   /** The size of a key's value. Servers before 0.6.0 do not report it. */
   readonly sizeBytes: number | undefined
+  /** Of a key's last write. */
+  readonly modRevision?: number
 }
 export type Listing = {
   readonly entries: readonly Entry[]
@@ -45,14 +47,18 @@ export async function listFolder(
     while (hasNoEnd(rangeEnd) || compareBytes(from, rangeEnd) < 0) {
       const { kvs, more } = await keyspace.list({ key: from, rangeEnd }, limit, options)
       const before = entries.length
-      for (const { key, valueSizeBytes } of kvs) {
+      for (const { key, valueSizeBytes, modRevision } of kvs) {
         // The key belongs to a folder that is already listed.
         if (compareBytes(key, from) < 0) continue
         if (entries.length === most) return { entries, hasMore: true }
         const slash = key.indexOf(SLASH, prefix.length)
         const isFolder = slash !== -1
         const name = isFolder ? key.slice(0, slash + 1) : key
-        entries.push({ name, isFolder, sizeBytes: isFolder ? undefined : valueSizeBytes })
+        entries.push({
+          name,
+          isFolder,
+          ...(isFolder ? { sizeBytes: undefined } : { sizeBytes: valueSizeBytes, modRevision }),
+        })
         from = isFolder ? prefixEnd(name) : keyAfter(key)
       }
       if (!more) break

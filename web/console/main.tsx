@@ -35,11 +35,11 @@ const VIEWS: readonly View[] = [
   { name: 'files', title: 'Objects', Show: ObjectBrowser },
   { name: 'data', title: 'Keys', kinds: ['strong', 'wide'], Show: Data },
   { name: 'indexes', title: 'Indexes', kinds: ['strong', 'wide'], Show: Indexes },
-  { name: 'history', title: 'History', kinds: ['strong'], Show: History },
+  { name: 'history', title: 'Past revisions', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },
   { name: 'locks', title: 'Locks', kinds: ['strong'], Show: Locks },
   { name: 'values', title: 'Values', kinds: ['available'], Show: Values },
-  { name: 'changes', title: 'Changes', kinds: ['strong', 'available', 'wide'], Show: Changes },
+  { name: 'changes', title: 'Live changes', kinds: ['strong', 'available', 'wide'], Show: Changes },
 ]
 
 const isSecure = location.protocol === 'https:'

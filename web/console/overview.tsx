@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { keepsNoHistory } from '../../src/ops/health/index.ts'
 import { useEffect, useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
-import { DeadJobNotice, useDeadLetterQueues } from './dead-job-notice.tsx'
+import { DeadJobNotice, useQueueSummary } from './dead-job-notice.tsx'
 import { EventHistory, useEventHistory } from './event-history.tsx'
 import { escapeText } from './escape.ts'
 import { KeyMetrics } from './key-figures.tsx'
@@ -26,10 +26,10 @@ export function Overview(): JSX.Element {
   }
   const lately = useEventHistory()
   const survey = usePoll(look, [], { times: 2 })
-  const deadLetters = useDeadLetterQueues()
+  const queues = useQueueSummary()
   // A problem is reported at once, but an all-clear waits for the dead-letter queues.
   const hasVerdict = ({ isWhole, health }: Survey): boolean =>
-    isWhole && (health.findings.length > 0 || (deadLetters.value ?? deadLetters.problem) !== undefined)
+    isWhole && (health.findings.length > 0 || (queues.value ?? queues.problem) !== undefined)
   const up = survey.value?.up.join()
   // The incidents must not lag behind the verdict when a server goes down or returns.
   useEffect(() => {
@@ -41,8 +41,8 @@ export function Overview(): JSX.Element {
         <div class="stack">
           <p class="eyebrow">{escapeText(identityOf(found))}</p>
           {hasVerdict(found) ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
-          <DeadJobNotice queues={deadLetters.value ?? []} />
-          <KeyMetrics survey={found} record={lately.known?.record} />
+          <DeadJobNotice queues={queues.value?.deadLetters ?? []} />
+          <KeyMetrics survey={found} record={lately.known?.record} jobs={queues.value?.jobs} />
           <EventHistory
             {...lately}
             tooOld={found.health.cluster.probes.filter(keepsNoHistory).map(({ name }) => name)}
