@@ -54,6 +54,21 @@ clusterTest('the newest of releases that start at once wins, also after interrup
   }
 })
 
+clusterTest('the next call deletes what an interrupted one has left', async ({ simulation, clients: [client] }) => {
+  const seen = new Set<string>()
+  for (let round = 0; round < 40; round++) {
+    const queue = client.queue<string>(`q${round}`)
+    await queue.schedules.declare(setOf('a', 'b'), { version: 1 })
+    const crash = new AbortController()
+    void simulation.sleep(round).then(() => crash.abort())
+    await queue.schedules.declare(setOf('c'), { version: 2, signal: crash.signal }).catch(() => undefined)
+    seen.add(await namesOf(queue))
+    await queue.schedules.declare(setOf('c'), { version: 2 })
+    assert.equal(await namesOf(queue), 'c', `round ${round}`)
+  }
+  assert.ok(seen.has('b'), 'one was interrupted between its deletions')
+})
+
 clusterTest('declare refuses a mistake before it changes anything', async ({ clients: [client] }) => {
   const queue = queueOf(client)
   await queue.schedules.declare(setOf('a'), { version: 1 })
