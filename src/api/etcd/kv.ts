@@ -110,8 +110,10 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoOrdered = writing('doOrdered', costOfTxn)
   const writeDoPacked = writing('doPacked', costOfTxn)
   const writeDoCounted = writing('doCounted', costOfTxn)
+  const writeDoNonces = writing('doNonces', costOfTxn)
   /** A `do` is logged as the newest kind of command that the cluster knows. */
   const writerOf = (request: TxnRequest): Use<TxnRequest> => {
+    if (requests.hasFeature('search')) return writeDoNonces
     if (requests.hasFeature('jobPacking')) return usesCounts(request) ? writeDoCounted : writeDoPacked
     if (requests.hasFeature('jobOrder')) return writeDoOrdered
     if (requests.hasFeature('flowControl')) return writeDoControlled

@@ -43,6 +43,7 @@ export type WriteKind =
   | 'doOrdered'
   | 'doPacked'
   | 'doCounted'
+  | 'doNonces'
   | 'index'
   | 'alarm'
   | 'leaseGrant'

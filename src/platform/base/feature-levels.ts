@@ -166,8 +166,8 @@ const FEATURES = {
   /** Transactions beyond etcd's limit of 128 operations. No call raises the cluster to this level. */
   largeTransactions: 51,
   /**
-   * Text search, indexes with `perPartition`, `under` or `nested`, and indexes in sharded spaces. No call raises the
-   * cluster to this level.
+   * Text search, indexes with `perPartition`, `under` or `nested`, indexes in sharded spaces, and `doNonces`. No call
+   * raises the cluster to this level.
    */
   search: 52,
 } as const

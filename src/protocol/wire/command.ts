@@ -77,6 +77,8 @@ const KIND = {
   /** Raises the revision past those that a restore from an archive may have lost. No server proposes it. */
   skip: 23,
   partialExpiry: 24,
+  /** A `doCounted` whose `take` also prefetches jobs that have metadata only for their nonce. */
+  doNonces: 25,
   member: 32,
   space: 33,
   bounds: 34,
@@ -100,6 +102,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
   'doOrdered',
   'doPacked',
   'doCounted',
+  'doNonces',
   'doUnpack',
   'clock',
   'follow',
@@ -127,6 +130,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   dropResponses: LEVELS.sweeps,
   index: LEVELS.indexes,
   doCounted: LEVELS.indexes,
+  doNonces: LEVELS.search,
   skip: LEVELS.archive,
   partialExpiry: LEVELS.fullStores,
   bounds: LEVELS.sharding,
@@ -214,7 +218,8 @@ export const isDoKind = (kind: CommandKind): boolean =>
   kind === 'doControlled' ||
   kind === 'doOrdered' ||
   kind === 'doPacked' ||
-  kind === 'doCounted'
+  kind === 'doCounted' ||
+  kind === 'doNonces'
 
 /** Whether an encoded command changes the membership, and so may need a Raft configuration. */
 export function isMemberCommand(bytes: Uint8Array): boolean {

@@ -66,6 +66,8 @@ export type MvccOperation =
       readonly withPacking?: boolean
       /** Whether a compare's `count` decides. */
       readonly withCounts?: boolean
+      /** Whether a job that has metadata only for its nonce may be prefetched. */
+      readonly withNonces?: boolean
       /** Whether the leader has proposed it by itself, so that it has no user. */
       readonly isAutomatic?: boolean
     }
@@ -278,6 +280,7 @@ function* runQueueTxn(
     withJobOrder = false,
     withPacking = false,
     withCounts = false,
+    withNonces = false,
   }: Extract<MvccOperation, { type: 'do' }>,
 ): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
@@ -290,7 +293,7 @@ function* runQueueTxn(
   // Before the transaction, so that a replay after a crash sees the same index as the first run did.
   if (withFlowControl) for (const queue of queuesToControl(request)) queues.control(sliceOf(state).writer, queue)
   const timeOf = (revision: number): number | undefined => writtenMs(state.notes, state, revision, timeMs)
-  const command = { timeMs, withBatches, withFlowControl, withJobOrder, withPacking, timeOf }
+  const command = { timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces, timeOf }
   const name = queueToIndex(request, timeMs)
   if (name !== undefined) yield* queues.prepare(name, state, () => sliceOf(state), command)
   const ops = queueOps({

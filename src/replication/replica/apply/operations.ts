@@ -90,6 +90,7 @@ export function operationOf(command: Logged, known?: DecodedBody): Result<Operat
     case 'doOrdered':
     case 'doPacked':
     case 'doCounted':
+    case 'doNonces':
       return queueTxnOf(command, decode(DO_REQUEST, command.body, known))
     case 'doUnpack':
       return ok(unpackingOf(command))
@@ -161,12 +162,23 @@ function queueTxnOf(command: Logged, decoded: Result<TxnRequest>): Result<Operat
   if (!decoded.ok) return decoded
   const { value: request } = decoded
   const { timeMs = 0 } = command
-  const withCounts = command.kind === 'doCounted'
+  const withNonces = command.kind === 'doNonces'
+  const withCounts = withNonces || command.kind === 'doCounted'
   const withPacking = withCounts || command.kind === 'doPacked'
   const withJobOrder = withPacking || command.kind === 'doOrdered'
   const withFlowControl = withJobOrder || command.kind === 'doControlled'
   const withBatches = command.kind !== 'do'
-  return ok({ type: 'do', request, timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withCounts })
+  return ok({
+    type: 'do',
+    request,
+    timeMs,
+    withBatches,
+    withFlowControl,
+    withJobOrder,
+    withPacking,
+    withCounts,
+    withNonces,
+  })
 }
 
 /**

@@ -139,12 +139,12 @@ test('packed jobs are counted up to a limit, and jobs with keys are claimed up t
 
 test('a job with only a nonce is prefetched for its first attempt, but not by an older command', () => {
   const table: readonly (readonly [Level, autoPacks: boolean, metadata: object, names: string])[] = [
-    ['counts', true, { isPlain: true }, 'a b c'],
-    ['packing', true, { isPlain: true }, 'a'],
-    ['counts', false, { isPlain: true }, 'a'],
-    ['counts', true, {}, 'a'],
-    ['counts', true, { isPlain: true, writes: 0 }, 'a'],
-    ['counts', true, { isPlain: true, run: 'begun' }, 'a'],
+    ['nonces', true, { isPlain: true }, 'a b c'],
+    ['counts', true, { isPlain: true }, 'a'],
+    ['nonces', false, { isPlain: true }, 'a'],
+    ['nonces', true, {}, 'a'],
+    ['nonces', true, { isPlain: true, writes: 0 }, 'a'],
+    ['nonces', true, { isPlain: true, run: 'begun' }, 'a'],
   ]
   for (const [level, autoPacks, metadata, names] of table) {
     const queue = new TestQueue(level, { batched: false })

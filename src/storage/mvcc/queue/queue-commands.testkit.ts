@@ -12,7 +12,7 @@ import { isTombstone, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
 /** The features of a log command. Each level includes those before it. */
-const LEVELS = ['plain', 'batches', 'flow', 'order', 'packing', 'counts'] as const
+const LEVELS = ['plain', 'batches', 'flow', 'order', 'packing', 'counts', 'nonces'] as const
 export type Level = (typeof LEVELS)[number]
 
 export const BATCHED = { batched: true } as const
@@ -115,6 +115,7 @@ export class TestQueue {
       withJobOrder: has('order'),
       withPacking: has('packing'),
       withCounts: has('counts'),
+      withNonces: has('nonces'),
     })
     const decoded = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
     if (!decoded.ok) return nameOf(decoded)
