@@ -10,6 +10,9 @@ const repair = (name: string) => ({ file: 'src/client/queue/steps/repairs.long.t
 const nonce = (name: string) => ({ file: 'src/client/queue/job-nonce.long.test.ts', name })
 const RESTORED = nonce('a restored job repeats its keys, and so do its children, rounds and successor')
 const REUSED = nonce('later jobs with one id have new keys')
+const AT_OLDER_LEVEL = nonce(
+  'at the feature level of 0.10.0, keys stay random, and jobs with a nonce are not prefetched',
+)
 const SIBLINGS = repair('a retry from a branch spares its siblings, again and again')
 
 const edit = (file: string, text: string, replacement: string) => [
@@ -177,6 +180,62 @@ export const LATE_RUN_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/client/queue/worker/batch.long.test.ts',
       name: 'jobs with an id are prefetched like plain ones, unless they have options',
+    },
+  },
+  {
+    name: 'nonce-used-beside-older-workers',
+    bug: 'in a cluster of 0.10.0, an older worker repeats a step under another key',
+    edits: edit('steps/journal.ts', "hasFeature?.('archive')", "hasFeature?.('indexes')"),
+    test: AT_OLDER_LEVEL,
+  },
+  {
+    name: 'nonce-prefetch-at-older-level',
+    bug: 'servers log a take that a replica of 0.10.0 cannot apply alike',
+    edits: [
+      {
+        file: 'src/storage/mvcc/apply.ts',
+        text: 'timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces, timeOf }',
+        replacement:
+          'timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces: withPacking, timeOf }',
+      },
+    ],
+    test: AT_OLDER_LEVEL,
+  },
+  {
+    name: 'nonce-of-tick-ignores-queue',
+    bug: 'ticks of two queues share their idempotency keys',
+    edits: edit('job-nonce.ts', "['tick', space, name, id]", "['tick', space, id]"),
+    test: nonce('equal ticks of two queues have different keys'),
+  },
+  {
+    name: 'nonce-of-child-ignores-retry',
+    bug: 'the children of a map that was reset repeat their idempotency keys',
+    edits: edit('steps/map.ts', 'journal.keyPrefix, stepLabel(name, record.generation)', 'journal.keyPrefix, name'),
+    test: nonce('the children of a map that a retry resets have new keys'),
+  },
+  {
+    name: 'retry-repeats-on-timeout',
+    bug: 'a retry repeats the writes of an onTimeout that has returned nothing',
+    edits: edit(
+      'steps/wait-for.ts',
+      'operations.length > 0 && { hasWritten',
+      'operations.length > 0 && result !== undefined && { hasWritten',
+    ),
+    test: repair('a retry does not repeat the writes of an onTimeout'),
+  },
+  {
+    name: 'lost-branch-continues',
+    bug: 'a job.continue that a losing branch has prepared replaces the result of the handler',
+    edits: edit('steps/run-driver.ts', " && !isWithin(prepared.branch, 'ended')", ''),
+    test: repair('a job.continue of a branch that has lost does not replace the result'),
+  },
+  {
+    name: 'declare-forgets-earlier-names',
+    bug: 'a schedule fires for ever if the declare that should delete it is interrupted',
+    edits: edit('schedules/declare.ts', 'store([...own, ...earlier])', 'store(own)'),
+    test: {
+      file: 'src/client/queue/schedules/declare.long.test.ts',
+      name: 'the next call deletes what an interrupted one has left',
     },
   },
 ]

@@ -315,7 +315,7 @@ export class Journal {
  * another key (STEP-13).
  */
 const isUpgraded = async ({ transactions }: Session): Promise<boolean> =>
-  (await transactions.store.comparesCounts?.(undefined)) === true
+  (await transactions.store.hasFeature?.('archive')) === true
 
 const rewritten = ({ about }: Claim, value: JobMetadata): Claim['about'] => ({
   value,
