@@ -38,6 +38,7 @@ function combinedStatus(definition: IndexDefinition, listings: readonly ShardLis
   const isCounted = state === 'ready' && statuses.every(({ oddRecords }) => oddRecords !== undefined)
   return {
     prefix: worst.prefix,
+    ...(worst.prefixBytes !== undefined && { prefixBytes: worst.prefixBytes }),
     fields: worst.fields,
     state,
     entries: sum(({ entries }) => entries),

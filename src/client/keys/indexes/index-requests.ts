@@ -1,5 +1,13 @@
 /** The requests of indexes. A query creates its index if that is missing, and waits for the build. */
-import { EMPTY, failure, fromLatin1, jitteredBackoffMs, SkeinError, text } from '../../../platform/base/index.ts'
+import {
+  EMPTY,
+  failure,
+  fromLatin1,
+  jitteredBackoffMs,
+  SkeinError,
+  strictText,
+  text,
+} from '../../../platform/base/index.ts'
 import type { RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
 import { RANGE_DEFAULTS, RANGE_REQUEST, RANGE_RESPONSE } from '../../../protocol/etcd/index.ts'
 import type {
@@ -263,7 +271,8 @@ export function statusOf({
 }: IndexRecord): IndexStatus {
   const isCounted = phase.type === 'ready' && totals !== undefined && totals.uncountedFrom === undefined
   const counts = isCounted && { oddRecords: totals.oddCount, unreadableRecords: totals.unreadableCount }
-  const status = { prefix: text(prefix), fields, state: phase.type, entries: entryCount, sizeBytes, ...counts }
+  const prefixes = { prefix: text(prefix), ...(strictText(prefix) === undefined && { prefixBytes: prefix }) }
+  const status = { ...prefixes, fields, state: phase.type, entries: entryCount, sizeBytes, ...counts }
   if (phase.type === 'building') return { ...status, scannedKeys: phase.scannedKeys }
   if (phase.type !== 'failed') return status
   const record = phase.key === '' ? '' : `the record ${JSON.stringify(text(fromLatin1(phase.key)))} does not fit: `

@@ -201,6 +201,8 @@ export interface Index<T, Fields extends readonly string[] = readonly string[]> 
 export type IndexStatus = {
   /** The prefix of its view. */
   readonly prefix: string
+  /** The same as bytes. Only if they are not UTF-8, so that `prefix` has replacement characters. */
+  readonly prefixBytes?: Uint8Array
   /** Its fields, with `lower` and defaults, such as `[lower]email` or `plan[default="free"]`. */
   readonly fields: readonly string[]
   /** Only a ready index answers queries. */

@@ -1,8 +1,9 @@
 /** The definitions of a sharded space's indexes in its backup, as JSON. A restore builds their entries again. */
 import type { IndexStatus, ShardedSpace } from '../../../client/index.ts'
 import { codecs } from '../../../client/index.ts'
-import { SkeinError, text, utf8 } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 
+/** `prefix` is in Latin-1, because it may be any bytes. */
 type SavedIndex = Pick<IndexStatus, 'prefix' | 'fields'> & { readonly isDropped: boolean }
 
 /** An older cluster, a limit or a full quota: an index never stops a restore, and its first query says what is wrong. */
@@ -19,8 +20,8 @@ export async function saveIndexes(space: ShardedSpace<Uint8Array>): Promise<Uint
     if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
     return []
   })
-  const saved = listed.map(({ prefix, fields, state }): SavedIndex => ({
-    prefix,
+  const saved = listed.map(({ prefix, prefixBytes = utf8(prefix), fields, state }): SavedIndex => ({
+    prefix: latin1(prefixBytes),
     fields,
     isDropped: state === 'dropped',
   }))
@@ -31,7 +32,7 @@ export async function saveIndexes(space: ShardedSpace<Uint8Array>): Promise<Uint
 export async function restoreIndexes(space: ShardedSpace, saved: Uint8Array): Promise<void> {
   for (const { prefix, fields, isDropped } of JSON.parse(text(saved)) as readonly SavedIndex[]) {
     try {
-      const index = space.with({ prefix, codec: codecs.json(), perPartition: false }).index(fields)
+      const index = space.with({ prefix: fromLatin1(prefix), codec: codecs.json(), perPartition: false }).index(fields)
       await (isDropped ? index.drop() : index.build())
     } catch (error) {
       if (!(error instanceof SkeinError) || !SKIPPED.has(error.code)) throw error

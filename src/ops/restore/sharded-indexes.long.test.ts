@@ -1,0 +1,38 @@
+/** The definitions of a sharded space's indexes, through a backup and a restore. */
+import assert from 'node:assert/strict'
+import { connectClient, words, type Client } from '../../client/index.ts'
+import { createSimCluster } from '../../lab/index.ts'
+import { restoreOneSpace } from './index.ts'
+import { operatorTest } from './operator.testkit.ts'
+
+const BINARY = Uint8Array.of(0xff, 0xc3, 0x2f)
+
+const deskOf = (client: Client) => client.space('desk', { kind: 'sharded' }).with<{ text: string; n: number }>({})
+
+operatorTest('a restored sharded space has its indexes, whatever the bytes of their prefixes', async (operator) => {
+  const { it, client, save, open } = operator
+  await client.spaces.createSharded('desk', { splits: ['m/'] })
+  for (const prefix of ['a/t/', 'é/', BINARY]) {
+    const view = deskOf(client).with({ prefix, perPartition: false })
+    await view.put('1', { text: 'Café', n: 1 })
+    await view.index(['n']).build()
+  }
+  const tickets = deskOf(client).with({ prefix: 'a/t/', perPartition: true })
+  await tickets.index([words(['text'])]).build()
+  await tickets.index(['n']).drop()
+  const listed = async (of: Client) =>
+    (await deskOf(of).indexes()).map(({ prefix, prefixBytes, fields, state, entries }) => [
+      prefixBytes === undefined ? prefix : [...prefixBytes],
+      `${fields.join()} ${state === 'ready' ? entries : state}`,
+    ])
+  const before = await listed(client)
+  const opened = await open(await save())
+
+  const fresh = createSimCluster(it.simulation, 1, {}, [], 2)
+  await it.until('it has a leader', () => fresh.leader() !== undefined)
+  const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
+  await restored.maintenance.finishUpgrade()
+  await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, 'desk')
+  assert.deepEqual(new Set(await listed(restored)), new Set(before))
+  assert.deepEqual(before.at(-1), [[...BINARY], 'n 1'])
+})
