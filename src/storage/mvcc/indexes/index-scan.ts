@@ -22,6 +22,7 @@ import {
 import { revisionKey } from '../key-layout.ts'
 import { liveVersion } from '../versions.ts'
 import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
+import { mayHaveEntry } from './permitted-entries.ts'
 import { fieldsBeforeWords, SearchJoin, type JoinedEntries, type SearchedInterval } from './search-join.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
@@ -155,7 +156,8 @@ export class IndexScan {
         if (!cursor.next()) return ok(true)
         pass.nextChange = concatBytes([cursor.key, Uint8Array.of(0)])
         const key = latin1(cursor.value.subarray(1))
-        if (!key.startsWith(this.#index.prefix) || pass.derivedKeys.has(key)) continue
+        // Other tenants' writes must neither slow a query nor make it too old.
+        if (!mayHaveEntry(this.#index, key, this.#interval) || pass.derivedKeys.has(key)) continue
         if (++pass.changedKeyCount > MAX_CHANGED_KEYS) return this.#tooOld()
         this.#derive(key)
       }

@@ -26,9 +26,20 @@ export function isIntervalOfKeys(layout: IndexLayout, keys: KeyInterval, { from,
   if (isWholeIndex(layout, keys)) return true
   const partition = partitionOfKeys(layout, keys)
   if (partition === undefined) return false
+  return from >= to || intervalsOf(layout, partition).some((interval) => interval.from <= from && to <= interval.to)
+}
+
+/** Whether a record with this key, in Latin-1, could have an entry or a marker in the interval. */
+export function mayHaveEntry(layout: IndexLayout, key: string, { from, to }: EntryInterval): boolean {
+  const partition = scopedKeyOf(layout, key)?.partition
+  if (partition === undefined) return false
+  return partition === '' || intervalsOf(layout, partition).some((own) => own.from < to && from < own.to)
+}
+
+/** Those of a partition's entries and markers. */
+function intervalsOf({ paths }: IndexLayout, partition: string): readonly EntryInterval[] {
   const head = headOfPartition(partition)
-  const own = [{ from: head, to: successor(head) }, ...layout.paths.map((_path, at) => markersOf(at, head))]
-  return from >= to || own.some((interval) => interval.from <= from && to <= interval.to)
+  return [{ from: head, to: successor(head) }, ...paths.map((_path, at) => markersOf(at, head))]
 }
 
 /** An index's record with nothing but its state: the progress of a build names a key, and its sizes count all records. */
