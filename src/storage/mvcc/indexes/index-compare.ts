@@ -57,6 +57,8 @@ export function* indexCompareHolds(
   const { compared } = comparing
   if (decoded.isCount) {
     if (index.totals === undefined) return undefined
+    // Any tenant may name an empty interval, whose bounds would choose the stamp of another's values.
+    if (read.from >= read.to) return ok(read.count === 0)
     const isStamped = index.totals.stampedAfter <= decoded.read.revision
     if (isStamped && indexes.stamps.lastChange(index, read) <= decoded.read.revision) return ok(true)
     // A conflict, and no error: the next run may find the interval unchanged.
@@ -78,7 +80,8 @@ function decodeCompare(encoded: Uint8Array): DecodedCompare | undefined {
   const plain = INDEX_COMPARE.decode(encoded)
   if (plain.ok) return { isCount: false, read: plain.value }
   const search = INDEX_SEARCH_COMPARE.decode(encoded)
-  return search.ok ? { isCount: search.value.isCount, read: search.value } : undefined
+  // Only its terms confine it to a text index. On a plain one, a replica of 0.10.0 would not understand it.
+  return search.ok && search.value.terms.length > 0 ? { isCount: search.value.isCount, read: search.value } : undefined
 }
 
 function* hasEntries(

@@ -7,11 +7,13 @@ import { COMPARE_RESULT, COMPARE_TARGET, TXN_RESPONSE, type RequestOp } from '..
 import type { EntryInterval, IndexResponse } from '../../../protocol/wire/index.ts'
 import {
   ALL_ENTRIES,
+  featureOfIndex,
   headOfPartition,
   INDEX_COMPARE,
   INDEX_COUNT_GUARD,
   INDEX_RECORD,
   INDEX_RESPONSE,
+  INDEX_SEARCH_COMPARE,
   indexedKeys,
   markersOf,
   successor,
@@ -40,7 +42,12 @@ const entriesOf = (partition: string): EntryInterval => ({
   to: successor(headOfPartition(partition)),
 })
 
-function open({ store, definition }: IndexedReplica, prefix: string, { from, to }: EntryInterval): RangeCursor {
+function open(
+  { store, definition }: IndexedReplica,
+  prefix: string,
+  { from, to }: EntryInterval,
+  changes: { readonly revision?: number; readonly rangeEnd?: Uint8Array } = {},
+): RangeCursor {
   const shape = {
     limit: 10,
     reverse: false,
@@ -51,7 +58,20 @@ function open({ store, definition }: IndexedReplica, prefix: string, { from, to 
     terms: [],
   }
   const interval = { from: fromLatin1(from), to: fromLatin1(to) }
-  return store.read({ indexCall: 'query', ...definition, ...indexedKeys(utf8(prefix)), ...interval, ...shape })
+  const keys = indexedKeys(utf8(prefix))
+  return store.read({ indexCall: 'query', ...definition, ...keys, ...interval, ...shape, ...changes })
+}
+
+/** Whether a commit succeeds whose compare has the keys of the tenant `b/`. */
+function holdsForB(replica: IndexedReplica, index: Uint8Array): boolean {
+  const never = {
+    result: COMPARE_RESULT.less,
+    target: COMPARE_TARGET.mod,
+    operand: { type: 'mod', revision: 0 },
+  } as const
+  const request = txnRequest([{ ...never, ...indexedKeys(utf8('b/t/')), index }], [])
+  const response = TXN_RESPONSE.decode(replica.apply({ type: 'txn', request }) ?? assert.fail())
+  return response.ok && response.value.succeeded
 }
 
 function finish(cursor: RangeCursor): Result<IndexResponse> {
@@ -99,22 +119,54 @@ test('a tenant’s request cannot reach the entries of another', () => {
   for (const interval of foreign) assert.equal(finish(open(replica, 'b/t/', interval)).ok, false)
   // Permission for some of a partition's keys is none for the partition.
   assert.equal(finish(open(replica, 'b/t/1', entriesOf('b/'))).ok, false)
+  assert.equal(finish(open(replica, 'b/t/', entriesOf('b/'), { rangeEnd: utf8('b/t/0') })).ok, false)
 
-  const holds = (interval: EntryInterval): boolean => {
-    const index = INDEX_COMPARE.encode({ definition: SHARED, ...interval, count: 1, revision: undefined })
-    const never = {
-      result: COMPARE_RESULT.less,
-      target: COMPARE_TARGET.mod,
-      operand: { type: 'mod', revision: 0 },
-    } as const
-    const body = replica.apply({
-      type: 'txn',
-      request: txnRequest([{ ...never, ...indexedKeys(utf8('b/t/')), index }], []),
-    })
-    const response = TXN_RESPONSE.decode(body ?? assert.fail())
-    return response.ok && response.value.succeeded
-  }
+  const holds = (interval: EntryInterval): boolean =>
+    holdsForB(replica, INDEX_COMPARE.encode({ definition: SHARED, ...interval, count: 1, revision: undefined }))
   assert.deepEqual([holds(entriesOf('b/')), holds(entriesOf('c/'))], [true, false])
+})
+
+test('a guard of an empty interval does not show whether another tenant has written', () => {
+  const replica = new IndexedReplica(SHARED)
+  replica.settle('create')
+  const guard = { definition: SHARED, from: headOfPartition('c/'), to: '', revision: replica.store.revision }
+  const outcomes = (): readonly boolean[] =>
+    [0, 1].map((count) => holdsForB(replica, INDEX_COUNT_GUARD.encode({ ...guard, count })))
+  assert.deepEqual(outcomes(), [true, false])
+  replica.write([put('c/t/secret', { n: 1 })])
+  assert.deepEqual(outcomes(), [true, false])
+})
+
+test('a tenant’s query at an earlier revision reads no other tenant’s changed records', () => {
+  const replica = new IndexedReplica(SHARED)
+  replica.write([put('b/t/1', { n: 1 }), put('b/t/2', {})])
+  replica.settle('create')
+  const others = ['a/t/1', 'b/u/1', 'c/t/1']
+  for (const key of others) replica.write([put(key, { n: 1, text: 'x'.repeat(1_100_000) })])
+  const { revision } = replica.store
+  for (const key of [...others, 'b/t/1', 'b/t/2', 'b/t/3']) replica.write([put(key, { n: 2 })])
+  const keysIn = (interval: EntryInterval): string => {
+    const cursor = open(replica, 'b/t/', interval, { revision })
+    // A step ends once it has parsed a megabyte of changed records.
+    assert.equal(cursor.step(100), true)
+    const response = finish(cursor)
+    return response.ok ? response.value.kvs.map(({ key }) => text(key)).join() : response.error.message
+  }
+  assert.equal(keysIn(entriesOf('b/')), 'b/t/2,b/t/1')
+  assert.equal(keysIn(markersOf(0, headOfPartition('b/'))), 'b/t/2')
+})
+
+test('a plain index ignores the compare of a search, as 0.10.0 does', () => {
+  const replica = new IndexedReplica(PLAIN)
+  replica.settle('create')
+  const compare = { definition: PLAIN, ...ALL_ENTRIES, count: 0, revision: replica.store.revision }
+  assert.equal(replica.holds(INDEX_COMPARE.encode(compare)), true)
+  assert.equal(replica.holds(INDEX_SEARCH_COMPARE.encode({ ...compare, terms: [], isCount: false })), false)
+})
+
+test('an index with an option needs the feature search', () => {
+  for (const option of ['[each 1]t/', '[all]t/', '[flat]'])
+    assert.equal(featureOfIndex({ prefix: EMPTY, fields: [option, 'n'] }), 'search')
 })
 
 test('the progress of a build shows a tenant no other key', () => {
@@ -178,4 +230,18 @@ test('a child builds an index that arrives after its first keys', () => {
   parent.settle('create')
   transfer(parent, child)
   assert.equal(child.settle().entryCount, 1)
+})
+
+test('a child follows a drop and a new build during the split', () => {
+  const [parent, child] = [new IndexedReplica(PLAIN), new IndexedReplica(PLAIN)]
+  parent.write([put('z/1', { n: 1 })])
+  for (const change of ['create', 'drop'] as const) {
+    parent.settle(change)
+    child.store.handover.inherit(parent.store.handover.indexes(), child.engine.writer)
+  }
+  assert.equal(child.settle().phase.type, 'dropped')
+  parent.settle('build')
+  transfer(parent, child)
+  const { phase, entryCount } = child.settle()
+  assert.deepEqual([phase.type, entryCount], ['ready', 1])
 })
