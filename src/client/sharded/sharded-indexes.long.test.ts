@@ -325,3 +325,34 @@ clusterTest('a live count across shards that begins during writes counts each on
   for (const one of live) assert.equal(one.current.count, length + load.writes)
   for (const one of live) one.close()
 })
+
+clusterTest('a record that moves within its shard is in every page once', async (scene) => {
+  const [ann, bob] = scene.clients
+  await createDesk(ann, ['c/', 'g/', 'n/', 's/'])
+  const open = deskOf(ann).index(FIELDS).where({ status: 'open' })
+  await open.count()
+  const load = { isOn: true }
+  // Between the first and the second read of its shard.
+  const moving = (async () => {
+    for (let round = 0; load.isOn; round++)
+      await deskOf(bob).put('a/t/0', { status: 'open', n: round % 2 === 0 ? -7 : -EACH })
+  })()
+  for (let round = 0; round < 100; round++) {
+    const { entries } = await open.page({ limit: 14 })
+    assert.equal(entries.filter(({ key }) => key === 'a/t/0').length, 1)
+  }
+  load.isOn = false
+  await moving
+})
+
+clusterTest('tenants that share a partition key warn, although they share an index', async (scene) => {
+  const [ann] = scene.clients
+  await createDesk(ann, [], 0)
+  deskOf(ann).with({ prefix: 'acme/t/', perPartition: 'acme/' })
+  await scene.simulation.sleep(1)
+  assert.deepEqual(scene.warnings, [])
+  deskOf(ann).with({ prefix: 'tenants/7/t/', perPartition: 'tenants/7/' })
+  deskOf(ann).with({ prefix: 'tenants/7/t/' }).index(FIELDS, { perPartition: 'tenants/7/' })
+  await scene.simulation.sleep(1)
+  assert.match(scene.warnings.join(), /^one-partition/)
+})

@@ -151,6 +151,12 @@ function indexHostOf(
   return createIndexHost(requests, { ...transactions, watch, warn })
 }
 
+/** Whether each tenant has a partition key of its own. Deeper ones, such as `tenants/7/`, all stay in one shard. */
+function isPerPartitionKey(options: IndexOptions | undefined): boolean {
+  const tenant = options?.perPartition
+  return typeof tenant === 'string' ? tenant.indexOf('/', 1) === tenant.length - 1 : tenant === true
+}
+
 function checkWithinPartition({ definition }: Constraint): void {
   if (rejectCrossPartition([keysOfView(definition)]) !== undefined)
     refuse(
@@ -198,13 +204,13 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     const { prefix, intervalOf, keyOf } = scope.naming
     const entry = (kv: KeyValue): Entry<T> => entryOf(scope.codec, prefix.length, kv)
     // A leading slash does not end a partition key. The view's index may yet show that one partition key is intended.
-    if (prefix.includes(SLASH, 1) && !meansOnePartition && scope.indexOptions.perPartition === false)
+    if (prefix.includes(SLASH, 1) && !meansOnePartition && !isPerPartitionKey(scope.indexOptions))
       void Promise.resolve().then(() => hasTenants || warnOnce('onePartition'))
     const inPartition = createPartitionView({ ...dependencies, indexes }, scope)
     return {
       ...inPartition,
       index(fields, options) {
-        hasTenants ||= Boolean(options?.perPartition)
+        hasTenants ||= isPerPartitionKey(options)
         return declareIndex(indexes, { ...scope, view: inPartition, prefix }, fields, options)
       },
       indexes: requests.list,
@@ -237,7 +243,7 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
         if (!isNested && prefix.length > 0) warnOnce('replacedPrefix')
         const inner = isNested ? nested : scopeOf(options)
         inner.constraints.forEach(checkWithinPartition)
-        return viewOf(inner, !isNested, options.perPartition !== undefined)
+        return viewOf(inner, !isNested, options.perPartition === false)
       },
     }
   }

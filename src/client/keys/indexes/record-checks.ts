@@ -11,6 +11,7 @@ import {
   fieldOf,
   nameOfIndex,
   parseIndexedRecord,
+  parseScope,
   scopedKeyOf,
   wordElementsOf,
   wordsOfIndex,
@@ -50,7 +51,10 @@ export class DeclaredIndexes {
     if (known === undefined && this.#byName.size >= MAX_DECLARED) return
     this.#byName.set(name, { definition, layout, mayFail: mayFail ?? known?.mayFail ?? false })
     if (known !== undefined || this.#byName.size < PER_TENANT.indexes) return
-    const fieldLists = new Set(Array.from(this.#byName.values(), (one) => one.definition.fields.join()))
+    // Without the options: `perPartition: true` leaves the tenant of `tenants/7/` in them.
+    const fieldLists = new Set(
+      Array.from(this.#byName.values(), (one) => parseScope(one.definition.fields).fields.join()),
+    )
     if (this.#byName.size - fieldLists.size >= PER_TENANT.repeats) this.#onPerTenant()
   }
 

@@ -110,3 +110,9 @@ clusterTest('the 30th index of tenants warns, and names the remedy', async ({ cl
   }
   assert.match(warnings.join(), /^index-per-tenant: .*perPartition/)
 })
+
+clusterTest('tenants below the first slash warn although perPartition is true', async (scene) => {
+  const [ann] = scene.clients
+  for (let id = 0; id < 30; id++) ann.with({ prefix: `tenants/${id}/tickets/`, perPartition: true }).index(['n'])
+  assert.match(scene.warnings.join(), /^index-per-tenant: .*"tenants\/7\/"/)
+})
