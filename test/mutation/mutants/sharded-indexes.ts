@@ -141,4 +141,55 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
     ],
     inCluster('transactions and unique fields hold within a partition key, and refuse more'),
   ),
+  mutant(
+    'tenant-range-any-end',
+    'permission for the first keys of a partition is taken for all of them',
+    [PERMITTED, ' && isPrefixRange(keys, start) ?', ' ?'],
+    FORGED,
+  ),
+  mutant(
+    'tenant-reads-foreign-stamp',
+    'the bounds of an empty interval choose another tenant’s change stamp',
+    [`${STORAGE}/index-compare.ts`, 'if (read.from >= read.to) return ok(read.count === 0)', ''],
+    inStore('a guard of an empty interval does not show whether another tenant has written'),
+  ),
+  mutant(
+    'tenant-catches-up-with-all',
+    'a tenant’s query reads the changed records of all tenants',
+    [PERMITTED, 'own.from < to && from < own.to', 'own.from < to'],
+    inStore('a tenant’s query at an earlier revision reads no other tenant’s changed records'),
+  ),
+  mutant(
+    'search-compare-on-plain-index',
+    'replicas of two releases disagree about the compare of a search without terms',
+    [`${STORAGE}/index-compare.ts`, ' && search.value.terms.length > 0', ''],
+    inStore('a plain index ignores the compare of a search, as 0.10.0 does'),
+  ),
+  mutant(
+    'scope-without-level',
+    'an index with an option enters the log before its feature level',
+    ['src/protocol/wire/index-entries.ts', 'layout.scope !== undefined || wordsOfIndex', 'wordsOfIndex'],
+    inStore('an index with an option needs the feature search'),
+  ),
+  mutant(
+    'child-keeps-dropped-index',
+    'a child misses the build that follows a drop during the split',
+    [SPLITS, "own === 'dropped' || (own", '(own'],
+    inStore('a child follows a drop and a new build during the split'),
+  ),
+  mutant(
+    'shard-reread-at-newest',
+    'the reads of one shard for one page have different revisions',
+    [FAN_OUT, 'revision: first.revision || read.revision', 'revision: read.revision'],
+    inCluster('a record that moves within its shard is in every page once'),
+  ),
+  mutant(
+    'backup-mangles-index-prefix',
+    'a backup saves the prefix of an index as text',
+    ['src/ops/backup/formats/sharded-indexes.ts', 'latin1(prefixBytes)', 'latin1(utf8(prefix))'],
+    {
+      file: 'src/ops/restore/sharded-indexes.long.test.ts',
+      name: 'a restored sharded space has its indexes, whatever the bytes of their prefixes',
+    },
+  ),
 ]
