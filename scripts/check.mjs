@@ -19,7 +19,7 @@ function git(...words) {
 
 function changedFolders(named) {
   const [base] = git('merge-base', 'HEAD', named ?? '@{upstream}') ?? (named === undefined ? ['HEAD'] : [])
-  const changed = base && git('diff', '--name-only', base)
+  const changed = base === undefined ? undefined : git('diff', '--name-only', base)
   if (changed === undefined) {
     console.error(`cannot compare this checkout with ${named ?? 'HEAD'}: Git knows no such commit`)
     process.exit(2)

@@ -6,7 +6,8 @@ const { signIn, signOut, signUp } = createAuthClient()
 
 /** Resolves with the problem, if any. */
 async function enter(_problem: string, form: FormData): Promise<string> {
-  const [email, password] = [String(form.get('email')), String(form.get('password'))]
+  const [email, password] = [form.get('email'), form.get('password')]
+  if (typeof email !== 'string' || typeof password !== 'string') return 'Enter your email address and password.'
   const { error } = await (form.has('isNew')
     ? signUp.email({ name: email, email, password })
     : signIn.email({ email, password }))

@@ -12,10 +12,10 @@ const createAuth = () =>
     emailAndPassword: { enabled: true },
   })
 
-let created: ReturnType<typeof createAuth> | undefined
+const created: { auth?: ReturnType<typeof createAuth> } = {}
 
 /** Created on first use, because a build has no `BETTER_AUTH_SECRET`. */
-export const auth = (): ReturnType<typeof createAuth> => (created ??= createAuth())
+export const auth = (): ReturnType<typeof createAuth> => (created.auth ??= createAuth())
 
 /** Every page, route and action calls this first: a layout protects none of them. */
 export async function requireUser(): Promise<{ name: string }> {

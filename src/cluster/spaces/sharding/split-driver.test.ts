@@ -111,7 +111,7 @@ test('a split backs off while the child shard has no leader', () => {
     splits: { highest: CHILD, handoffs: [handoff] },
     status: () => ({ role: 'leader' }),
     whenWhole: (callback: (whole: unknown) => void) =>
-      callback({ store: { handover: { changes }, isWhole: () => true } }),
+      callback({ store: { handover: { changes, indexes: () => [] }, isWhole: () => true } }),
   }
   const child = {
     splits: { highest: 0, handoffs: [], receiving: { type: 'change', main: 1, sub: 0 } },
