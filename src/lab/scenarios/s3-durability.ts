@@ -140,7 +140,9 @@ function count(servers: readonly SimServer[], path: string, copies: ChunkReplica
     if (has && before === undefined) holders.set(server, disk.losses)
     if (has || before === undefined) continue
     holders.delete(server)
-    if (disk.losses > before || isExcused) copies.taken++
+    // A server can store chunks long after a fault has damaged its disk, and then be replaced for that damage.
+    const isLostToDamage = server.member?.isOut === true && disk.isDamaged
+    if (disk.losses > before || isLostToDamage || isExcused) copies.taken++
   }
   if (holders.size >= SAFE_REPLICAS) copies.taken = 0
   else if (isExcused && holders.size > 0) copies.taken = Math.max(copies.taken, SAFE_REPLICAS - holders.size)
