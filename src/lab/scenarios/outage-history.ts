@@ -9,6 +9,7 @@ import { type Interval, checkOutages } from '../checkers/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../cluster.ts'
 import { CLOCK_FAULTS } from '../faults/clocks.ts'
+import { LOSS_KINDS } from '../faults/data-loss.ts'
 import type { Fault, FaultKind } from '../faults/fault.ts'
 import { identityOf } from '../invariants/identity-file.ts'
 import { TOPOLOGIES } from '../topologies.ts'
@@ -66,8 +67,8 @@ function withWrongClock(seed: number, plan: readonly Fault[]): readonly Fault[] 
 const RESYNC_MS = 2_000
 
 /**
- * Allows only one power loss at a time, because the event history is replicated but seldom fsynced. Other crashes become
- * process kills.
+ * Allows only one power loss at a time, and none beside a lost disk, because the event history is replicated but seldom
+ * fsynced. Other crashes become process kills.
  */
 function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fault[] {
   let wholeMs = 0
@@ -75,7 +76,11 @@ function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fau
     if (fault.kind !== 'crash' && fault.kind !== 'crash-in-recovery') return fault
     const { params, atMs, untilMs } = fault
     const isAlone = servers > 1 && atMs >= wholeMs && !('targets' in params && params.targets.length > 1)
-    const keepWrites = params.keepWrites || !isAlone
+    const losesDisk = (other: Fault): boolean =>
+      other.kind in LOSS_KINDS &&
+      other.atMs <= (untilMs ?? atMs) + RESYNC_MS &&
+      atMs <= (other.untilMs ?? Infinity) + RESYNC_MS
+    const keepWrites = params.keepWrites || !isAlone || plan.some(losesDisk)
     if (!keepWrites) wholeMs = (untilMs ?? atMs) + RESYNC_MS
     return { ...fault, params: { ...params, keepWrites } } as Fault
   })
