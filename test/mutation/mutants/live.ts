@@ -59,7 +59,13 @@ export const LIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'large-txn-ignores-level',
     bug: 'a cluster takes a large transaction before its upgrade is finished',
-    edits: [{ file: 'src/api/etcd/kv.ts', text: 'if (confirmed.ok) return large', replacement: 'return large' }],
+    edits: [
+      {
+        file: 'src/api/etcd/kv.ts',
+        text: 'if (confirmed.ok) return large',
+        replacement: 'if (confirmed.ok || bytes.length > 0) return large',
+      },
+    ],
     test: { file: LARGE, name: 'before a finished upgrade, a transaction has 128 operations' },
   },
   {
