@@ -119,9 +119,12 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   const hashKv: UnaryHandler = (bytes, call) => {
     const request = HASH_KV_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    const revision = request.value.revision
-    const stale = requests.staleLevelError('snapshots')
-    if (stale !== undefined) return rejectCall(call, stale)
+    return requests.whenLevelKnown('snapshots', call.deadlineMs, (stale) =>
+      stale === undefined ? hashAt(request.value.revision, call) : rejectCall(call, stale),
+    )
+  }
+
+  const hashAt = (revision: number, call: Parameters<UnaryHandler>[1]): void => {
     // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
     // must be comparable.
     const kind = requests.hasFeature('snapshots') ? 'etcd' : 'own'

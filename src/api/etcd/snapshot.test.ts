@@ -13,7 +13,7 @@ function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = tr
   let response = ''
   const requests = {
     storage: () => ({ inUseBytes: 1 }),
-    staleLevelError: () => undefined,
+    whenLevelKnown: ((_name, _deadlineMs, done) => done(undefined)) satisfies Requests['whenLevelKnown'],
     hasFeature: () => isUpgraded,
     confirmFeature: ((_name, _deadlineMs, done) =>
       done({ ok: false, error: OLDER })) satisfies Requests['confirmFeature'],

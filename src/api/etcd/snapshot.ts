@@ -140,16 +140,19 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         if (session !== undefined || step !== BACKUP_STEP.none) return onSessionStep(step)
         if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
         const format = formatFor(call.metadata)
-        const stale = format === 'skein' ? undefined : requests.staleLevelError('snapshots')
-        if (stale !== undefined) return refuse(stale)
         hasRequest = true
         open.add(abort)
         all.add(abort)
-        if (format === 'skein' || requests.hasFeature('snapshots')) return begin(format)
-        if (!call.metadata.has(FORMAT_METADATA)) return begin('skein')
-        return requests.confirmFeature('snapshots', call.deadlineMs, (confirmed) => {
+        if (format === 'skein') return begin(format)
+        return requests.whenLevelKnown('snapshots', call.deadlineMs, (stale) => {
           if (isClosed) return undefined
-          return confirmed.ok ? begin(format) : refuse(confirmed.error)
+          if (stale !== undefined) return refuse(stale)
+          if (requests.hasFeature('snapshots')) return begin(format)
+          if (!call.metadata.has(FORMAT_METADATA)) return begin('skein')
+          return requests.confirmFeature('snapshots', call.deadlineMs, (confirmed) => {
+            if (isClosed) return undefined
+            return confirmed.ok ? begin(format) : refuse(confirmed.error)
+          })
         })
       },
       onHalfClose() {

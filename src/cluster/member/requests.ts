@@ -224,6 +224,8 @@ export interface Requests {
   readonly confirmFeature: Levels['confirm']
   /** Returns a retryable error if only this server may lack the feature. Check it before falling back to an older one. */
   staleLevelError(name: GatedFeature): Failure | undefined
+  /** Waits briefly for that error to pass. For calls to one server, which no client retries. */
+  whenLevelKnown(name: GatedFeature, deadlineMs: number, done: (stale: Failure | undefined) => void): void
   /**
    * The cluster's current time for the timestamps of key changes, which need the feature `revisionTimes`.
    * `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.

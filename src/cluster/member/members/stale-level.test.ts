@@ -47,7 +47,12 @@ clusterTest('a server denies no feature whose raise is in its log', { server: { 
   assert.equal(leader.running?.status().level, 0)
   assert.equal(await codeOf(client.maintenance.hashKv(leader.address, 0, { timeoutMs: LAG_MS })), 'too-many-requests')
   for (const { name } of followers) simulation.at(simulation.nowMs + LAG_MS, () => simulation.heal(name, leader.name))
-  await Promise.all([readHistory(client), finished])
+  // Calls to one server are not retried, so the server waits for the raise.
+  const hash = client.maintenance.hashKv(leader.address, 0)
+  const snapshot = async () => {
+    for await (const { bytes } of client.maintenance.snapshot(leader.address, 'etcd')) assert.ok(bytes.length > 0)
+  }
+  await Promise.all([readHistory(client), hash, snapshot(), finished])
   client.close()
 })
 

@@ -36,6 +36,7 @@ type ServerMaintenance = Pick<
   | 'hasFeature'
   | 'confirmFeature'
   | 'staleLevelError'
+  | 'whenLevelKnown'
   | 'finishUpgrade'
   | 'identify'
   | 'knownIdentity'
@@ -45,6 +46,8 @@ type ServerMaintenance = Pick<
 >
 
 const MAX_SKEW_MS = 2_000
+const LEVEL_WAIT_MS = 2_000
+const LEVEL_POLL_MS = 20
 
 /** The maintenance requests that concern the server, not a replica. */
 export function createServerMaintenance(member: MemberState): ServerMaintenance {
@@ -56,6 +59,17 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     hasFeature: (name) => levels.current >= LEVELS[name],
     confirmFeature: levels.confirm,
     staleLevelError: levels.staleLevelError,
+    whenLevelKnown(name, deadlineMs, done) {
+      // The error must arrive before the caller's own deadline.
+      const endMs = Math.min(deadlineMs - 2 * LEVEL_POLL_MS, world.clock.monotonicMs() + LEVEL_WAIT_MS)
+      const poll = (): void => {
+        if (member.isClosed) return done(STOPPING)
+        const stale = levels.staleLevelError(name)
+        const mayPass = stale?.code === 'too-many-requests' && world.clock.monotonicMs() < endMs
+        return mayPass ? void world.clock.setTimer(LEVEL_POLL_MS, poll) : done(stale)
+      }
+      poll()
+    },
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
