@@ -150,7 +150,7 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
     'tenant-reads-foreign-stamp',
     'the bounds of an empty interval choose another tenant’s change stamp',
-    [`${STORAGE}/index-compare.ts`, 'if (read.from >= read.to) return ok(read.count === 0)', ''],
+    [`${STORAGE}/index-compare.ts`, 'if (read.from >= read.to) return ok(true)', ''],
     inStore('a guard of an empty interval does not show whether another tenant has written'),
   ),
   mutant(

@@ -58,7 +58,7 @@ export function* indexCompareHolds(
   if (decoded.isCount) {
     if (index.totals === undefined) return undefined
     // Any tenant may name an empty interval, whose bounds would choose the stamp of another's values.
-    if (read.from >= read.to) return ok(read.count === 0)
+    if (read.from >= read.to) return ok(true)
     const isStamped = index.totals.stampedAfter <= decoded.read.revision
     if (isStamped && indexes.stamps.lastChange(index, read) <= decoded.read.revision) return ok(true)
     // A conflict, and no error: the next run may find the interval unchanged.

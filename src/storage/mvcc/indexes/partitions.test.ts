@@ -132,9 +132,9 @@ test('a guard of an empty interval does not show whether another tenant has writ
   const guard = { definition: SHARED, from: headOfPartition('c/'), to: '', revision: replica.store.revision }
   const outcomes = (): readonly boolean[] =>
     [0, 1].map((count) => holdsForB(replica, INDEX_COUNT_GUARD.encode({ ...guard, count })))
-  assert.deepEqual(outcomes(), [true, false])
+  assert.deepEqual(outcomes(), [true, true])
   replica.write([put('c/t/secret', { n: 1 })])
-  assert.deepEqual(outcomes(), [true, false])
+  assert.deepEqual(outcomes(), [true, true])
 })
 
 test('a tenant’s query at an earlier revision reads no other tenant’s changed records', () => {
