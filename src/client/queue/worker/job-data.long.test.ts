@@ -57,11 +57,11 @@ clusterTest('a job waits for a job.transact that is not awaited, and fails with 
     void job.transact(async (tx) => {
       await add(tx, ann)
       if (job.value === 'throws') throw new Error('no credits')
-      if (job.value === 'too large') await tx.getMany(dataOf(ann), numbers(127))
+      if (job.value === 'too large') await tx.getMany(dataOf(ann), numbers(2_048))
     })
   })
   assert.deepEqual([await sumOf(ann), errors.length, errors[0]], [1, 2, 'no credits'])
-  assert.match(errors[1] ?? '', /128 of each/)
+  assert.match(errors[1] ?? '', /2,000 of each/)
 })
 
 inEveryDispatchMode('queue operations commit once through tx.do', async ({ clients: [ann, bob], warnings }) => {
