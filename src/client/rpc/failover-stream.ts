@@ -14,7 +14,7 @@ import { endsStreams, classifyFailure } from './classify-error.ts'
 
 /** Auth token refreshes before an auth error is final. Each change of users or roles can invalidate a fresh token. */
 export const MAX_NEW_TOKENS = 5
-/** The silence after which a stream without a way to ask for progress is opened anew. */
+/** The silence after which a stream without a way to ask for progress is reopened. */
 export const RENEW_AFTER_MS = 15_000
 const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 
@@ -64,7 +64,7 @@ export interface FailoverStream {
   /** Sets the response timeout, after which the stream fails over. Undefined clears it. */
   expectResponse(ms: number | undefined): void
   /**
-   * Opens the stream anew on the same endpoint after this much silence, in place of a response timeout. An HTTP/2 proxy
+   * Reopens the stream on the same endpoint after this much silence, in place of a response timeout. An HTTP/2 proxy
    * answers PINGs for a server that hangs, and sends only new streams elsewhere.
    */
   renewAfter(ms: number): void

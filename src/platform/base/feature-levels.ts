@@ -166,7 +166,7 @@ const FEATURES = {
   /** Transactions beyond etcd's limit of 128 operations. No call raises the cluster to this level. */
   largeTransactions: 51,
   /**
-   * Text search, indexes with `perPartition`, `under` or `nested`, indexes in sharded spaces, and `doNonces`. No call
+   * Text search, indexes with `perPartition`, `under` or `indexNestedKeys`, indexes in sharded spaces, and `doNonces`. No call
    * raises the cluster to this level.
    */
   search: 52,

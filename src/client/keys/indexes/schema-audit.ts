@@ -54,7 +54,7 @@ export class SchemaAudits {
     const name = nameOfView(index.definition)
     const inspect = (kv: KeyValue): MisleadingRecord | undefined => asMisleading(index.layout, codec, kv)
     const audit = audits.get(name) ?? new SchemaAudit(this.#requests, index, inspect)
-    // Inserted anew, so that the first is the least recently used.
+    // Reinserted, so that the first is the least recently used.
     audits.delete(name)
     this.#audits.set(decoderOf(codec), audits.set(name, audit))
     if (audits.size > MAX_AUDITS) audits.delete(audits.keys().next().value as string)

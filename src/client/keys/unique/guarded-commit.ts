@@ -1,5 +1,5 @@
 /**
- * Commits a transaction with puts of unique views. Every transaction of a client passes through here, whoever built it.
+ * Commits a transaction with puts of unique views. Every transaction of a client passes through here, however it was built.
  *
  * The first attempt assumes that no other record has the values, and reads nothing. If a guard aborts it, the client reads
  * who has them, which also builds a missing index, and the next attempt's guards decide on that.

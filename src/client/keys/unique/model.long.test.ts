@@ -71,7 +71,7 @@ const valuesOf = ({ email, team, seat, aliases = [] }: User = {}): string[] => [
 ]
 
 /** `either` if the duplicate comes from an unguarded put beside a guarded one that keeps its value. */
-function judge(before: Users, writes: readonly Write[], reach: Reach): { after: Users; verdict: string } {
+function predict(before: Users, writes: readonly Write[], reach: Reach): { after: Users; verdict: string } {
   const after = new Map(before)
   for (const write of writes) if (write.type === 'put') after.set(write.key, write.user)
   for (const write of writes) if (write.type !== 'put') after.delete(write.key)
@@ -117,7 +117,7 @@ test('a commit is rejected exactly if a put that runs would make a new duplicate
       let users: Users = new Map()
       for (let round = 0; round < 250; round++) {
         const txn = drawTxn(dice, KEYS, users, 2)
-        const { after, verdict } = judge(users, writesRun(txn, users), reach)
+        const { after, verdict } = predict(users, writesRun(txn, users), reach)
         const story = JSON.stringify({ users: [...users], txn })
         reach(verdict)
         try {

@@ -30,7 +30,7 @@ export function waitsIn(node: Timetable): readonly TimedWait[] {
   return node.type === 'step' ? [] : node.parts.flatMap(waitsIn)
 }
 
-/** The steps that a prompt worker commits. With `onlyWinners`, not those of a branch that goes on to lose. */
+/** The steps that a prompt worker commits. With `onlyWinners`, not those of a branch that later loses. */
 export function promptSteps(
   node: Timetable,
   onlyWinners: boolean = false,
