@@ -94,7 +94,7 @@ test('a staging copy has production’s data, and disturbs neither production no
     await directory.remove()
   })
   const [backUp = []] = commandsOf('../guides/embedding', 'Backup and restore')
-  const [, restore = []] = commandsOf('backup-and-restore', 'Restore a cluster')
+  const [, restore = []] = commandsOf('restore', 'Restore a cluster')
   const run = async (words: Words, { address }: EmbeddedServer): Promise<void> => {
     const args = words.map((word) => (word === '/mnt/backup' ? join(directory.path, 'backup') : word))
     const { code, stdout, stderr } = await runHere([...args, '--endpoints', address])

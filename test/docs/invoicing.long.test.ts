@@ -151,7 +151,7 @@ test('the invoicing example goes from its first deploy to a restore', { timeout:
 
   t.diagnostic('backup and restore')
   const [create, prune] = commandsOf('../guides/embedding', 'Backup and restore')
-  const [, restore, adopt, , resume] = commandsOf('backup-and-restore', 'Restore a cluster')
+  const [, restore, adopt, , resume] = commandsOf('restore', 'Restore a cluster')
   for (const words of [create, prune]) await run(words)
   await kill(...FOUNDERS)
   for (const number of FOUNDERS) wipe(number)

@@ -9,8 +9,8 @@ import { assertShown, commandsOf, enableUsers, securedClusters, type SecuredClus
 const needs = { skip: missing('openssl') }
 const QUOTA_BYTES = 4_000_000
 const VALUE = 'x'.repeat(100_000)
-const [BACKUP] = commandsOf('backup-and-restore', 'Backup and restore')
-const RESTORE = commandsOf('backup-and-restore', 'Restore a cluster')
+const [BACKUP] = commandsOf('backup-and-restore', 'Back up')
+const RESTORE = commandsOf('restore', 'Restore a cluster')
 
 /** Fills a space up to its quota, deletes all of that, and resolves with the revision. */
 async function fillAndDelete(space: Client): Promise<number> {
@@ -102,7 +102,7 @@ test('a cluster is restored from its backup, which then accepts the new cluster'
   const fresh = await start(1, { clusterToken: 'restored' })
   let printed = ''
   for (const step of RESTORE.filter(([verb]) => verb !== 'doctor')) printed += await fresh.run(step)
-  assertShown('backup-and-restore', 'Restore a cluster', printed)
+  assertShown('restore', 'Restore a cluster', printed)
   await assertFilled(fresh, 'saved')
   assert.match(printed, /has paused 1 queue[^]*1 queue resumed/)
   await fresh.run(BACKUP)
@@ -131,8 +131,8 @@ test('after default has lost its quorum, the survivor and the last backup restor
   const restoreRescue = restore.map((word) => (word === '/mnt/backup' ? 'rescue' : word))
   const printed = await fresh.run([...restoreRescue, '--bump-revision', '1000000000'], 1)
   assert.match(printed, /missing:\n {2}the space single\nRestore/)
-  assertShown('backup-and-restore', 'Missing parts', printed)
-  await fresh.run(commandsOf('backup-and-restore', 'Missing parts')[0])
+  assertShown('restore', 'Missing parts', printed)
+  await fresh.run(commandsOf('restore', 'Missing parts')[0])
   await assertFilled(fresh, 'later')
   assert.equal(await versionOf(fresh.client.space('single')), 'saved')
   await fresh.run(RESTORE.find(([, verb]) => verb === 'adopt'))

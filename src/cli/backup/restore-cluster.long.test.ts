@@ -22,7 +22,7 @@ import { startSource, variablesOf } from './targets.testkit.ts'
 const ROOT_ENV = { SKEIN_USER: `${ROOT.username}:${ROOT.password}` }
 const AS_ROOT = ['--user', ROOT_ENV.SKEIN_USER]
 const MANUAL_TARGET = '/mnt/backup'
-const [BACKUP = []] = commandsOf('backup-and-restore', 'Backup and restore')
+const [BACKUP = []] = commandsOf('backup-and-restore', 'Back up')
 
 test('a whole cluster is restored', async (t) => {
   const old = await startFilledCluster(t)
@@ -77,7 +77,7 @@ async function restoreByServer(t: TestContext, { read, before }: FilledCluster, 
 }
 
 async function followRunbook(t: TestContext, { read, before }: FilledCluster, saved: string): Promise<void> {
-  const steps = commandsOf('backup-and-restore', 'Restore a cluster')
+  const steps = commandsOf('restore', 'Restore a cluster')
   const [check = [], resume = []] = steps.slice(-2)
   assert.equal(steps.length, 5)
 
