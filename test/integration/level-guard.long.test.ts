@@ -110,10 +110,10 @@ test('the manual lists exactly the levels that callers of Levels.need ask for', 
     .flatMap((path) => [...read(`src/${path}`).matchAll(/\bneed\([^,')]*'(\w+)'/g)].map(([, name]) => name))
   // Creating a space asks for the level of its kind, by a variable.
   const levels = new Set([...called, 'available'].map((name) => LEVELS[name as GatedFeature]))
-  const [table = ''] = /^\| rises to [^]*?\n\n/m.exec(read('docs/operations/upgrades.md')) ?? []
+  const [table = ''] = /^\| rises to [^]*?\n\n/m.exec(read('docs/rules/upgrades.md')) ?? []
   assert.deepEqual(
     new Set([...table.matchAll(/^\| (\d+) /gm)].map(([, level]) => Number(level))),
     levels,
-    'update docs/operations/upgrades.md, and src/cli/feature-level-needs.ts for the commands that reach the new caller',
+    'update UPGRADE-2 in docs/rules/upgrades.md, and src/cli/feature-level-needs.ts for the commands that reach the new caller',
   )
 })

@@ -1,4 +1,4 @@
-/** What a worker of 0.6.0 does with the job options of 0.7.0, as docs/operations/upgrades.md describes it. */
+/** What a worker of 0.6.0 does with the job options of 0.7.0, as docs/releases/mixed-versions.md describes it. */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'

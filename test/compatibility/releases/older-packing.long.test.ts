@@ -1,4 +1,4 @@
-/** What a client of 0.7.0 does with a queue that is packed automatically, as docs/operations/upgrades.md describes it. */
+/** What a client of 0.7.0 does with a queue that is packed automatically, as docs/releases/mixed-versions.md describes it. */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
