@@ -1,6 +1,6 @@
 /**
- * An invoicing service whose instances are the cluster, with TLS and users. docs/guides/embedding.md explains how to
- * deploy, scale and restore it. Start S1, S2 and S3 in a directory with cluster-key, cert.pem, key.pem and ca.pem:
+ * An invoicing service whose instances are the cluster, with TLS and users. docs/guides/three-instances.md explains how
+ * to deploy, scale and restore it. Start S1, S2 and S3 in a directory with cluster-key, cert.pem, key.pem and ca.pem:
  *
  *   export SKEIN_CLUSTER=127.0.0.1:7711,127.0.0.1:7712,127.0.0.1:7713 ROOT_PASSWORD=… APP_PASSWORD=…
  *   NAME=S1 PORT=8081 node invoicing.js

@@ -1,4 +1,4 @@
-/** Follows the embedding guide's sections on growing, moving and staging, with the code and commands of the page. */
+/** Follows docs/guides/three-instances.md on growing, moving and staging, with the code and commands of the page. */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ import { Skein, type Client, type EmbeddedServer, type OpenedSkein, type OpenOpt
 import { repository } from '../architecture/sources.ts'
 import { commandsOf, type Words } from './runbooks.testkit.ts'
 
-const GUIDE = readFileSync(join(repository(), 'docs/guides/embedding.md'), 'utf8')
+const GUIDE = readFileSync(join(repository(), 'docs/guides/three-instances.md'), 'utf8')
 const INVOICE = new Uint8Array(randomBytes(100_000))
 const PATIENT = { thread: false, client: { timeoutMs: 60_000 } } as const
 
@@ -93,7 +93,7 @@ test('a staging copy has production’s data, and disturbs neither production no
     await Promise.all([production.stop(), staging.stop()])
     await directory.remove()
   })
-  const [backUp = []] = commandsOf('../guides/embedding', 'Backup and restore')
+  const [backUp = []] = commandsOf('../guides/three-instances', 'Backup and restore')
   const [, restore = []] = commandsOf('restore', 'Restore a cluster')
   const run = async (words: Words, { address }: EmbeddedServer): Promise<void> => {
     const args = words.map((word) => (word === '/mnt/backup' ? join(directory.path, 'backup') : word))

@@ -1,4 +1,4 @@
-/** Takes the invoicing example through the embedding guide, as real processes with TLS and users. */
+/** Takes the invoicing example through the guide to three instances, as real processes with TLS and users. */
 import assert from 'node:assert/strict'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -150,7 +150,7 @@ test('the invoicing example goes from its first deploy to a restore', { timeout:
   await untilMembers('S1,S2,S3')
 
   t.diagnostic('backup and restore')
-  const [create, prune] = commandsOf('../guides/embedding', 'Backup and restore')
+  const [create, prune] = commandsOf('../guides/three-instances', 'Backup and restore')
   const [, restore, adopt, , resume] = commandsOf('restore', 'Restore a cluster')
   for (const words of [create, prune]) await run(words)
   await kill(...FOUNDERS)
