@@ -52,7 +52,7 @@ const STORE: Table<typeof recordKindOf> = {
   // A space remembers up to 256 definitions, including dropped ones.
   index: { maxBytes: 256 * 8_192 },
   entry: ownedBy('index', Number.MAX_SAFE_INTEGER),
-  stamps: { maxBytes: 256 * 32 * 600 },
+  stamps: { maxBytes: 256 * 64 * 1_000 },
 }
 
 const REPLICA: Table<typeof kindOfRecord> = {

@@ -30,7 +30,35 @@ const mutant = (
   test,
 })
 
+const RECENT = `${STORAGE}/recent-heads.ts`
+const STAMP_MODEL: NamedTest = {
+  file: `${STORAGE}/recent-heads.test.ts`,
+  name: 'stamps miss no change, are exact for recent heads, and survive restarts',
+}
+
 export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'tenants-share-buckets',
+    'a guard shows a hash of another tenant’s values',
+    [
+      `${STORAGE}/change-stamps.ts`,
+      'if (scope?.isPerPartition !== true)',
+      'if (scope?.isPerPartition !== true || id > 0)',
+    ],
+    inStore('a tenant’s guard does not show which values another tenant has written'),
+  ),
+  mutant(
+    'evicted-stamp-is-forgotten',
+    'a count misses a change whose stamp was evicted',
+    [RECENT, 'changesMembers ? revision : horizon', 'changesMembers ? revision : 0 * horizon'],
+    STAMP_MODEL,
+  ),
+  mutant(
+    'stamps-evicted-in-another-order',
+    'a restarted replica evicts other stamps',
+    [RECENT, 'stamped.sort((a, b) => a.slot - b.slot)', 'stamped.sort((a, b) => b.slot - a.slot)'],
+    STAMP_MODEL,
+  ),
   mutant(
     'tenant-interval-unbounded',
     'a tenant’s query may run on into the next partition',

@@ -96,7 +96,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index-stamp-misses-move',
     bug: 'a large count misses a record that moves to another head',
-    edits: [{ file: STAMPS, text: 'if (length > shared)', replacement: 'if (shared < 0)' }],
+    edits: [{ file: STAMPS, text: 'if (length > shared) this', replacement: 'if (shared < 0) this' }],
     test: GUARDS,
   },
   {
@@ -108,7 +108,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index-stamps-not-saved',
     bug: 'a restarted replica has lost its change stamps',
-    edits: [{ file: STAMPS, text: 'writer.defer(page.key, this.#save)', replacement: 'void writer' }],
+    edits: [{ file: STAMPS, text: 'writer.defer(this.#firstKey, this.#save)', replacement: 'void writer' }],
     test: GUARDS,
   },
   {

@@ -7,6 +7,7 @@ import { COMPARE_RESULT, COMPARE_TARGET, TXN_RESPONSE, type RequestOp } from '..
 import type { EntryInterval, IndexResponse } from '../../../protocol/wire/index.ts'
 import {
   ALL_ENTRIES,
+  encodeRecord,
   featureOfIndex,
   headOfPartition,
   INDEX_COMPARE,
@@ -15,6 +16,7 @@ import {
   INDEX_RESPONSE,
   INDEX_SEARCH_COMPARE,
   indexedKeys,
+  layoutOfIndex,
   markersOf,
   successor,
 } from '../../../protocol/wire/index.ts'
@@ -135,6 +137,42 @@ test('a guard of an empty interval does not show whether another tenant has writ
   assert.deepEqual(outcomes(), [true, true])
   replica.write([put('c/t/secret', { n: 1 })])
   assert.deepEqual(outcomes(), [true, true])
+})
+
+test('a tenant’s guard does not show which values another tenant has written', () => {
+  const replica = new IndexedReplica(SHARED)
+  replica.settle('create')
+  const { revision } = replica.store
+  replica.write(Array.from({ length: 500 }, (_, n) => put(`c/t/${n}`, { n })))
+  // The count is wrong, so only a stamp can make it hold.
+  const isStampOlder = (interval: EntryInterval): boolean =>
+    holdsForB(replica, INDEX_COUNT_GUARD.encode({ definition: SHARED, ...interval, revision, count: 10_001 }))
+  for (let n = 0; n < 50; n++) {
+    const from = encodeRecord(layoutOfIndex(SHARED), 'b/t/', { n }).head
+    assert.equal(isStampOlder({ from, to: successor(from) }), true)
+  }
+  assert.equal(isStampOlder(entriesOf('b/')), true)
+  replica.write([put('b/t/1', { n: 1 })])
+  assert.equal(isStampOlder(entriesOf('b/')), false)
+  replica.restart()
+  assert.equal(isStampOlder(entriesOf('b/')), false)
+})
+
+test('a tenant’s stamps tell moves from new members, and ignore a write that is rolled back', () => {
+  const replica = new IndexedReplica(SHARED)
+  replica.settle('create')
+  replica.write([put('b/t/1', { n: 1 })])
+  const { revision } = replica.store
+  assert.equal(replica.write([put('b/t/2', { n: 3 }), { type: 'none' }]), false)
+  replica.write([put('b/t/1', { n: 2 })])
+  const unchanged = [undefined, 1, 2, 3].map((n) => {
+    const from = n === undefined ? headOfPartition('b/') : encodeRecord(layoutOfIndex(SHARED), 'b/t/', { n }).head
+    const guard = { definition: SHARED, from, to: successor(from), revision, count: 10_001 }
+    return holdsForB(replica, INDEX_COUNT_GUARD.encode(guard))
+  })
+  assert.deepEqual(unchanged, [true, false, false, true])
+  const acrossTenants = { definition: SHARED, ...ALL_ENTRIES, revision, count: 10_001 }
+  assert.equal(replica.holds(INDEX_COUNT_GUARD.encode(acrossTenants)), false)
 })
 
 test('a tenant’s query at an earlier revision reads no other tenant’s changed records', () => {
