@@ -38,8 +38,8 @@ test('erased values are in no file of a server or of a later backup', { skip: mi
   }
   assert.ok(filesWith(directory, SECRET).length >= 3)
 
-  const [remove, write, reclaim, reclaimAgain] = commandsOf('security', 'Erasing data')
-  for (const words of [remove, write, reclaim]) await run(words)
+  const [remove, reclaim, reclaimAgain] = commandsOf('security', 'Erasing data')
+  for (const words of [remove, reclaim]) await run(words)
   await run(['backup', 'create', join(directory, 'backup'), '--all-spaces'])
   assert.deepEqual(filesWith(directory, SECRET), [])
   assert.notDeepEqual(filesWith(join(directory, 'backup'), KEPT), [])
@@ -50,17 +50,17 @@ test('erased values are in no file of a server or of a later backup', { skip: mi
 test('reclaim fails while an undo pins the deleted values', { skip: missing('openssl') }, async (t) => {
   const { client, run, directory } = await securedClusters(t)(1)
   await enableUsers(client)
-  const [remove, write, reclaim] = commandsOf('security', 'Erasing data')
+  const [remove, reclaim] = commandsOf('security', 'Erasing data')
   const { revision } = await client.put('tenants/acme/1', SECRET)
   await client.grantLease(600, { id: pinLeaseId(1), holder: pinName(revision) })
-  for (const words of [remove, write]) await run(words)
+  await run(remove)
   assert.match(await run(reclaim, 1), /is not erased: an undo pins the history/)
   assert.equal((await client.range({ key: 'tenants/acme/1', revision })).count, 1)
 
   // The pin outlasts the revision that it protected.
   await client.compact(revision + 1)
   await client.put('tenants/acme/2', SECRET)
-  for (const words of [remove, write, reclaim]) await run(words)
+  for (const words of [remove, reclaim]) await run(words)
   assert.deepEqual(filesWith(directory, SECRET), [])
 })
 
