@@ -1,4 +1,4 @@
-/** Follows docs/getting-started.md with other ports. Each command must print what its comment says. */
+/** Follows the quick start and its sequel with other ports. Each command must print what its comment says. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -13,6 +13,12 @@ import { Application } from './recipes.testkit.ts'
 const blocksIn = (page: string, language: string): string =>
   [...page.matchAll(new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}$`, 'gm'))].map(([, code]) => code).join('')
 
+function textFrom(page: string, heading: string): string {
+  const text = readFileSync(join(repository(), 'docs', page), 'utf8')
+  assert.ok(text.includes(heading), heading)
+  return text.slice(text.indexOf(heading))
+}
+
 test('one embedded server runs a job, grows to three, and survives a kill', { skip: missing('curl') }, async (t) => {
   const directory = temporaryDirectory()
   const instances: Application[] = []
@@ -21,9 +27,8 @@ test('one embedded server runs a job, grows to three, and survives a kill', { sk
     await directory.remove()
   })
   const port = await freePortRange(8)
-  const text = readFileSync(join(repository(), 'docs/getting-started.md'), 'utf8')
-  const page = text
-    .slice(text.indexOf('## Embed a server'), text.indexOf('## A separate cluster'))
+  const page = [textFrom('getting-started.md', '## Embed a server'), textFrom('first-cluster.md', '## Start two more')]
+    .join('')
     .replace(/\b(771|300)(\d)\b/g, (_, base, n) => String(port + Number(n) + (base === '300' ? 4 : 0)))
   mkdirSync(join(directory.path, 'node_modules'))
   symlinkSync(repository(), join(directory.path, 'node_modules/skein'))
