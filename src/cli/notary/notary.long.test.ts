@@ -106,7 +106,7 @@ describe('skein notary', () => {
 
 /**
  * Checks signature, root and path with the package @sigstore/verify, which npm uses for its own packages. The bytes of
- * the leaf are written here once more, as `docs/guides/audit-log.md` describes them.
+ * the leaf are written here once more, as AUDIT-31 describes them.
  */
 function checkBySigstore(proof: string, change: { key: string; value: string; revision: number }, key: string): void {
   const { verifyCheckpoint } = require('@sigstore/verify/dist/tlog/checkpoint.js')

@@ -12,7 +12,7 @@ import type { HomeState } from './home-state.ts'
 export interface DeletedSpaces {
   /** The space's past and present generations, by the cluster id that their responses carry. */
   generationsOf(name: string): ReadonlyMap<bigint, GroupId>
-  /** Whether the manual lets this generation serve after its deletion has returned. */
+  /** Whether SPACE-6 lets this generation serve after its deletion has returned. */
   mayOutliveDeletion(space: GroupId): boolean
   /** The names that tombstones hold. */
   tombstones(): readonly string[]

@@ -112,7 +112,7 @@ async function warmLeaderOf(
   return leader
 }
 
-/** Resolves with whether the leader served the deleted space, and no exception of the manual applied. */
+/** Resolves with whether the leader served the deleted space, and neither SPACE-6 nor CONSISTENCY-15 applied. */
 async function deleteBehindPartition(
   stage: Stage,
   fence: FenceChecker,

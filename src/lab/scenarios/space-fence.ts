@@ -1,7 +1,7 @@
 /**
  * The invariant of the deletion fence: once a space's deletion, or the next creation of its name, has returned, the old
- * generation answers no new call at any server. The manual's exceptions are a quorum that has missed the deletion, and
- * for lease reads a wrong monotonic clock.
+ * generation answers no new call at any server. The exceptions are a quorum that has missed the deletion (SPACE-6), and
+ * for lease reads a wrong monotonic clock (CONSISTENCY-15).
  */
 import { connectClient, type Client } from '../../client/index.ts'
 import { SkeinError, utf8, type GroupId } from '../../platform/base/index.ts'

@@ -31,7 +31,7 @@ type State = {
   readonly acknowledged: Map<string, number>
   /** By value: when a job first ran. */
   readonly ran: Map<string, number>
-  /** The servers whose clocks were ever wrong. The manual promises nothing about times if that is more than one. */
+  /** The servers whose clocks were ever wrong. CONSISTENCY-7 promises nothing about times if that is more than one. */
   readonly wrongClocks: Set<string>
   readonly problems: string[]
   readonly tally: { refused: number; delayed: number }
