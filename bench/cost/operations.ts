@@ -1,8 +1,8 @@
-/** The awaited operations that both meters measure. They use only calls that 0.9.0 has too. */
+/** The awaited operations that both meters measure. They use only calls that 0.10.0 has too. */
 import { EventEmitter, once } from 'node:events'
 import type * as Library from '../../src/index.ts'
 
-export const OPERATION_NAMES = ['get', 'put', 'transact', 'job', 'job-id', 'job-group', 'job-delay'] as const
+export const OPERATION_NAMES = ['get', 'page', 'put', 'transact', 'job', 'job-id', 'job-group', 'job-delay'] as const
 export type OperationName = (typeof OPERATION_NAMES)[number]
 
 export type Operation = {
@@ -15,6 +15,7 @@ export type Operation = {
 const VALUE = 'v'.repeat(256)
 const RETRIES = { attempts: 3, backoffMs: 500 }
 const GROUPS = 10
+const NOTES = { count: 5_000, owners: 20, perPage: 50 } as const
 /** A stride and a prime, which spread the keys without repeating one. */
 const [KEY_STRIDE, KEY_COUNT] = [618_031, 1_000_003]
 
@@ -45,6 +46,20 @@ function jobs(client: Library.Client, name: string, optionsOf: (number: number) 
   }
 }
 
+/** A page of an index, with its values decoded. */
+async function pages(client: Library.Client): Promise<Operation> {
+  const notes = client.with<{ owner: number; id: number; text: string }>({ prefix: 'notes/' })
+  const noteOf = (id: number) => notes.op.put(`${id}`, { owner: id % NOTES.owners, id, text: 'n'.repeat(160) })
+  await client.writeMany(Array.from({ length: NOTES.count }, (_, id) => noteOf(id)))
+  const byOwner = notes.index(['owner', 'id'])
+  await byOwner.build()
+  let count = 0
+  return alone(async () => {
+    const { entries } = await byOwner.where({ owner: ++count % NOTES.owners }).page({ limit: NOTES.perPage })
+    return entries.map(({ value }) => value)
+  })
+}
+
 export async function startOperation(
   { codecs }: typeof Library,
   client: Library.Client,
@@ -57,6 +72,8 @@ export async function startOperation(
     case 'get':
       await texts.put('key', VALUE)
       return alone(async () => texts.get('key'))
+    case 'page':
+      return pages(client)
     case 'put':
       return alone(async () => texts.put(`key/${(++count * KEY_STRIDE) % KEY_COUNT}`, VALUE))
     case 'transact':

@@ -153,11 +153,11 @@ export class ServerDispatch implements ClaimSource {
   }
 
   /**
-   * Whether an open long poll also serves a slot that would prefetch `spare` jobs. Under flow control, a completion
-   * needs a `take` to follow it.
+   * Whether an open long poll also serves a slot that would prefetch `spare` jobs. Under flow control, the servers end
+   * it when a completion lets another job start.
    */
   mayJoinPoll(spare: number): boolean {
-    return this.#poll?.signal.aborted === false && spare >= this.#poll.spare && !this.#isControlled
+    return this.#poll?.signal.aborted === false && spare >= this.#poll.spare
   }
 
   /** Returns true if the error means that the servers lack a feature, which the next request will do without. */

@@ -186,12 +186,39 @@ function check(model: Model, { index, indexed }: ReturnType<typeof open>): void 
   assert.equal(foreign && text(foreign), groups.find(({ isForeign }) => isForeign)?.name)
 }
 
-test('after any write, the index has what follows from the keys', () => {
+function seededChoice(): Choose {
   let state = SEED
-  const choose: Choose = (choices) => {
+  return (choices) => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
     return choices[Math.floor((state / 2 ** 32) * choices.length)] as (typeof choices)[number]
   }
+}
+
+// A worker's slot relies on this when it joins a long poll without a `take`.
+test('every write after which more jobs may start wakes idle workers', () => {
+  const choose = seededChoice()
+  const flows = [{ concurrency: 1 }, { concurrency: 2 }, ...LIMITS.map((groups) => ({ concurrency: 3, groups }))]
+  for (const flow of flows) {
+    let wakes = 0
+    const [model, queue] = [new Model(), new TestQueue('order', { ...BATCHED, flow }, { onJob: () => void wakes++ })]
+    const { store } = queue.keys
+    const indexed = store.queues.find(utf8('q')) ?? assert.fail()
+    const startable = (): number => store.planTake(indexed, NOW_MS, 100).turns.length
+    let gains = 0
+    for (let step = 0; step < 400; step++) {
+      const before = startable()
+      wakes = 0
+      queue.run([randomWrite(model, store.revision + 1, choose)])
+      if (startable() <= before) continue
+      gains++
+      assert.ok(wakes > 0, `SKEIN_SEED=${SEED}, step ${step} under ${JSON.stringify(flow)}: ${queue.changes}`)
+    }
+    assert.ok(gains > 0)
+  }
+})
+
+test('after any write, the index has what follows from the keys', () => {
+  const choose = seededChoice()
   const [model, subject] = [new Model(), open()]
   for (let step = 0, revision = subject.queue.get('q/settings')?.modRevision ?? 0; step < 300; step++) {
     subject.queue.run([randomWrite(model, revision + 1, choose)])
