@@ -106,10 +106,10 @@ for (const [program, sync] of Object.entries(SYNC))
   })
 
 test(
-  'Terraform keeps its state with the settings in docs/guides/object-storage.md',
+  'Terraform keeps its state with the settings in docs/guides/s3-clients.md',
   { skip: missing('terraform') },
   async () => {
-    const page = readFileSync(new URL('../../../../docs/guides/object-storage.md', import.meta.url), 'utf8')
+    const page = readFileSync(new URL('../../../../docs/guides/s3-clients.md', import.meta.url), 'utf8')
     const [, settings = ''] = /```hcl\n([^`]*)```/.exec(page) ?? []
     assert.match(settings, /bucket += "state"[^]*encrypt += true/)
     const backend = settings.replace('127.0.0.1:7701', endpoint)
