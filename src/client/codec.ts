@@ -141,7 +141,8 @@ export function checkWriteBack<T>(
 
 function decodeJson(raw: Uint8Array): unknown {
   // Strip a byte-order mark, which values written from files may have.
-  return JSON.parse(utf8Text.decode(raw).replace(/^\uFEFF/, ''))
+  const json = utf8Text.decode(raw)
+  return JSON.parse(json.startsWith('\uFEFF') ? json.slice(1) : json)
 }
 
 function encodeJson(value: unknown, warn?: Warn): Uint8Array {

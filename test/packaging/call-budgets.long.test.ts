@@ -9,6 +9,7 @@ import { OPERATION_NAMES, type OperationName } from '../../bench/cost/operations
 
 const CALLS: Readonly<Record<OperationName, number>> = {
   get: 730,
+  page: 5_000,
   put: 1_700,
   transact: 3_320,
   job: 6_830,

@@ -61,6 +61,8 @@ export interface Store {
   readonly slots: number
   readonly leftovers?: Leftovers
   get(slot: number, key: Uint8Array, view?: StoreView): Uint8Array | undefined
+  /** Like `get`, without a copy: the store's next call may overwrite the value. */
+  peek?(slot: number, key: Uint8Array, view?: StoreView): Uint8Array | undefined
   /**
    * Reads up to `limit` key-value pairs starting at `from`. Returns fewer only at the slot's end, at `until`, or
    * because of `maxBytes`.

@@ -2,7 +2,7 @@
  * Builds a RangeResponse without its header from encoded KeyValues. Each is copied once, into chunks of growing size,
  * so that a long range scan never recopies what it has already collected.
  */
-import { uninitializedBytes } from '../../platform/base/index.ts'
+import { EMPTY, uninitializedBytes } from '../../platform/base/index.ts'
 import { varintSize, writeVarint } from './protobuf-writer.ts'
 
 const KVS_TAG = 0x12
@@ -11,6 +11,7 @@ const COUNT_TAG = 0x20
 /** Maximum encoded size of a RangeResponse's `more` and `count` fields. */
 const TAIL_BYTES = 2 + 1 + 8
 const MAX_CHUNK_BYTES = 1024 * 1024
+const MAX_EXPECTED_BYTES = 64 * 1024
 /** Up to this size, a loop copies faster than `TypedArray.set`. */
 const SHORT_COPY = 48
 
@@ -65,9 +66,17 @@ export class RangeBody {
     this.#at = at + length
   }
 
-  /** Returns the encoded RangeResponse without its header. No KeyValue may be added afterwards. */
-  finish(more: boolean, count: number): Uint8Array {
-    const chunk = this.#room(TAIL_BYTES)
+  /** Makes room for KeyValues of about this size, which spares the growing chunks and joining them. */
+  expect(sizeBytes: number): void {
+    this.#room(Math.min(MAX_EXPECTED_BYTES, sizeBytes + (sizeBytes >> 3)))
+  }
+
+  /**
+   * Returns the encoded RangeResponse without its header, followed by `otherFields`. No KeyValue may be added
+   * afterwards.
+   */
+  finish(more: boolean, count: number, otherFields: Uint8Array = EMPTY): Uint8Array {
+    const chunk = this.#room(TAIL_BYTES + otherFields.length)
     let at = this.#at
     if (more) {
       chunk[at++] = MORE_TAG
@@ -77,6 +86,8 @@ export class RangeBody {
       chunk[at++] = COUNT_TAG
       at = writeVarint(chunk, at, count)
     }
+    copy(chunk, at, otherFields, 0, otherFields.length)
+    at += otherFields.length
     if (this.#full.length === 0) return chunk.subarray(0, at)
     const whole = uninitializedBytes(this.#fullBytes + at)
     let offset = 0

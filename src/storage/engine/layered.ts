@@ -33,14 +33,26 @@ type ReaderSources = {
   readonly view: StoreView | undefined
 }
 
-function readerOver(store: Store, { layers, routes, generation, version, view }: ReaderSources): EngineReader {
+type Reader = Required<EngineReader>
+
+function readerOver(store: Store, { layers, routes, generation, version, view }: ReaderSources): Reader {
+  const inLayers = (key: Uint8Array): Uint8Array | undefined | typeof MISSING => {
+    for (const layer of layers()) {
+      const found = layer.lookup(key, MISSING)
+      if (found !== MISSING) return found
+    }
+    return MISSING
+  }
   return {
     get(key) {
-      for (const layer of layers()) {
-        const found = layer.lookup(key, MISSING)
-        if (found !== MISSING) return found
-      }
-      return store.get(slotOf(routes(), key), key, view)
+      const found = inLayers(key)
+      return found === MISSING ? store.get(slotOf(routes(), key), key, view) : found
+    },
+    peek(key) {
+      const found = inLayers(key)
+      if (found !== MISSING) return found
+      const slot = slotOf(routes(), key)
+      return store.peek === undefined ? store.get(slot, key, view) : store.peek(slot, key, view)
     },
     scan(start, end, scanOptions = {}) {
       const reverse = scanOptions.reverse === true
@@ -65,7 +77,7 @@ function liveAccess(
   store: Store,
   checkpoints: Checkpoints,
   restores: Restores,
-): { readonly reader: EngineReader; readonly writer: EngineWriter; readonly deferred: DeferredWrites } {
+): { readonly reader: Reader; readonly writer: EngineWriter; readonly deferred: DeferredWrites } {
   const uncached = readerOver(store, {
     layers: () =>
       checkpoints.frozen === undefined ? [checkpoints.fresh.map] : [checkpoints.fresh.map, checkpoints.frozen.map],
@@ -85,6 +97,10 @@ function liveAccess(
     const value = cache.get(key)
     if (labChecksEnabled()) invariant(isSameValue(value, uncached.get(key)), 'read-cache-current')
     return value
+  }
+  const peek: Reader['peek'] = (key) => {
+    deferred.flushKey(key)
+    return uncached.peek(key)
   }
   const scan: EngineReader['scan'] = (start, end, scanOptions) => {
     deferred.flushInterval(start, end)
@@ -112,7 +128,7 @@ function liveAccess(
     defer: (key, save) => deferred.add(key, save),
   }
   const deferred = new DeferredWrites(writer)
-  return { reader: { get, scan }, writer, deferred }
+  return { reader: { get, peek, scan }, writer, deferred }
 }
 
 /** Opens the engine. `path` names the store in messages. Failures: engine-damaged, data-newer. */
@@ -179,6 +195,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
     maxKeyBytes: store.maxKeyBytes,
     leftovers: store.leftovers,
     get: (key) => reader.get(key),
+    peek: (key) => reader.peek(key),
     scan: (start, end, scanOptions) => reader.scan(start, end, scanOptions),
     applyBatch(group, index, write) {
       invariant(!isClosed, 'engine-open')

@@ -61,6 +61,7 @@ test('a pair corrupted while the engine runs fails its checksum, and others stay
     assert.deepEqual(engine.get(utf8('empty'))?.length, 0)
     const damaged = { name: 'InvariantViolation', invariant: 'engine-value-sound' }
     assert.throws(() => engine.get(utf8('balance')), damaged)
+    assert.throws(() => engine.peek?.(utf8('balance')), damaged)
     assert.throws(() => engine.scan(utf8('a'), utf8('c')).next(), damaged)
     assert.throws(() => engine.get(utf8('kez of')), damaged)
     await close(engine)

@@ -66,6 +66,13 @@ export function copyStored(bytes: Uint8Array, sizeBytes: number, slab?: Slab): S
   return { value, sum: end < 0 ? undefined : readU32(bytes, end) }
 }
 
+/** Like `copyStored`, but a view of LMDB's buffer, which its next read overwrites. */
+export function viewStored(bytes: Uint8Array, sizeBytes: number): Stored {
+  const end = sizeBytes - CHECKSUM_BYTES
+  const value = new Uint8Array(bytes.buffer, bytes.byteOffset, Math.max(0, end))
+  return { value, sum: end < 0 ? undefined : readU32(bytes, end) }
+}
+
 /** Copies a value's prefix with a loop, which beats `slice` severalfold for so few bytes. */
 function headOf(bytes: Uint8Array, sizeBytes: number): Uint8Array {
   const head = new Uint8Array(Math.min(HEAD_BYTES, Math.max(0, sizeBytes - CHECKSUM_BYTES)))

@@ -22,7 +22,7 @@ import { commitFailure } from './lmdb-failure.ts'
 import { checkFile, currentFile, FILE, fileAfter, hasStore, NEW_FILE, otherFiles } from './lmdb-file.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'
 import { EVERYTHING, readHeads, readRun } from './lmdb-reads.ts'
-import { copyStored } from './lmdb-values.ts'
+import { copyStored, viewStored } from './lmdb-values.ts'
 import { createLeftoverFiles, type LeftoverFiles } from './lmdb-leftovers.ts'
 
 const MAX_NEW_FILE_BYTES = 16 * 1024 * 1024
@@ -120,6 +120,19 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
     heldRead = undefined
   }
 
+  const lookUp = (
+    slot: number,
+    key: Uint8Array,
+    view: StoreView | undefined,
+    take: typeof viewStored,
+  ): Uint8Array | undefined => {
+    const pin = view && views.get(view)
+    const { slots, verify } = pin?.of ?? commits.live
+    const options = pin ? { transaction: pin.pinned } : newestRead()
+    const read = (slots[slot] as unknown as Untyped).getBinaryFast(key, options)
+    return read && verify(key, take(read, read.length))
+  }
+
   /** Closes and removes a data file that defragmentation has superseded, unless a snapshot still reads it. */
   const removeIfUnused = (file: Databases, done: () => void): void => {
     if (file === commits.live) return done()
@@ -138,15 +151,8 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
     maxKeyBytes: MAX_STORE_KEY_BYTES,
     slots: SLOTS,
     leftovers,
-    get(slot, key, view) {
-      const pin = view && views.get(view)
-      const { slots, verify } = pin?.of ?? commits.live
-      const read = (slots[slot] as unknown as Untyped).getBinaryFast(
-        key,
-        pin ? { transaction: pin.pinned } : newestRead(),
-      )
-      return read && verify(key, copyStored(read, read.length))
-    },
+    get: (slot, key, view) => lookUp(slot, key, view, copyStored),
+    peek: (slot, key, view) => lookUp(slot, key, view, viewStored),
     read(slot, from, options, view) {
       const { reverse, limit, until, keysOnly = false, headsOnly = false } = options
       const { maxBytes = Number.POSITIVE_INFINITY } = options

@@ -168,6 +168,8 @@ export async function runModel(bench: Bench, steps: readonly Step[]): Promise<vo
         const expected = listed({ ...now(), pairs: new Map([...now().pairs].filter(([k]) => k >= from && k < to)) })
         assert.deepEqual(found, action.reverse ? expected.reverse() : expected)
         const got = engine.get(action.start)
+        const peeked = engine.peek === undefined ? got : engine.peek(action.start)
+        assert.equal(peeked && toHex(peeked), now().pairs.get(from))
         assert.equal(got && toHex(got), now().pairs.get(from))
         for (const { snapshot, state } of snapshots) assert.deepEqual(contents(snapshot.reader), listed(state))
         break

@@ -10,6 +10,8 @@ import type { Leftovers } from '../../platform/world/index.ts'
  */
 export interface EngineReader {
   get(key: Uint8Array): Uint8Array | undefined
+  /** A cheaper `get` for a caller that copies the value at once: the engine's next call may overwrite it. */
+  peek?(key: Uint8Array): Uint8Array | undefined
   /**
    * Opens a cursor over [start, end) in key order, or in the opposite order with `reverse`. Each step sees the newest
    * state, but never a part of a batch. The cursor can be used in later turns, and must be closed.

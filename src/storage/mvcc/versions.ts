@@ -50,7 +50,28 @@ export function liveVersion(
 ): Uint8Array | undefined {
   if (!keyFits(key)) return undefined
   const record = newestKey(space, key)
-  let stored = reader.get(record)
+  return liveAt(reader, record, reader.get(record), main)
+}
+
+/** Like `liveVersion`, but valid only until the engine's next call. */
+export function peekLiveVersion(
+  reader: EngineReader,
+  space: SpaceId,
+  key: Uint8Array,
+  main: number,
+): Uint8Array | undefined {
+  if (!keyFits(key)) return undefined
+  const record = newestKey(space, key)
+  return liveAt(reader, record, reader.peek === undefined ? reader.get(record) : reader.peek(record), main)
+}
+
+function liveAt(
+  reader: EngineReader,
+  record: Uint8Array,
+  newest: Uint8Array | undefined,
+  main: number,
+): Uint8Array | undefined {
+  let stored = newest
   if (stored !== undefined && storedMain(stored) > main) stored = supersededAt(reader, record, main)
   return stored === undefined || isTombstone(stored) ? undefined : stored
 }

@@ -24,6 +24,8 @@ export function planBranches(
   warnOnce: WarnOnce,
 ): PlannedBranches {
   if (!isPlain(given)) refuse('invalid-request', "where takes conditions, such as { status: 'open' }")
+  if (Object.values(given).every((condition) => typeof condition !== 'object'))
+    return { plans: [planQuery(definition, layout, { ...given })], mayOverlap: false }
   const choices = Object.entries(given).map(([name, condition]) => ({ name, values: choicesOf(name, condition) }))
   const count = choices.reduce((product, { values }) => product * Math.max(1, values.length), 1)
   if (count > MAX_BRANCHES)

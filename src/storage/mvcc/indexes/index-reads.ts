@@ -1,5 +1,5 @@
 /** Serves queries and listings of indexes, in time slices. */
-import { concatBytes, err, failure, invariant, latin1, ok, type Result } from '../../../platform/base/index.ts'
+import { err, failure, invariant, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import { RangeBody, type KeyValue } from '../../../protocol/etcd/index.ts'
 import type { IndexRecord, IndexRequest, IndexResponse } from '../../../protocol/wire/index.ts'
 import {
@@ -127,10 +127,9 @@ export class IndexCursor implements RangeCursor {
     if (!added.ok) return added
     if (!scan.isDone() && (request.withCount || !this.#isPageFull)) return undefined
 
-    const page = this.#body.finish(this.#isPageFull, request.withCount ? this.#count : 0)
     const incomplete = request.withIncomplete ? this.#incomplete(progress) : []
     const rest = INDEX_RESPONSE.encode({ ...NO_RESULT, isReady: true, isTotal: index.totals !== undefined, incomplete })
-    return ok({ body: concatBytes([page, rest]), revision })
+    return ok({ body: this.#body.finish(this.#isPageFull, request.withCount ? this.#count : 0, rest), revision })
   }
 
   #begin(index: FieldIndex): Progress {
@@ -146,9 +145,10 @@ export class IndexCursor implements RangeCursor {
       this.#isPageFull ||= this.#count === limit || this.#body.sizeBytes >= MAX_PAGE_BYTES
       this.#count++
       if (this.#isPageFull) continue
-      const stored = scan.versionOf(entry)
+      const stored = scan.peekVersionOf(entry)
       if (stored === undefined)
         return err(failure('data-corrupt', `${describeIndex(index.definition)} has an entry without a record`))
+      if (this.#count === 1) this.#body.expect(Math.min(limit, entries.length) * stored.length)
       this.#body.add(stored, STORED_HEADER_BYTES, stored.length)
     }
     return ok()

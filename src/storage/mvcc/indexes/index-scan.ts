@@ -20,7 +20,7 @@ import {
   successor,
 } from '../../../protocol/wire/index.ts'
 import { revisionKey } from '../key-layout.ts'
-import { liveVersion } from '../versions.ts'
+import { liveVersion, peekLiveVersion } from '../versions.ts'
 import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
 import { mayHaveEntry } from './permitted-entries.ts'
 import { fieldsBeforeWords, SearchJoin, type JoinedEntries, type SearchedInterval } from './search-join.ts'
@@ -110,6 +110,12 @@ export class IndexScan {
   /** The stored version of an entry's record. Undefined only if the index is corrupt. */
   versionOf(entry: string): Uint8Array | undefined {
     return this.#versionOfKey(keyOfEntry(this.#index, entry))
+  }
+
+  /** The same, valid only until the engine's next call. */
+  peekVersionOf(entry: string): Uint8Array | undefined {
+    const { reader, space } = this.#indexes
+    return peekLiveVersion(reader, space, fromLatin1(keyOfEntry(this.#index, entry)), this.#revision)
   }
 
   #versionOfKey(key: string): Uint8Array | undefined {
