@@ -29,7 +29,7 @@ export const RECLAIM_COMMAND: Command = {
     'Delete data first. This checks that enough would be free, compacts the space, defragments every server, and disarms the NOSPACE alarm.',
     'It discards the space’s history, except what a running undo pins: earlier changes can no longer be undone, read or watched.',
     'Exits with 1 if a server could not be defragmented, or if less than a sixteenth of a space’s quota would be free. That space keeps its history and its alarm.',
-    'With --space, it also exits with 1 unless every server has erased that history from its files.',
+    'With --space, it also exits with 1 unless every server has erased that history from its files. Cached responses can hold values too: a second run after 25 minutes erases those.',
   ],
   examples: ['reclaim', 'reclaim --space orders'],
   run(parsed, output) {
@@ -95,6 +95,8 @@ async function reclaim(client: Client, session: CommandSession, parsed: Parsed, 
       // Without --space, the task is to accept writes again.
       if (named !== undefined && reasons.length > 0) code = Math.max(code, EXIT.refused)
       else reportReclaimed(name, freeBytes, output)
+      if (named !== undefined && reasons.length === 0 && !output.json)
+        output.progress('Cached responses may still hold deleted values. To erase them, repeat this after 25 minutes.')
     })
   }
 
