@@ -1,6 +1,6 @@
 /**
- * Finds runs of durable steps in a full space. Other jobs drain it, but a run needs room for its next checkpoint, and
- * frees its earlier ones only by ending.
+ * Finds runs of durable steps in a full space. A run frees its checkpoints only by ending, and its next ones need the
+ * room that is spared for claimed jobs (DISK-3).
  */
 import type { Client } from '../../client/index.ts'
 import { text } from '../../platform/base/index.ts'
@@ -35,7 +35,7 @@ export async function examineStalledRuns(
     return {
       code: 'runs-stalled',
       severity: 'error',
-      what: `Jobs with steps cannot finish in the full space ${name}, and their steps take up room until they do.`,
+      what: `Jobs with steps take up room in the full space ${name} until they finish. They stall if they use up the quarter of the quota that is spared for them.`,
       evidence: stalled
         .slice(0, MAX_LISTED_QUEUES)
         .map(({ queue, runs, steps }) => `${queue}: ${count(runs, 'job')} with ${count(steps, 'stored step')}`),
