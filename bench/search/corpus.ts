@@ -1,4 +1,4 @@
-/** The articles of a dictionary in dictd's format, from the Debian packages dict-gcide and dict-foldoc. */
+/** The articles of a dictionary in dictd's format, such as Debian's package dict-gcide installs. */
 import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 
@@ -7,7 +7,8 @@ export type Article = { readonly id: number; readonly title: string; readonly bo
 const DIRECTORY = '/usr/share/dictd'
 const BASE64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 
-export const hasDictionary = (name: string): boolean => existsSync(`${DIRECTORY}/${name}.index`)
+export const hasDictionary = (name: string): boolean =>
+  ['index', 'dict.dz'].every((extension) => existsSync(`${DIRECTORY}/${name}.${extension}`))
 
 /** A fixed permutation of the 32-bit numbers. */
 export const scrambled = (n: number): number => Math.imul(n ^ (n >>> 15), 2_654_435_761) >>> 0

@@ -32,20 +32,21 @@ type SearchFor = (input: string) => Search<Article>
 type KnownItem = { readonly input: string; readonly id: number }
 
 export async function benchSearch(records: number, isSmoke: boolean): Promise<void> {
-  if (!hasDictionary('gcide')) return console.log('Skipped: it needs a corpus. Run: apt-get install dict-gcide')
+  if (!hasDictionary('gcide'))
+    return console.log('Skipped: it needs the GCIDE dictionary. On Debian or Ubuntu: sudo apt-get install dict-gcide')
   const articles = readDictionary('gcide').slice(0, records)
   const fts5 = await openFts5(articles)
   if (fts5 === undefined) return console.log('Skipped: it needs node:sqlite, as in Node.js 24')
   const cluster = await startSkein(1)
   try {
     await using client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 120_000 })
-    const { searchFor, sizeBytes } = await load(cluster, client, articles)
+    const { searchFor, sizeBytes, buildCpuMs } = await load(cluster, client, articles)
     const textBytes = articles.reduce((sum, { title, body }) => sum + Buffer.byteLength(title + body), 0)
     const sizes = [textBytes, sizeBytes, fts5.sizeBytes].map((bytes) => shown(bytes / articles.length))
     console.log(
       tableOf([
-        ['records', 'bytes of text', "Skein's index", "FTS5's index"],
-        [shown(articles.length), ...sizes],
+        ['records', 'bytes of text', "Skein's index", "FTS5's index", "CPU ms of Skein's build"],
+        [shown(articles.length), ...sizes, shown(buildCpuMs / articles.length)],
       ]),
     )
     console.log(tableOf(await compareCpuTime(cluster, searchFor, fts5, isSmoke ? 3 : 200)))
@@ -56,10 +57,11 @@ export async function benchSearch(records: number, isSmoke: boolean): Promise<vo
 }
 
 async function load(
-  { endpoints: [endpoint = ''] }: Cluster,
+  cluster: Cluster,
   client: Client,
   articles: readonly Article[],
-): Promise<{ readonly searchFor: SearchFor; readonly sizeBytes: number }> {
+): Promise<{ readonly searchFor: SearchFor; readonly sizeBytes: number; readonly buildCpuMs: number }> {
+  const [endpoint = ''] = cluster.endpoints
   const view = client.with<Article>({ prefix: 'acme/articles/' })
   const put = (article: Article) => view.op.put(`${article.id}`.padStart(8, '0'), article)
   for (let at = 0; at < articles.length; at += LOAD_BATCH)
@@ -70,8 +72,10 @@ async function load(
   }
   const bytesBefore = await usedBytes()
   const index = view.index([words(['title', 'body']), 'id'], { perPartition: true })
+  const cpuBeforeMs = cpuMs(cluster)
   await index.build()
-  return { searchFor: (input) => index.where().search(input), sizeBytes: (await usedBytes()) - bytesBefore }
+  const sizeBytes = (await usedBytes()) - bytesBefore
+  return { searchFor: (input) => index.where().search(input), sizeBytes, buildCpuMs: cpuMs(cluster) - cpuBeforeMs }
 }
 
 /** The aim is a median ratio of at most 10 at 22,000 records, and at most three times that CPU time at 120,000. */
