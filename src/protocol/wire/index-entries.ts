@@ -48,8 +48,10 @@ const MAX_BYTES_PER_RECORD = 32_768
 const MAX_STORED = { elements: 2_000, bytes: 262_144 } as const
 /** A record of a text index is oversized beyond these, or if it would have a cut entry. Its words have their own limit. */
 const MAX_STORED_TEXT = { filterValues: 256, bytes: 524_288 } as const
-/** Entries of words are small and arrive in no order, so the engine's pages are about half full. */
-const TEXT_ENTRY_OVERHEAD_BYTES = 60
+/** The most that the store packs into one value of a text index. A write rewrites a block for each word. */
+export const POSTING_BLOCK_BYTES = 512
+/** Blocks grow in no order, so the engine's pages are not full. */
+const TEXT_PAGE_FILL = 0.6
 
 export const MARKER = '\x00'
 const NULL = '\x01'
@@ -308,6 +310,15 @@ export function prefixedWith(start: string, { from, to }: EntryInterval): EntryI
   return { from: whole(from), to: whole(to) }
 }
 
+/**
+ * Estimates what an entry of a text index takes in a posting block: what follows its element, and its share of the block's
+ * key, which is a whole entry.
+ */
+export function sizeOfPosting(listBytes: number, positionBytes: number): number {
+  const keyBytes = ENTRY_OVERHEAD_BYTES + listBytes + positionBytes
+  return Math.min(keyBytes, positionBytes + Math.ceil((keyBytes * positionBytes) / POSTING_BLOCK_BYTES))
+}
+
 export type EntriesCost = { readonly count: number; readonly sizeBytes: number }
 
 /** How many entries the engine keeps for a record, at most, and an estimate of their size. It parses the record once. */
@@ -322,13 +333,17 @@ export function costOfEntries(indexes: readonly IndexLayout[], keyBytes: Uint8Ar
     cost.count++
     cost.sizeBytes += ENTRY_OVERHEAD_BYTES + (entryBytes > MAX_ENTRY_BYTES ? MAX_ENTRY_BYTES + key.length : entryBytes)
   }
+  const addPosting = (listBytes: number, positionBytes: number): void => {
+    cost.count++
+    cost.sizeBytes += Math.ceil(sizeOfPosting(listBytes, positionBytes) / TEXT_PAGE_FILL)
+  }
   for (const index of covering) {
     const { markers, head, elements, tail, isOversized } = encodeRecord(index, key, record)
     for (const marker of markers) add(marker.length)
     if (isOversized) add(head.length + key.length)
-    else for (const element of elements) add(head.length + element.length + tail.length)
-    if (!isOversized && wordsOfIndex(index) !== undefined)
-      cost.sizeBytes += elements.length * (TEXT_ENTRY_OVERHEAD_BYTES - ENTRY_OVERHEAD_BYTES)
+    else if (wordsOfIndex(index) === undefined)
+      for (const element of elements) add(head.length + element.length + tail.length)
+    else for (const element of elements) addPosting(head.length + element.length, tail.length)
   }
   return cost
 }

@@ -19,7 +19,7 @@
  *     user:     main u64                                        -> the same
  *     holder:   lease id u64                                    -> name of the client holding the lease
  *     index:    id u32                                          -> a secondary index, see protocol/wire/index-service.ts
- *     entry:    index id u32, see indexes/stored-entries.ts     -> nothing, or the user key
+ *     entry:    index id u32, see indexes/stored-entries.ts     -> nothing, the user key, or a posting block
  *     stamps:   index id u32, page u8                           -> see indexes/change-stamps.ts
  *
  * The newest version's record key has no revision, so a read or write of one key takes one lookup. Superseded versions

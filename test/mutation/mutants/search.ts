@@ -10,6 +10,8 @@ const STORE = {
   name: 'a search equals a filter over the records at its revision',
 }
 const CHECK = { ...STORE, name: 'the check of a text index is linear in its entries, and finds a wrong one' }
+const BLOCKS = `${STORAGE}/posting-blocks.ts`
+const SORTED_SET = { file: `${STORAGE}/posting-blocks.test.ts`, name: 'posting blocks agree with a sorted set' }
 const CLIENT = {
   file: `${SEARCH}/search-model.long.test.ts`,
   name: 'pages, counts and transactions of searches agree with a plain model',
@@ -22,6 +24,30 @@ const FILL = {
 const COUNT = { ...FILL, name: 'a count of a search conflicts with a record that gains or loses a word' }
 
 export const SEARCH_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'posting-read-skips-first-block',
+    bug: 'a read misses the entries of a posting block that begins before its interval',
+    edits: [{ file: BLOCKS, text: '(this.#blockOf(from)?.first ?? from)', replacement: 'from' }],
+    test: SORTED_SET,
+  },
+  {
+    name: 'posting-blocks-never-merge',
+    bug: 'deletions leave near-empty posting blocks',
+    edits: [{ file: BLOCKS, text: 'this.#isUnderfull(shrunk) ?', replacement: 'shrunk.rest.length < 0 ?' }],
+    test: { ...SORTED_SET, name: 'deletions in either order leave no trail of near-empty blocks' },
+  },
+  {
+    name: 'posting-blocks-outlast-batch',
+    bug: 'an engine batch ends without its changes to posting blocks, and a crash loses them',
+    edits: [
+      {
+        file: `${STORAGE}/field-indexes.ts`,
+        text: '    for (const index of this.#unsaved) index.blocks?.flush()\n',
+        replacement: '',
+      },
+    ],
+    test: { ...SORTED_SET, name: 'only a text index has blocks, and its overflow entries are in none' },
+  },
   {
     name: 'search-skips-last-list',
     bug: 'the join accepts a position before all posting lists agree',

@@ -19,19 +19,25 @@ import {
   isPlainDefinition,
   keyOfEntry,
   layoutOfIndex,
+  leadingFields,
   nameOfIndex,
+  partitionFieldCount,
   scopedKeyOf,
+  sizeOfPosting,
   type EntriesCost,
 } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { indexKey, kindInterval } from '../key-layout.ts'
 import type { Slice } from '../time-slice.ts'
 import { ChangeStamps } from './change-stamps.ts'
-import { contributionOf, difference, isIndirect, parseVersion, type Contribution } from './stored-entries.ts'
+import { belongsInBlock, PostingBlocks } from './posting-blocks.ts'
+import { contributionOf, difference, isIndirect, OVERFLOW, parseVersion, type Contribution } from './stored-entries.ts'
 
 export type FieldIndex = { -readonly [Name in keyof IndexRecord]: IndexRecord[Name] } & IndexLayout & {
     /** The start of its entries' engine keys, in Latin-1. */
     readonly head: string
+    /** Only a text index has them. In others, each entry is an engine key. */
+    readonly blocks: PostingBlocks | undefined
   }
 
 export type IndexHost = {
@@ -46,6 +52,8 @@ export const UNBUILT: IndexPhase = { type: 'building', nextKey: '', scannedKeys:
 export const ENTRIES_AND_MARKERS: EntryInterval = { from: '', to: '\xff' }
 export const PARSED_BYTES_PER_STEP = 128
 const STEPS_PER_ENTRY = 2
+/** A seek, and the rewriting of a block. */
+const STEPS_PER_POSTING = 4
 const NO_COST: EntriesCost = { count: 0, sizeBytes: 0 }
 
 export const NO_TOTALS: IndexTotals = { oddCount: 0, unreadableCount: 0, uncountedFrom: undefined, stampedAfter: 0 }
@@ -72,6 +80,15 @@ export function addToTotals(index: FieldIndex, odd: number, unreadable: number):
   // A corrupt index must still be saved.
   const oddCount = Math.max(0, totals.oddCount + odd)
   index.totals = { ...totals, oddCount, unreadableCount: Math.max(0, totals.unreadableCount + unreadable) }
+}
+
+const blocksFor = ({ blocks }: FieldIndex, entry: string): PostingBlocks | undefined =>
+  belongsInBlock(entry) ? blocks : undefined
+
+/** The same on all replicas, so only an estimate for an entry in a block. */
+function sizeOfEntry(index: FieldIndex, entry: string): number {
+  const list = blocksFor(index, entry)?.listOf(entry)
+  return list === undefined ? index.head.length + entry.length : sizeOfPosting(list.length, entry.length - list.length)
 }
 
 export class FieldIndexes {
@@ -199,36 +216,60 @@ export class FieldIndexes {
     this.save(writer)
   }
 
-  /** Persists changed sizes. Call before an engine batch ends. */
+  /** Persists changed sizes and posting blocks. Call before an engine batch ends. */
   save(writer: EngineWriter): void {
     if (this.#unsaved.size === 0) return
+    for (const index of this.#unsaved) index.blocks?.flush()
     for (const index of this.#unsaved) writer.put(indexKey(this.space, 'index', index.id), INDEX_RECORD.encode(index))
     this.#unsaved.clear()
   }
 
   /** Returns the bytes added. */
   putEntry(slice: Slice, index: FieldIndex, entry: string, key: string): number {
-    const record = fromLatin1(index.head + entry)
+    const blocks = blocksFor(index, entry)
     const value = isIndirect(entry) ? fromLatin1(key) : EMPTY
-    slice.writer.put(record, value)
-    slice.left -= STEPS_PER_ENTRY
+    if (blocks === undefined) slice.writer.put(fromLatin1(index.head + entry), value)
+    else blocks.set(slice.writer, entry, true)
+    slice.left -= blocks === undefined ? STEPS_PER_ENTRY : STEPS_PER_POSTING
+    const sizeBytes = sizeOfEntry(index, entry)
     index.entryCount++
-    index.sizeBytes += record.length
+    index.sizeBytes += sizeBytes
     this.#unsaved.add(index)
-    return record.length + value.length
+    return sizeBytes + value.length
   }
 
   removeEntry(slice: Slice, index: FieldIndex, entry: string): void {
-    const record = fromLatin1(index.head + entry)
-    slice.writer.remove(record)
-    slice.left -= STEPS_PER_ENTRY
+    const blocks = blocksFor(index, entry)
+    if (blocks === undefined) slice.writer.remove(fromLatin1(index.head + entry))
+    else blocks.set(slice.writer, entry, false)
+    slice.left -= blocks === undefined ? STEPS_PER_ENTRY : STEPS_PER_POSTING
     // A corrupt index may have entries that were never counted, and must still be droppable.
     index.entryCount = Math.max(0, index.entryCount - 1)
-    index.sizeBytes = Math.max(0, index.sizeBytes - record.length)
+    index.sizeBytes = Math.max(0, index.sizeBytes - sizeOfEntry(index, entry))
     this.#unsaved.add(index)
   }
 
-  readEntries({ head }: FieldIndex, { from, to }: EntryInterval, limit: number, reverse: boolean = false): string[] {
+  /** Whether the index has a stored entry. */
+  hasEntry(index: FieldIndex, entry: string): boolean {
+    return blocksFor(index, entry)?.has(entry) ?? this.reader.get(fromLatin1(index.head + entry)) !== undefined
+  }
+
+  readEntries(
+    { head, blocks }: FieldIndex,
+    interval: EntryInterval,
+    limit: number,
+    reverse: boolean = false,
+  ): string[] {
+    if (blocks === undefined) return this.#readKeys(head, interval, limit, reverse)
+    const overflow = { from: interval.from > OVERFLOW ? interval.from : OVERFLOW, to: interval.to }
+    const readBlocks = (most: number): string[] => blocks.read(interval, most, reverse)
+    const readOverflow = (most: number): string[] => this.#readKeys(head, overflow, most, reverse)
+    const [readNear, readFar] = reverse ? [readOverflow, readBlocks] : [readBlocks, readOverflow]
+    const near = readNear(limit)
+    return near.length < limit ? near.concat(readFar(limit - near.length)) : near
+  }
+
+  #readKeys(head: string, { from, to }: EntryInterval, limit: number, reverse: boolean): string[] {
     const entries: string[] = []
     if (from >= to) return entries
     const options = { keysOnly: true, reverse, expected: limit }
@@ -249,7 +290,11 @@ export class FieldIndexes {
     // The prefix may be a view into a log segment.
     const definition = { ...record.definition, prefix: new Uint8Array(record.definition.prefix) }
     const head = latin1(indexKey(this.space, 'entry', record.id))
-    const index = { ...record, totals: record.totals, definition, ...layoutOfIndex(definition), head }
+    const layout = layoutOfIndex(definition)
+    const wordsAt = layout.paths.findIndex(({ words }) => words !== undefined)
+    const listOf = (entry: string): string => leadingFields(entry, partitionFieldCount(layout) + wordsAt + 1)
+    const blocks = wordsAt < 0 ? undefined : new PostingBlocks(this.reader, { head, listOf })
+    const index = { ...record, totals: record.totals, definition, ...layout, head, blocks }
     this.#byName.set(nameOfIndex(definition), index)
     return index
   }

@@ -44,7 +44,7 @@ function* lacksEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
     if (!covers(index, key)) return index.scope !== undefined
     const entries = contributionOf(index, key, parseVersion(stored)).stored
     steps.left -= entries.length + stored.length / PARSED_BYTES_PER_STEP
-    isLacking = entries.some((entry) => reader.get(fromLatin1(index.head + entry)) === undefined)
+    isLacking = entries.some((entry) => !indexes.hasEntry(index, entry))
     return !isLacking
   }
   const keys = indexedKeys(index.definition.prefix)

@@ -7,6 +7,8 @@
  *
  * The revision (main and sub) makes the engine key unique without a hash. A cut entry sorts correctly against all
  * entries but the cut ones with the same first bytes.
+ *
+ * A text index has no cut entries, and packs all but its overflow entries into blocks: see posting-blocks.ts.
  */
 import { latin1 } from '../../../platform/base/index.ts'
 import type { EncodedRecord, EntryInterval, IndexLayout, IndexRecord } from '../../../protocol/wire/index.ts'

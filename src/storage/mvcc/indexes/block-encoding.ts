@@ -1,0 +1,133 @@
+/**
+ * A posting block: consecutive entries of a text index, front-coded. The format is persisted and frozen.
+ *
+ *   key:     the first entry
+ *   value:   for each later entry, the length of the prefix that it shares with the one before, the length of its suffix,
+ *            and that suffix. The prefix is as long as possible.
+ *   length:  one byte below 0x80, or else 0x8000 + the length as u16
+ *
+ * A write changes one entry of many blocks, so `withEntry` and `withoutEntry` splice the value without decoding it.
+ */
+import { invariant } from '../../../platform/base/index.ts'
+
+/** The key and the value, in Latin-1. */
+export type Block = { readonly first: string; readonly rest: string }
+
+/** An encoded entry. Its suffix is at [start, end) of the value. */
+type Posting = { readonly shared: number; readonly start: number; readonly end: number }
+
+/** Where an entry is or belongs in a value, how much it shares with the entry before, and what is there now. */
+type Place = { readonly at: number; readonly shared: number; readonly posting: Posting | undefined }
+
+const LONG = 0x80
+
+const encodeLength = (length: number): string =>
+  length < LONG ? String.fromCharCode(length) : String.fromCharCode(LONG + (length >> 8), length & 0xff)
+
+const encodePosting = (entry: string, shared: number): string =>
+  encodeLength(shared) + encodeLength(entry.length - shared) + entry.slice(shared)
+
+const widthAt = (rest: string, at: number): number => (rest.charCodeAt(at) < LONG ? 1 : 2)
+
+/** NaN beyond the end. */
+function lengthAt(rest: string, at: number): number {
+  const byte = rest.charCodeAt(at)
+  return byte < LONG ? byte : (byte - LONG) * 256 + rest.charCodeAt(at + 1)
+}
+
+function postingAt(rest: string, at: number): Posting {
+  const suffixLengthAt = at + widthAt(rest, at)
+  const start = suffixLengthAt + widthAt(rest, suffixLengthAt)
+  const end = start + lengthAt(rest, suffixLengthAt)
+  invariant(start < end && end <= rest.length, 'posting-block-decodes')
+  return { shared: lengthAt(rest, at), start, end }
+}
+
+/** `neighbour` is any entry with the posting's shared prefix. */
+const entryOf = (rest: string, { shared, start, end }: Posting, neighbour: string): string =>
+  neighbour.slice(0, shared) + rest.slice(start, end)
+
+function sharedLength(a: string, b: string): number {
+  const most = Math.min(a.length, b.length)
+  let length = 0
+  while (length < most && a.charCodeAt(length) === b.charCodeAt(length)) length++
+  return length
+}
+
+/** Takes at least one entry, in ascending order. */
+export function encodeBlock(entries: readonly string[]): Block {
+  const [first] = entries
+  invariant(first !== undefined, 'posting-block-not-empty')
+  let [rest, previous] = ['', first]
+  for (const entry of entries.slice(1)) {
+    rest += encodePosting(entry, sharedLength(previous, entry))
+    previous = entry
+  }
+  return { first, rest }
+}
+
+export function decodeBlock({ first, rest }: Block): string[] {
+  const entries = [first]
+  for (let at = 0, previous = first; at < rest.length;) {
+    const posting = postingAt(rest, at)
+    const { shared, start } = posting
+    const ascends = shared === previous.length || rest.charCodeAt(start) > previous.charCodeAt(shared)
+    invariant(ascends, 'posting-block-decodes')
+    previous = entryOf(rest, posting, previous)
+    entries.push(previous)
+    at = posting.end
+  }
+  return entries
+}
+
+/** `entry` must follow the block's first. */
+function placeOf({ first, rest }: Block, entry: string): Place {
+  let shared = sharedLength(first, entry)
+  for (let at = 0; at < rest.length;) {
+    const posting = postingAt(rest, at)
+    // It rises above its predecessor at a byte where `entry` does not, so it is the greater.
+    if (posting.shared < shared) return { at, shared, posting }
+    // One that shares more has the byte at which its predecessor is less than `entry`.
+    if (posting.shared === shared) {
+      const [suffix, ownSuffix] = [rest.slice(posting.start, posting.end), entry.slice(shared)]
+      if (suffix >= ownSuffix) return { at, shared, posting }
+      shared += sharedLength(suffix, ownSuffix)
+    }
+    at = posting.end
+  }
+  return { at: rest.length, shared, posting: undefined }
+}
+
+/** In these three, `entry` must not precede the block's first. */
+export function blockHas(block: Block, entry: string): boolean {
+  if (entry === block.first) return true
+  const { posting } = placeOf(block, entry)
+  return posting !== undefined && entryOf(block.rest, posting, entry) === entry
+}
+
+export function withEntry(block: Block, entry: string): Block {
+  const { first, rest } = block
+  if (entry === first) return block
+  const { at, shared, posting } = placeOf(block, entry)
+  const throughEntry = rest.slice(0, at) + encodePosting(entry, shared)
+  if (posting === undefined) return { first, rest: throughEntry }
+  const next = entryOf(rest, posting, entry)
+  if (next === entry) return block
+  return { first, rest: throughEntry + encodePosting(next, sharedLength(entry, next)) + rest.slice(posting.end) }
+}
+
+/** Undefined if it was the only one. The block never grows. */
+export function withoutEntry(block: Block, entry: string): Block | undefined {
+  const { first, rest } = block
+  if (entry === first) {
+    if (rest === '') return undefined
+    const second = postingAt(rest, 0)
+    return { first: entryOf(rest, second, entry), rest: rest.slice(second.end) }
+  }
+  const { at, posting } = placeOf(block, entry)
+  if (posting === undefined || entryOf(rest, posting, entry) !== entry) return block
+  if (posting.end === rest.length) return { first, rest: rest.slice(0, at) }
+  const next = postingAt(rest, posting.end)
+  const recoded = encodePosting(entryOf(rest, next, entry), Math.min(posting.shared, next.shared))
+  return { first, rest: rest.slice(0, at) + recoded + rest.slice(next.end) }
+}
