@@ -8,9 +8,11 @@
 import { connectClient, words, type Client, type Following, type Page } from '../../../client/index.ts'
 import { LEVELS, text } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
-import { type OperationContext, type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
+import type { OperationContext, ScenarioTemplate } from '../scenario-template.ts'
+import { matchesSearch, SEARCHED, TEXTS } from '../searched-texts.ts'
 import { spaceOf } from './operator.ts'
-import { eventually, hasCode, insist, unless } from './retry.ts'
+import { eventually, hasCode, unless } from './retry.ts'
+import { fromTemplate } from './template-workload.ts'
 import type { MixedWorkload } from './workload.ts'
 
 type Ticket = {
@@ -37,14 +39,6 @@ const KEYS = 24
 const TAGS = [['a'], ['b'], ['a', 'b'], []] as const
 const LONG_TITLE = 'x'.repeat(1_900)
 const OVERSIZED = Array.from({ length: 2_001 }, (_, n) => n)
-/** Whether each matches `SEARCHED`. */
-const NOTES: Readonly<Record<string, boolean>> = {
-  'Café refund': true,
-  'refused, cafe': true,
-  'cafes refund': false,
-  café: false,
-}
-const SEARCHED = 'CAFE refu'
 const SHAPE = { limit: 4, count: true } as const
 
 const ticketsOf = (client: Client) => client.with<Ticket>({ prefix: PREFIX })
@@ -84,7 +78,7 @@ async function checkSearch(client: Client, { stage, tally }: State): Promise<voi
   const all = await ticketsOf(client).scan({ revision: page.revision }).all().catch(unless('compacted'))
   if (all === undefined) return
   const readable = all.filter(({ bytes }) => text(bytes).startsWith('{'))
-  const matches = readable.filter(({ value }) => value.tags.includes('a') && NOTES[value.note ?? ''] === true)
+  const matches = readable.filter(({ value }) => value.tags.includes('a') && matchesSearch(value.note))
   const entries = matches.toSorted((a, b) => a.value.rank - b.value.rank).slice(0, SHAPE.limit)
   const [found, expected] = [describePage(page), describePage({ ...page, entries, count: matches.length })]
   if (found !== expected) stage.problems.push(`index-search: ${found} at revision ${page.revision}, not ${expected}`)
@@ -93,11 +87,10 @@ async function checkSearch(client: Client, { stage, tally }: State): Promise<voi
 
 async function write({ client, fraction, integer }: OperationContext, { stage, tally }: State): Promise<unknown> {
   const key = `${integer(1, KEYS)}`
-  const notes = Object.keys(NOTES)
   const ticket = {
     tags: TAGS[integer(2, TAGS.length)] ?? [],
     rank: integer(3, 20) - 10,
-    note: notes[integer(7, notes.length)] ?? '',
+    note: TEXTS[integer(7, TEXTS.length)] ?? '',
   }
   if (fraction(4) < 0.1) return ticketsOf(client).deleteRange({ prefix: key })
   if (fraction(4) < 0.3) return ticketsOf(client).put(key, ticket, { ttlSeconds: 2 })
@@ -194,18 +187,10 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     if (new Set(seats).size < seats.length) stage.problems.push('index-phantom: two transactions have booked one seat')
   },
   check: () => [],
+  tally: ({ tally }) => tally,
 }
 
-export const INDEXES: MixedWorkload = {
-  name: TEMPLATE.name,
-  start(stage, { clients }) {
-    const hooks = startTemplate(TEMPLATE, stage, clients, TEMPLATE.name)
-    return {
-      ...hooks,
-      check: () => ({ ...hooks.check(), tally: hooks.state.tally }),
-      revertible: { prefix: PREFIX, mark: () => ({ until() {} }) },
-      checkRestored: async ({ root, name }) =>
-        void (await insist(stage, async () => checkFinalPage(spaceOf(root, name), hooks.state))),
-    }
-  },
-}
+export const INDEXES: MixedWorkload = fromTemplate(TEMPLATE, {
+  revertible: { prefix: PREFIX, mark: () => ({ until() {} }) },
+  checkRestored: async ({ root, name }, state) => checkFinalPage(spaceOf(root, name), state),
+})

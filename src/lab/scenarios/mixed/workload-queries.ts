@@ -5,9 +5,10 @@
  */
 import { oneOf, type Client, type Entry } from '../../../client/index.ts'
 import type { Stage } from '../../run-case.ts'
-import { type OperationContext, type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
+import type { OperationContext, ScenarioTemplate } from '../scenario-template.ts'
 import { spaceOf } from './operator.ts'
-import { hasCode, insist, unless } from './retry.ts'
+import { hasCode, unless } from './retry.ts'
+import { fromTemplate } from './template-workload.ts'
 import type { MixedWorkload } from './workload.ts'
 
 type Account = { readonly name: string | null; readonly visits: number }
@@ -113,17 +114,9 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     checkUnique(await accountsOf(client).scan().all(), state)
   },
   check: () => [],
+  tally: ({ tally }) => tally,
 }
 
-export const QUERIES: MixedWorkload = {
-  name: TEMPLATE.name,
-  start(stage, { clients }) {
-    const hooks = startTemplate(TEMPLATE, stage, clients, TEMPLATE.name)
-    return {
-      ...hooks,
-      check: () => ({ ...hooks.check(), tally: hooks.state.tally }),
-      checkRestored: async ({ root, name }) =>
-        insist(stage, async () => checkRestored(spaceOf(root, name), hooks.state)),
-    }
-  },
-}
+export const QUERIES: MixedWorkload = fromTemplate(TEMPLATE, {
+  checkRestored: async ({ root, name }, state) => checkRestored(spaceOf(root, name), state),
+})

@@ -1,7 +1,6 @@
 /** The workloads that `mixed` draws from. Most are those of the scenarios for single features. */
 import { LEVELS } from '../../../platform/base/index.ts'
 import { originalScenarioName } from '../../former-names.ts'
-import type { Stage } from '../../run-case.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { BANK } from '../bank.ts'
@@ -17,11 +16,12 @@ import { RATE_LIMIT } from '../rate-limit.ts'
 import { REGISTER } from '../register.ts'
 import { BUCKET } from '../s3-retries.ts'
 import { OBJECTS } from '../s3.ts'
-import { type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
+import { startTemplate } from '../scenario-template.ts'
 import { SET } from '../set.ts'
 import { SHARDED_KEYS, SHARDED_SPACE } from '../sharding.ts'
 import { startWatches } from '../watch.ts'
 import { levelOfMix } from './shape.ts'
+import { fromTemplate } from './template-workload.ts'
 import { ARCHIVE } from './workload-archive.ts'
 import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
@@ -36,20 +36,6 @@ import { RUNS } from './workload-steps.ts'
 import type { MixedWorkload, WorkloadHooks } from './workload.ts'
 
 const BULLMQ_CHANCE = 0.4
-
-function fromTemplate<State>(
-  template: ScenarioTemplate<State, readonly [stage: Stage]>,
-  more: Partial<MixedWorkload> = {},
-): MixedWorkload {
-  const { server } = template
-  const name = originalScenarioName(template.name)
-  return {
-    name,
-    ...(server !== undefined && { server }),
-    start: (stage, { clients }) => startTemplate(template, stage, clients, name),
-    ...more,
-  }
-}
 
 /** Also runs transactions across shards, in a space of their own, if the cluster starts at their feature level. */
 const startSharded: MixedWorkload['start'] = (stage, { clients, mix }) => {
