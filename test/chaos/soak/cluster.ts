@@ -1,5 +1,6 @@
 /** The soak's cluster: a server or an application on each host, with TLS and users, and the clients and commands that reach it. */
 import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
 import { get } from 'node:https'
 import { join } from 'node:path'
@@ -21,6 +22,7 @@ import { heapDirectoryOf, SMALL_WAL } from './resources.ts'
 export const OBJECT_QUOTA_BYTES: number = 32 * 2 ** 20
 /** With data servers. Well above a fault and a restart, or a data server would take a voter's place for good. */
 export const REPLACE_AFTER_MS = 60_000
+export const ARCHIVE_KEY: string = randomBytes(32).toString('hex')
 const PORT = 7701
 const REQUEST_TIMEOUT_MS = 5_000
 const COMMAND_LIMIT_MS = 180_000
@@ -62,6 +64,8 @@ const heapProbeFlags = (directory: string): readonly string[] => [
 export type ClusterPlan = {
   readonly layout: Layout
   readonly hasZones: boolean
+  /** Whether the embedded servers of this build have continuous backup. */
+  readonly hasArchive: boolean
   /** The length of a day in lifecycle rules, which only an embedded server can change. */
   readonly dayMs: number | undefined
   readonly workers: readonly WorkerKind[]
@@ -115,6 +119,9 @@ const addressesOf = (hosts: Hosts): readonly string[] => hosts.addresses.map((ad
 export const applicationLogOf = (directory: string, server: number): string =>
   join(directory, `${serverName(server)}.log`)
 
+/** Outside the cluster's directory, in which the checkers look for blobs. */
+export const archiveOf = (directory: string): string => `${directory}-archive`
+
 /** The bundles that applications import, or the modules of a release that has none. */
 function entryPointsOf(cli: string): string {
   const dist = join(cli, '..', '..', '..')
@@ -127,7 +134,7 @@ function commandLines(
   token: string,
   plan: ClusterPlan,
 ): SoakCluster['commandOf'] {
-  const { layout, hasZones, dayMs, workers } = plan
+  const { layout, hasZones, hasArchive, dayMs, workers } = plan
   const endpoints = addressesOf(hosts)
   const founders = endpoints.slice(0, layout.voters)
   const hasDataServers = layout.voters < layout.servers
@@ -161,6 +168,7 @@ function commandLines(
       ...(replaceLostDisk && { replaceLostDisk }),
       ...(hasZones && { zone: zoneOf(server) }),
       ...(hasDataServers && { voterCount: layout.voters, replaceAfterMs: REPLACE_AFTER_MS }),
+      ...(hasArchive && cli === CLI && { backup: { to: archiveOf(directory), key: ARCHIVE_KEY } }),
       clusterToken: token,
       tls: { files: { ca, cert: certificate.cert, key: certificate.key } },
       client: { auth: APPLICATION_USER },

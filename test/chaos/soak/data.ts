@@ -84,7 +84,7 @@ async function transfer(...[site, server, request]: Parameters<typeof sendS3>): 
 }
 
 /** Every key, CRDT and object, read as the application. Keys with a lease are left out, because it may expire. */
-async function readEverything(cluster: SoakCluster, signer: Signer): Promise<ReadonlyMap<string, string>> {
+export async function readEverything(cluster: SoakCluster, signer: Signer): Promise<ReadonlyMap<string, string>> {
   const root = cluster.connect(ROOT)
   const contents = new Map<string, string>()
   try {
@@ -130,7 +130,7 @@ export async function restoreAndCompare(
   soak: Soak,
   target: string,
   fresh: SoakCluster,
-  afterBackup: () => Promise<void>,
+  beforeLoss: () => Promise<void>,
 ): Promise<void> {
   const { cluster, signer } = soak
   for (const problem of await retry(async () => checkStock(cluster, signer))) soak.fail(`at the end: ${problem}`)
@@ -138,13 +138,31 @@ export async function restoreAndCompare(
   // It exits with 0 only for a complete snapshot, which `backup verify` demands of the newest.
   await retry(async () => cluster.skein('backup', 'create', target, '--all-spaces', '--files'))
   const expected = await retry(async () => readEverything(cluster, signer))
-  await afterBackup()
+  await beforeLoss()
   await cluster.stop()
   await cluster.skein('backup', 'verify', target).catch((error: Error) => soak.fail(error.message))
+  await restoreInto(soak, fresh, { title: 'the backup', args: [target], expected })
+}
+
+type Restore = {
+  readonly title: string
+  /** The target and the flags of `skein restore`. */
+  readonly args: readonly string[]
+  readonly expected: ReadonlyMap<string, string>
+  /** Whether the manual predicts this failure of the command. The comparison follows all the same. */
+  readonly allows?: (error: Error) => boolean
+}
+
+/** Starts `fresh`, restores the whole cluster into it, and compares it with what the original had. */
+export async function restoreInto(soak: Soak, fresh: SoakCluster, restore: Restore): Promise<void> {
+  const { title, args, expected, allows } = restore
+  const { cluster, signer } = soak
   // Access keys work only with the old cluster key.
   copyFileSync(join(cluster.directory, 'cluster-key'), join(fresh.directory, 'cluster-key'))
   await fresh.start()
-  await fresh.skein('restore', target, '--whole-cluster')
+  await fresh.skein('restore', ...args, '--whole-cluster').catch((error: Error) => {
+    if (allows?.(error) !== true) throw error
+  })
   // An available space is read at any replica, so they must have converged.
   const found = await retry(async () => {
     const root = fresh.connect(ROOT)
@@ -160,7 +178,9 @@ export async function restoreAndCompare(
     (key) => expected.get(key) !== found.get(key),
   )
   for (const key of different.slice(0, MAX_DIFFERENCES))
-    soak.fail(`restore: ${key} was ${expected.get(key) ?? 'absent'}, and is ${found.get(key) ?? 'absent'}`)
-  for (const problem of await retry(async () => checkStock(fresh, signer))) soak.fail(`restore: ${problem}`)
-  soak.log(`restored into a new cluster: ${different.length} of ${expected.size} keys, CRDTs and objects differ`)
+    soak.fail(`restore of ${title}: ${key} was ${expected.get(key) ?? 'absent'}, and is ${found.get(key) ?? 'absent'}`)
+  for (const problem of await retry(async () => checkStock(fresh, signer))) soak.fail(`restore of ${title}: ${problem}`)
+  soak.log(
+    `restored ${title} into a new cluster: ${different.length} of ${expected.size} keys, CRDTs and objects differ`,
+  )
 }

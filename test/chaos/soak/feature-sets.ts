@@ -1,17 +1,20 @@
 /** The features that `--features` can name, and the named sets of them. Two cores can carry one set. */
 import { CLIENT_CHURN } from './client-churn.ts'
 import type { Feature } from './feature.ts'
+import { CONTINUOUS_BACKUP } from './features/continuous-backup.ts'
 import { DATA_SERVERS } from './features/data-servers.ts'
 import { DEVICES } from './features/devices.ts'
-import { EMPTY_DISKS } from './features/empty-disks.ts'
+import { EMPTY_DISKS, LOST_DISKS } from './features/empty-disks.ts'
 import { HANDOVERS } from './features/handovers.ts'
 import { INDEXES } from './features/indexes.ts'
 import { LIFECYCLE } from './features/lifecycle.ts'
 import { NOTARY } from './features/notary.ts'
 import { PUBLIC_OBJECTS } from './features/public-objects.ts'
+import { SEARCH } from './features/search.ts'
 import { SITES } from './features/sites.ts'
 import { STEPS } from './features/steps.ts'
 import { TRANSACTIONS } from './features/transactions.ts'
+import { UNIQUE_FIELDS } from './features/unique.ts'
 import { LEADER_ZONES } from './features/zones.ts'
 import { BULLMQ, SCHEDULED, WORKERS } from './job-workloads.ts'
 import { FIVE_VOTERS, type Layout } from './layout.ts'
@@ -54,7 +57,11 @@ const FEATURES = new Map<string, Feature>(
     transactions: TRANSACTIONS,
     steps: STEPS,
     'empty-disks': EMPTY_DISKS,
+    'lost-disks': LOST_DISKS,
+    'continuous-backup': CONTINUOUS_BACKUP,
     indexes: INDEXES,
+    search: SEARCH,
+    unique: UNIQUE_FIELDS,
     handovers: HANDOVERS,
   }),
 )
@@ -75,7 +82,11 @@ const SETS = new Map<string, readonly string[]>([
       'transactions',
       'steps',
       'empty-disks',
+      'lost-disks',
+      'continuous-backup',
       'indexes',
+      'search',
+      'unique',
       'handovers',
     ],
   ],
@@ -104,7 +115,8 @@ export function selectFeatures(list: string): Selection | string {
     chosen ??= { name, layout }
     if (chosen.layout !== layout) return `${chosen.name} needs ${chosen.layout.title}, but ${name} ${layout.title}`
   }
-  if (names.includes('empty-disks') && names.includes('sites'))
-    return 'empty-disks may lose unreplicated CRDT writes, which sites expects to survive'
+  const losing = names.find((name) => name === 'empty-disks' || name === 'lost-disks')
+  if (losing !== undefined && names.includes('sites'))
+    return `${losing} may lose unreplicated CRDT writes, which sites expects to survive`
   return { names, features, layout: chosen?.layout ?? FIVE_VOTERS }
 }

@@ -11,6 +11,8 @@ export type Feature = {
   readonly needsZones?: true
   /** Shortens the day of lifecycle rules. */
   readonly needsShortDays?: true
+  /** Gives the applications the option `backup`, once they are upgraded. */
+  readonly needsArchive?: true
   /** What the applications run for it. */
   readonly workers?: WorkerKind
   /** A run fails unless it reaches each of these after the upgrade. */
@@ -29,7 +31,11 @@ export type FeatureRun = {
   afterLoad?(): Promise<void>
   /** Whatever this writes is lost by the restore. */
   afterBackup?(): Promise<void>
+  /** Nothing writes any more, and all servers are killed next. */
+  beforeLoss?(): Promise<void>
   afterRestore?(restored: SoakCluster): Promise<void>
+  /** Gets a third cluster that has never started, once the others have left the hosts. For one feature only. */
+  withEmptyCluster?(empty: SoakCluster): Promise<void>
 }
 
 /** Something that happens to the upgraded cluster every few minutes, under load. It leaves all servers running. */

@@ -10,7 +10,7 @@
  */
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { withWorld } from '../../../src/cli/client-session.ts'
 import { serverName } from '../../../src/lab/real/command-lines.ts'
@@ -71,6 +71,7 @@ function parseOptions(): Options {
 const planOf = ({ features, layout, durationMs }: Options): ClusterPlan => ({
   layout,
   hasZones: features.some(({ needsZones }) => needsZones),
+  hasArchive: features.some(({ needsArchive }) => needsArchive),
   dayMs: features.some(({ needsShortDays }) => needsShortDays) ? shortDayMs(durationMs) : undefined,
   workers: features.flatMap(({ workers }) => workers ?? []),
 })
@@ -86,10 +87,9 @@ async function runSoak(site: Site, directory: string): Promise<boolean> {
   const { durationMs, seed, out, layout } = options
   const plan = planOf(options)
   const cluster = createCluster(site, join(directory, 'original'), 'original', plan)
-  const fresh = createCluster(site, join(directory, 'restored'), 'restored', {
-    ...plan,
-    layout: { ...layout, embedded: [] },
-  })
+  const createEmpty = (name: string): SoakCluster =>
+    createCluster(site, join(directory, name), name, { ...plan, layout: { ...layout, embedded: [] } })
+  const [fresh, third] = [createEmpty('restored'), createEmpty('third')]
   await cluster.start({ cli: buildOlder(PREVIOUS.commit) })
   // A run that ends within the warm-up checks no growth.
   if (durationMs > WARM_UP_MS && options.names.includes('churn')) await fillSessions(cluster)
@@ -119,7 +119,7 @@ async function runSoak(site: Site, directory: string): Promise<boolean> {
   }
   const abandon = (reason: string): void => {
     fail(reason)
-    conclude(soak, fresh, findings)
+    conclude(soak, [fresh, third], findings)
     process.exit(1)
   }
   setTimeout(
@@ -144,16 +144,21 @@ async function runSoak(site: Site, directory: string): Promise<boolean> {
   log('the load has ended')
   await forEachRun((run) => run.afterLoad?.())
   soak.root.close()
-  const restored = restoreAndCompare(soak, target, fresh, async () => forEachRun((run) => run.afterBackup?.()))
+  const restored = restoreAndCompare(soak, target, fresh, async () => {
+    await forEachRun((run) => run.afterBackup?.())
+    await forEachRun((run) => run.beforeLoss?.())
+  })
   await attempt(restored.then(async () => forEachRun((run) => run.afterRestore?.(fresh))))
   await Promise.all([cluster.stop(), fresh.stop()])
-  return conclude(soak, fresh, findings)
+  await forEachRun((run) => run.withEmptyCluster?.(third))
+  await third.stop()
+  return conclude(soak, [fresh, third], findings)
 }
 
 /** Makes the checks of the whole run, and prints the verdict. Returns whether the run has passed. */
-function conclude(soak: Soak, fresh: SoakCluster, findings: Findings): boolean {
+function conclude(soak: Soak, restored: readonly SoakCluster[], findings: Findings): boolean {
   const { cluster, out } = soak
-  for (const one of [cluster, fresh]) collect(soak, one)
+  for (const one of [cluster, ...restored]) collect(soak, one)
   for (const problem of checkGrowth(findings.samples, cluster.layout) ?? []) soak.fail(problem)
   const isLong = (findings.samples.at(-1)?.atMs ?? 0) > WARM_UP_MS
   for (const [name, count] of readCoverage(cluster.directory, casesOf(options, isLong)))
@@ -188,7 +193,7 @@ function observe(soak: Soak, findings: Findings): () => void {
 function collect(soak: Soak, { directory, hosts, processes }: SoakCluster): void {
   for (const i of hosts.addresses.keys()) {
     const { crashes = [], stderrTail = '' } = processes[i] ?? {}
-    const name = `${directory === soak.cluster.directory ? '' : 'restored-'}${serverName(i)}`
+    const name = `${directory === soak.cluster.directory ? '' : `${basename(directory)}-`}${serverName(i)}`
     const log = [applicationLogOf(directory, i), join(directory, serverName(i), 'server.log')].find(existsSync)
     if (log !== undefined) copyFileSync(log, join(soak.out, `${name}.log`))
     if (crashes.length > 0) soak.fail(`${name} exited unexpectedly with ${crashes.join(', ')}: ${stderrTail.trim()}`)

@@ -20,7 +20,9 @@ import {
 } from './placement-checker.ts'
 import { checkAnonymous, type Exchange } from './public-objects.ts'
 import { checkBooks } from './receipts.ts'
+import { checkRanked, checkSearch } from './search.ts'
 import { checkRuns } from './steps.ts'
+import { checkUnique } from './unique.ts'
 import { checkLeaseReads } from './zones.ts'
 
 const assertFinds = (problems: readonly string[], ...checks: readonly string[]): void =>
@@ -178,4 +180,21 @@ test('steps: a run that has started takes each step of its path once', () => {
   assertFinds(check(false, { reserve: 1 }), 'lost')
   assertFinds(check(true, { reserve: 1, release: 2 }), 'twice')
   assertFinds(check(true, { reserve: 1, release: 1, close: 1 }), 'wrong-path')
+})
+
+test('a search has exactly the open articles with its words, and ranks them before any other', () => {
+  const article = (key: string, text: string, status = 'open') => ({ key, value: { scope: '', text, status, rank: 0 } })
+  const [match, partial] = [article('1', 'Café refund'), article('2', 'cafes refund')]
+  const all = [match, partial, article('3', 'Café refund', 'closed')]
+  assertFinds(checkSearch({ entries: [match], count: 1 }, all))
+  assertFinds(checkSearch({ entries: [partial], count: 1 }, all), 'search')
+  assertFinds(checkSearch({ entries: [match], count: 2 }, all), 'search')
+  assertFinds(checkRanked([match, partial], all))
+  assertFinds(checkRanked([partial, match], all), 'ranking')
+  assertFinds(checkRanked([], all), 'ranking')
+})
+
+test('no two accounts have one name, but any number have none', () => {
+  assertFinds(checkUnique(['ann', 'bob', null, null]))
+  assertFinds(checkUnique(['ann', 'bob', 'ann']), 'duplicate')
 })

@@ -1,4 +1,7 @@
-/** Moves the applications to empty disks as the embedding guide says: one at a time, waiting only for readiness. */
+/**
+ * Gives the applications empty disks as the embedding guide says: one at a time, waiting only for readiness. A move stops
+ * the application first, and a loss kills it under load.
+ */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { serverName } from '../../../../src/lab/real/command-lines.ts'
@@ -13,8 +16,10 @@ import { listSpaces, memberOf } from './listings.ts'
 import { checkReplicated, type ListedSpace } from './placement-checker.ts'
 
 const LARGE_OBJECTS = 8
-/** A size by which their blobs can be found on a disk. */
-const LARGE_BYTES = 500_000
+/** Sizes by which each feature's blobs can be found on a disk. */
+const LARGE_BYTES = { moved: 500_000, lost: 300_000 } as const
+
+type CountBlobs = (disk: string) => number
 
 export type ReadyServer = {
   /** The member that it has replaced. */
@@ -34,34 +39,72 @@ export const EMPTY_DISKS: Feature = {
   layout: ALL_EMBEDDED,
   cases: ['moves to empty disks'],
   async start(soak) {
-    const { cluster, root } = soak
-    for (let i = 0; i < LARGE_OBJECTS; i++)
-      await retry(async () => root.bucket(BUCKET).put(`stock/large-${i}`, String(i).repeat(LARGE_BYTES)))
-    const blobs = blobsIn(cluster.directory, LARGE_BYTES)
+    const blobs = await putLargeObjects(soak, 'moved')
     const run = async (): Promise<void> => {
-      await cluster.awaitHealthy('/readyz')
-      for (const server of cluster.layout.embedded) if (server !== SPARED_SERVER) await move(soak, server, blobs)
-      await awaitNoProblems(async () => {
-        const { members } = await root.memberList({ linearizable: true })
-        return members.flatMap(({ name, leaves }) => (leaves === true ? [`the former ${name} has not left`] : []))
-      })
+      await soak.cluster.awaitHealthy('/readyz')
+      for (const server of replaceable(soak)) {
+        await replaceDisk(soak, server, blobs, async () => stopGracefully(soak, server))
+        soak.reached('moves to empty disks')
+      }
+      await awaitDepartures(soak)
     }
     return { procedures: [{ name: 'the applications move to empty disks', run }] }
   },
 }
 
-async function move(soak: Soak, server: number, largeBlobs: ReadonlySet<string>): Promise<void> {
+/** The workloads' checkers find a write that was lost with the disk. */
+export const LOST_DISKS: Feature = {
+  layout: ALL_EMBEDDED,
+  cases: ['lost disks replaced'],
+  async start(soak) {
+    const blobs = await putLargeObjects(soak, 'lost')
+    const run = async (round: number): Promise<void> => {
+      const servers = replaceable(soak)
+      const server = servers[round % servers.length] as number
+      await soak.cluster.awaitHealthy('/readyz')
+      await replaceDisk(soak, server, blobs, async () => soak.cluster.processes[server]?.kill())
+      await awaitDepartures(soak)
+      soak.reached('lost disks replaced')
+    }
+    return { procedures: [{ name: 'an application is killed, and loses its disk', run }] }
+  },
+}
+
+const replaceable = ({ cluster }: Soak): readonly number[] =>
+  cluster.layout.embedded.filter((server) => server !== SPARED_SERVER)
+
+/** Resolves with a function that counts their blobs on a disk. */
+async function putLargeObjects({ cluster, root }: Soak, kind: keyof typeof LARGE_BYTES): Promise<CountBlobs> {
+  const sizeBytes = LARGE_BYTES[kind]
+  for (let i = 0; i < LARGE_OBJECTS; i++)
+    await retry(async () => root.bucket(BUCKET).put(`stock/${kind}-${i}`, String(i).repeat(sizeBytes)))
+  const blobs = blobsIn(cluster.directory, sizeBytes)
+  return (disk) => [...blobsIn(disk, sizeBytes)].filter((blob) => blobs.has(blob)).length
+}
+
+async function replaceDisk(
+  soak: Soak,
+  server: number,
+  countBlobs: CountBlobs,
+  stop: () => Promise<unknown>,
+): Promise<void> {
   const { cluster, root } = soak
   const name = serverName(server)
   const disk = join(cluster.directory, name)
   const { id: former } = await memberOf(root, server)
-  await stopGracefully(soak, server)
+  await stop()
   rmSync(disk, { recursive: true })
   cluster.processes[server]?.start(cluster.commandOf(server, { replaceLostDisk: true }))
   await cluster.awaitHealthy('/readyz')
-  const blobs = [...blobsIn(disk, LARGE_BYTES)].filter((blob) => largeBlobs.has(blob)).length
+  const blobs = countBlobs(disk)
   const spaces = await retry(async () => listSpaces(root))
   for (const problem of checkReady({ former, spaces, blobs })) soak.fail(`${name} is ready too early: ${problem}`)
   soak.log(`${name} is ready on its new disk`)
-  soak.reached('moves to empty disks')
+}
+
+async function awaitDepartures({ root }: Soak): Promise<void> {
+  await awaitNoProblems(async () => {
+    const { members } = await root.memberList({ linearizable: true })
+    return members.flatMap(({ name, leaves }) => (leaves === true ? [`the former ${name} has not left`] : []))
+  })
 }
