@@ -31,6 +31,32 @@ test('a merge yields each position once and in order, from the first source that
   })
 })
 
+test('a merge with a budget ends with the first item beyond it', async () => {
+  await checkCases({ word: 'ordered-merge', count: 300 }, async (dice) => {
+    const reverse = dice.chance(0.5)
+    const sourceIds = Array.from({ length: dice.pick(1, 3, 30) }, (_, source) => source)
+    const all = Array.from({ length: 60 }, (_, n) => ({
+      position: String(reverse ? 99 - n : 10 + n),
+      source: dice.pick(0, ...sourceIds),
+      sizeBytes: dice.pick(1, 1, 5, 40),
+    }))
+    const sources = sourceIds.map((id): PagedSource<(typeof all)[number]> => async (after, limit) => {
+      const rest = all.slice(all.findIndex(({ position }) => position === after) + 1).filter((one) => one.source === id)
+      const items = rest.slice(0, dice.chance(0.8) ? limit : 1)
+      return { items, more: rest.length > items.length }
+    })
+    const budget = { maxBytes: dice.pick(1, 40, 200, 10_000), sizeOf: (item: (typeof all)[number]) => item.sizeBytes }
+    const merged: Item[] = []
+    const options = { after: undefined, reverse, expected: dice.pick(1, 10, Infinity), maxPageItems: 8, budget }
+    for await (const run of mergeOrdered(sources, options)) merged.push(...run)
+    const bytesBefore = (at: number): number => all.slice(0, at).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    assert.deepEqual(
+      merged,
+      all.filter((_, at) => at === 0 || bytesBefore(at - 1) < budget.maxBytes),
+    )
+  })
+})
+
 test('a merge reads little more than its caller takes', async () => {
   let read = 0
   const sources = Array.from({ length: 10 }, (_, source): PagedSource<Item> => async (after, limit) => {

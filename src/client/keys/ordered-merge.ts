@@ -10,13 +10,21 @@ export type PagedSource<Item> = (
   limit: number,
 ) => Promise<{ readonly items: readonly Item[]; readonly more: boolean }>
 
-export type MergeOptions = {
+export type MergeOptions<Item> = {
   readonly after: string | undefined
   readonly reverse: boolean
   /** How many items the caller expects to take. It only sizes the first pages. */
   readonly expected: number
   readonly maxPageItems: number
+  /** Without it, the merge buffers a page of every source. */
+  readonly budget?: MergeBudget<Item>
 }
+
+/**
+ * The merge ends with the first item that follows `maxBytes` of others. It drops later items as they arrive, so it holds
+ * that much and the pages in flight, however many sources it has. No two sources may have the same position.
+ */
+export type MergeBudget<Item> = { readonly maxBytes: number; readonly sizeOf: (item: Item) => number }
 
 type Input<Item> = {
   readonly read: PagedSource<Item>
@@ -36,12 +44,14 @@ const PAGE_GROWTH = 4
  */
 export async function* mergeOrdered<Item extends Positioned>(
   sources: readonly PagedSource<Item>[],
-  { after, reverse, expected, maxPageItems }: MergeOptions,
+  { after, reverse, expected, maxPageItems, budget }: MergeOptions<Item>,
 ): AsyncGenerator<readonly Item[]> {
   const compare = comparePositions(reverse)
   // Twice a fair share, so that evenly spread items take one round.
   const limit = Math.min(maxPageItems, expected, Math.ceil((2 * expected) / sources.length) + 2)
   const inputs = sources.map((read): Input<Item> => ({ read, buffer: [], last: after, more: true, limit }))
+  let [yieldedBytes, bufferedBytes] = [0, 0]
+  const bytesOf = (items: readonly Item[]): number => items.reduce((sum, item) => sum + (budget?.sizeOf(item) ?? 0), 0)
   const refill = async (input: Input<Item>): Promise<void> => {
     const { items, more } = await input.read(input.last, input.limit)
     invariant(items.length > 0 || !more, 'merged-source-advances')
@@ -49,6 +59,10 @@ export async function* mergeOrdered<Item extends Positioned>(
     input.last = items.at(-1)?.position
     input.more = more
     input.limit = Math.min(maxPageItems, input.limit * PAGE_GROWTH)
+    bufferedBytes += bytesOf(items)
+    if (budget === undefined || yieldedBytes + bufferedBytes < budget.maxBytes) return
+    dropBeyond(inputs, { ...budget, maxBytes: budget.maxBytes - yieldedBytes }, compare)
+    bufferedBytes = inputs.reduce((sum, { buffer }) => sum + bytesOf(buffer), 0)
   }
   while (inputs.some(({ more }) => more)) {
     const drained = inputs.filter(({ buffer, more }) => more && buffer.length === 0)
@@ -58,7 +72,32 @@ export async function* mergeOrdered<Item extends Positioned>(
     const run = inputs
       .flatMap((input) => takeThrough(input, (position) => horizon === undefined || compare(position, horizon) <= 0))
       .toSorted((a, b) => compare(a.position, b.position))
+    const runBytes = bytesOf(run)
+    bufferedBytes -= runBytes
+    yieldedBytes += runBytes
     yield run.filter((item, i) => item.position !== run[i - 1]?.position)
+    if (budget !== undefined && yieldedBytes - bytesOf(run.slice(-1)) >= budget.maxBytes && run.length > 0) return
+  }
+}
+
+/** Unread items can only make the merge end earlier, so nothing that is dropped is read again. */
+function dropBeyond<Item extends Positioned>(
+  inputs: readonly Input<Item>[],
+  { maxBytes, sizeOf }: MergeBudget<Item>,
+  compare: (a: string, b: string) => number,
+): void {
+  const buffered = inputs.flatMap(({ buffer }) => buffer).toSorted((a, b) => compare(a.position, b.position))
+  let earlierBytes = 0
+  const last = buffered.find((item) => {
+    const isLast = earlierBytes >= maxBytes
+    earlierBytes += sizeOf(item)
+    return isLast
+  })
+  if (last === undefined) return
+  for (const input of inputs) {
+    if (input.last === undefined || compare(input.last, last.position) < 0) continue
+    input.buffer = input.buffer.filter(({ position }) => compare(position, last.position) <= 0)
+    input.more = false
   }
 }
 

@@ -6,6 +6,7 @@ import { EMPTY, latin1, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import type { EntryInterval, IndexLayout, KeyInterval } from '../../protocol/wire/index.ts'
 import {
+  encodeRecord,
   entriesAfter,
   entriesWithin,
   indexedKeys,
@@ -39,6 +40,8 @@ import type { Shard, ShardMap } from './shard-map.ts'
 type ShardPart = { readonly shard: Shard; readonly keys: KeyInterval }
 /** `refreshes` counts the wrong-shard rejections without a redirect. */
 type Attempt = { readonly limits: () => CallOptions | undefined; readonly refreshes: number }
+/** What a merge keeps of a part's first response, whose records it may drop. */
+type PartSummary = Pick<IndexResult, 'count' | 'isTotal' | 'revision'>
 
 const MAX_MAP_REFRESHES = 5
 const MAX_PAGE_BYTES = 4 * 1_048_576
@@ -159,16 +162,19 @@ export class ShardedIndexRequests implements IndexSource {
     attempt: Attempt,
   ): Promise<IndexResult> {
     const layout = layoutOfIndex(definition)
-    const firstResults: IndexResult[] = []
+    const firstResults: PartSummary[] = []
+    const incomplete = new Map<string, KeyValue>()
     const sources = parts.map(({ keys }): PagedSource<Row> => {
-      let first: IndexResult | undefined
+      let first: PartSummary | undefined
       return async (after, limit) => {
         const interval = after === undefined ? read : entriesAfter(read, after, read.reverse)
         const again = first && { withCount: false, withIncomplete: false, revision: first.revision || read.revision }
         const own = { ...read, from: interval.from, to: interval.to, limit: Math.min(limit, read.limit), ...again }
-        const result = await this.#read(definition, keys, own, attempt)
+        const { kvs, more, count, isTotal, revision, ...rest } = await this.#read(definition, keys, own, attempt)
+        const result = { count, isTotal, revision }
         if (first === undefined) firstResults.push((first = result))
-        return { items: result.kvs.map((kv) => rowOf(layout, interval, kv)), more: result.more && read.limit > 0 }
+        for (const kv of rest.incomplete) keepIncomplete(incomplete, layout, kv)
+        return { items: kvs.map((kv) => rowOf(layout, interval, copyOf(kv))), more: more && read.limit > 0 }
       }
     })
     const merging = {
@@ -176,12 +182,13 @@ export class ShardedIndexRequests implements IndexSource {
       reverse: read.reverse,
       expected: read.limit + 1,
       maxPageItems: MAX_PAGE_RECORDS,
+      budget: { maxBytes: MAX_PAGE_BYTES, sizeOf },
     }
     const page = await takePage(mergeOrdered(sources, merging), read.limit)
     return {
       ...page,
       count: firstResults.reduce((sum, { count }) => sum + count, 0),
-      incomplete: firstResults.flatMap(({ incomplete }) => incomplete),
+      incomplete: [...new Set(incomplete.values())],
       isReady: true,
       isTotal: firstResults.every(({ isTotal }) => isTotal),
       indexes: [],
@@ -245,6 +252,21 @@ function unlessAtLimit(error: unknown): void {
   if (!(error instanceof SkeinError) || !['invalid-request', 'quota-exceeded'].includes(error.code)) throw error
 }
 
+/** A decoded record is a view of its whole response, which it would keep in memory. */
+const copyOf = (kv: KeyValue): KeyValue => ({ ...kv, key: new Uint8Array(kv.key), value: new Uint8Array(kv.value) })
+
+const sizeOf = ({ kv }: Row): number => kv.key.length + kv.value.length
+
+/** Keeps one record for each field that some lack, as a single shard does. */
+function keepIncomplete(byField: Map<string, KeyValue>, layout: IndexLayout, kv: KeyValue): void {
+  const { markers } = encodeRecord(layout, latin1(kv.key), parseIndexedRecord(kv.value) ?? {})
+  // A marker's second byte is the field's position.
+  const fields = markers.map((marker) => marker.charAt(1)).filter((field) => !byField.has(field))
+  if (fields.length === 0) return
+  const copy = copyOf(kv)
+  for (const field of fields) byField.set(field, copy)
+}
+
 function rowOf(layout: IndexLayout, interval: EntryInterval, kv: KeyValue): Row {
   const [position] = entriesWithin(layout, latin1(kv.key), parseIndexedRecord(kv.value), interval)
   if (position === undefined) refuse('data-corrupt', 'an index has returned a record that does not match the query')
@@ -259,13 +281,16 @@ async function takePage(
   const seen = new Set<string>()
   let sizeBytes = 0
   for await (const run of runs) {
-    for (const { kv } of run) {
+    for (const row of run) {
+      const { kv } = row
+      // Duplicates count too, because the merge ends by the same sum.
+      if (sizeBytes >= MAX_PAGE_BYTES) return { kvs, more: true }
+      sizeBytes += sizeOf(row)
       // The part of a shard that has just split has no one revision, so a record can move in it.
       if (seen.has(latin1(kv.key))) continue
-      if (kvs.length === limit || sizeBytes >= MAX_PAGE_BYTES) return { kvs, more: true }
+      if (kvs.length === limit) return { kvs, more: true }
       seen.add(latin1(kv.key))
       kvs.push(kv)
-      sizeBytes += kv.key.length + kv.value.length
     }
   }
   return { kvs, more: false }
