@@ -142,7 +142,7 @@ const CLIENT: Table<Client> = {
   readLock: [1, HOLD],
   tryReadLock: [1, HOLD],
   queues: [0, { ...CALL, prefix: true }],
-  indexes: [0, { ...CALL, prefix: true }, 'rejects'],
+  indexes: [0, { ...CALL, prefix: true, shardKeys: true }, 'rejects'],
   memberList: [0, { ...CALL, linearizable: true }],
   memberAdd: [1, CALL],
   memberRemove: [1, CALL],
@@ -270,7 +270,7 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   with: VIEW.with,
   scan: [0, SHARDED_SCAN],
   index: VIEW.index,
-  indexes: [0, { ...CALL, prefix: true }, 'rejects'],
+  indexes: [0, { ...CALL, prefix: true, shardKeys: true }, 'rejects'],
   snapshot: [0, CALL, 'rejects'],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }

@@ -9,6 +9,7 @@ import {
   INDEX_REQUEST,
   indexedKeys,
   parseScope,
+  SERIALIZABLE_METADATA,
 } from '../../protocol/wire/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import { rejectCall, respondWith, sessionOf, withFeature } from './call.ts'
@@ -26,12 +27,12 @@ function keysOfRead(request: IndexRequest, indexCall: 'query' | 'list', isShard:
 
 export function indexHandlers(requests: Requests, isShard: boolean = false): ReadonlyMap<string, UnaryHandler> {
   const reading =
-    (indexCall: 'query' | 'list'): UnaryHandler =>
+    (indexCall: 'query' | 'list', serializable: boolean = false): UnaryHandler =>
     (bytes, call) => {
       const decoded = INDEX_REQUEST.decode(bytes)
       if (!decoded.ok) return rejectCall(call, decoded.error)
       const request = { ...decoded.value, ...keysOfRead(decoded.value, indexCall, isShard), indexCall }
-      return requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
+      return requests.read(readOf(call, request, serializable), (result) => respondWith(requests, call, result))
     }
 
   const change: UnaryHandler = (bytes, call) => {
@@ -55,9 +56,13 @@ export function indexHandlers(requests: Requests, isShard: boolean = false): Rea
         ? handler(bytes, call)
         : withFeature(requests, feature, call, () => handler(bytes, call))
 
+  // A rescue backup has no quorum, not even to confirm the feature level. Below that level a shard has no index.
+  const list: UnaryHandler = (bytes, call) =>
+    (isShard && call.metadata.has(SERIALIZABLE_METADATA) ? reading('list', true) : gated(reading('list')))(bytes, call)
+
   return new Map([
     [INDEX_PATHS.query, gated(reading('query'))],
-    [INDEX_PATHS.list, gated(reading('list'))],
+    [INDEX_PATHS.list, list],
     [INDEX_PATHS.change, gated(change)],
   ])
 }

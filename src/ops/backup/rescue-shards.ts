@@ -1,8 +1,14 @@
 /** Saves a sharded space from the survivors' replicas of its shards, and records the key ranges that none has. */
-import { createScan, type Client, type SpaceInfo } from '../../client/index.ts'
-import { compareBytes, EMPTY, refuse, SkeinError } from '../../platform/base/index.ts'
-import { describeKeyRange, type BackupPair, type ShardBounds } from '../../protocol/wire/index.ts'
-import { encodeShardedSpace, type ShardedSpaceInfo } from './formats/index.ts'
+import { createScan, type Client, type IndexStatus, type SpaceInfo } from '../../client/index.ts'
+import { compareBytes, EMPTY, latin1, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
+import {
+  describeKeyRange,
+  indexedKeys,
+  intersectBounds,
+  type BackupPair,
+  type ShardBounds,
+} from '../../protocol/wire/index.ts'
+import { encodeIndexes, encodeShardedSpace, type ShardedSpaceInfo } from './formats/index.ts'
 import { isUnavailable, TORN } from './save-spaces.ts'
 import type { SourceOptions } from './sources.ts'
 import { newestFirst, type Survivors } from './survivors.ts'
@@ -25,7 +31,38 @@ export async function* rescueShards(
   const lost = gaps.length === 0 ? '' : `, and no survivor has the keys ${gaps.map(describeKeyRange).join(', ')}`
   const tear = ranges.length === 1 ? undefined : `its shards were read without a quorum${lost}`
   if (tear !== undefined) warn(`the backup of ${space.name} ${TORN}: ${tear}`)
-  yield* encodeShardedSpace(checksums, survivors[0].client, space, { pairs: pairsOf(ranges), tear: () => tear, gaps })
+  yield* encodeShardedSpace(checksums, survivors[0].client, space, {
+    pairs: pairsOf(ranges),
+    tear: () => tear,
+    gaps,
+    indexes: async () => encodeIndexes(await indexesOf(ranges, space.name, warn)),
+  })
+}
+
+/** The definitions of all surviving shards. A drop in one of them counts, as in a listing. */
+async function indexesOf(
+  ranges: readonly KeyRange[],
+  space: string,
+  warn: SourceOptions['warn'],
+): Promise<readonly IndexStatus[]> {
+  const byName = new Map<string, IndexStatus>()
+  for (const { replica, ...bounds } of ranges) {
+    const listed = await replica?.shard.indexes({ shardKeys: intervalOf(bounds) }).catch((error: unknown) => {
+      if (!(error instanceof SkeinError)) throw error
+      // A server of 0.10.0 has no indexes in shards, and a parent lists its own for the keys that it has kept.
+      if (error.code !== 'unimplemented' && error.code !== 'part-moved')
+        warn(`the backup of ${space} may lack indexes of the keys ${describeKeyRange(bounds)}: ${error.message}`)
+      return []
+    })
+    for (const index of listed ?? []) {
+      const prefix = index.prefixBytes ?? utf8(index.prefix)
+      const name = JSON.stringify([latin1(prefix), index.fields])
+      // A shard also inherits the indexes of keys that it does not own, and misses their later builds and drops.
+      const isOwner = intersectBounds(bounds, indexedKeys(prefix)) !== undefined
+      if (isOwner && byName.get(name)?.state !== 'dropped') byName.set(name, index)
+    }
+  }
+  return [...byName.values()]
 }
 
 async function* pairsOf(ranges: readonly KeyRange[]): AsyncGenerator<BackupPair> {

@@ -153,6 +153,30 @@ rescueTest('a restarted survivor gives up every kind of space, its objects and p
   for (const name of ['carts', 'users']) assert.equal((await fresh.client.spaces.users(name))[0]?.name, 'ann')
 })
 
+rescueTest('a rescue holds the index definitions of the shards that own their keys', 2, async (old, _S1, S2) => {
+  const { client, simulation } = old
+  await client.spaces.createSharded('users', { splits: ['f/'] })
+  const byAge = (prefix: string) =>
+    usersOf(client).with<{ age: number }>({ prefix, perPartition: false }).index(['age'])
+  for (const key of ['ann/1', 'max/1', 'zoe/1']) await usersOf(client).put(key, '{"age":7}')
+  for (const prefix of ['max/', 'zoe/']) await byAge(prefix).drop()
+  await client.spaces.split('users', 't/')
+  while ((await client.spaces.list()).some(({ part }) => part?.cutFrom !== undefined)) await simulation.sleep(100)
+  // The parent still remembers this one as dropped.
+  await byAge('zoe/').build()
+  await byAge('').build()
+  await simulation.sleep(2_000)
+  S2.crash()
+
+  const fresh = await replace(old, await rescue(old))
+  const listed = await usersOf(fresh.client).indexes()
+  assert.deepEqual(listed.map(({ prefix, state, entries }) => `${prefix} ${state} ${entries}`).toSorted(), [
+    ' ready 3',
+    'max/ dropped 0',
+    'zoe/ ready 1',
+  ])
+})
+
 rescueTest('the restore waits for what no survivor had, and takes only that from a backup', 2, async (old, S1, S2) => {
   const { client, simulation } = old
   for (const name of ['lost', 'dropped']) await client.spaces.create(name, { replicas: 1 })

@@ -151,8 +151,10 @@ export class IndexRequests {
     }
   }
 
-  readonly list: IndexCalls['indexes'] = async ({ prefix = '', ...options } = {}) =>
-    (await this.listRecords({ prefix: toBytes('the prefix', prefix), fields: [] }, options)).map(statusOf)
+  readonly list: IndexCalls['indexes'] = async ({ prefix = '', shardKeys: keys, ...options } = {}) =>
+    (await this.listRecords({ prefix: toBytes('the prefix', prefix), fields: [], ...(keys && { keys }) }, options)).map(
+      statusOf,
+    )
 
   /** The indexes that writes under a prefix maintain, as far as the servers and the user's permissions tell. */
   async maintained(prefix: Uint8Array, options: CallOptions): Promise<readonly IndexLayout[]> {

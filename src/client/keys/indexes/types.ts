@@ -233,5 +233,11 @@ export type IndexStatus = {
 /** The client's calls for indexes. `view.index` declares one. */
 export interface IndexCalls {
   /** Lists the indexes of the space, or those under a prefix, which needs only permission to read that. */
-  indexes(options?: CallOptions & { readonly prefix?: Bytes }): Promise<readonly IndexStatus[]>
+  indexes(
+    options?: CallOptions & {
+      readonly prefix?: Bytes
+      /** @internal For the client of one shard: keys that it must own. */
+      readonly shardKeys?: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
+    },
+  ): Promise<readonly IndexStatus[]>
 }

@@ -28,3 +28,4 @@ export {
   shardedCapture,
   tearIn,
 } from './sharded-space.ts'
+export { encodeIndexes } from './sharded-indexes.ts'

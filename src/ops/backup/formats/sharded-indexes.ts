@@ -20,6 +20,10 @@ export async function saveIndexes(space: ShardedSpace<Uint8Array>): Promise<Uint
     if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
     return []
   })
+  return encodeIndexes(listed)
+}
+
+export function encodeIndexes(listed: readonly IndexStatus[]): Uint8Array | undefined {
   const saved = listed.map(({ prefix, prefixBytes = utf8(prefix), fields, state }): SavedIndex => ({
     prefix: latin1(prefixBytes),
     fields,

@@ -181,8 +181,7 @@ type ShardedContent = {
   readonly pairs: AsyncIterable<BackupPair>
   readonly tear: () => string | undefined
   readonly gaps: readonly ShardBounds[]
-  /** Absent in a rescue, since the listing needs every shard's quorum. */
-  readonly indexes?: () => Promise<Uint8Array | undefined>
+  readonly indexes: () => Promise<Uint8Array | undefined>
 }
 
 export async function* encodeShardedSpace(
@@ -218,7 +217,7 @@ export async function* encodeShardedSpace(
   const tear = content.tear()
   if (tear !== undefined) yield encoder.block([record(RECORD.tear, EMPTY, utf8(tear))])
   for (const { start, end } of content.gaps) yield encoder.block([record(RECORD.gap, start, end)])
-  const indexes = await content.indexes?.()
+  const indexes = await content.indexes()
   if (indexes !== undefined) yield encoder.block([record(RECORD.indexes, EMPTY, indexes)])
   yield encoder.end()
 }
