@@ -1,7 +1,7 @@
 /**
- * Invariant: replicas at the same applied index have identical state: keys and versions, leases, and the records of
- * proposals, sessions, members and alarms. The revision is compared at every index, the rest by hash about every 24
- * entries, when two replicas stop at the same index.
+ * Invariant: replicas at the same applied index have identical state: keys and versions, leases, the phases and sizes
+ * of secondary indexes, and the records of proposals, sessions, members and alarms. The revision is compared at every
+ * index, the rest by hash about every 24 entries, when two replicas stop at the same index.
  */
 import { crc32, EMPTY, utf8, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
@@ -52,7 +52,12 @@ export function createStateEquality(report: ReportViolation, space: SpaceId): St
   }
 }
 
-export type StateDigests = { readonly keys: string; readonly leases: number; readonly records: number }
+export type StateDigests = {
+  readonly keys: string
+  readonly leases: number
+  readonly indexes: string
+  readonly records: number
+}
 
 export function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId): StateDigests {
   // After a split, each replica deletes the handed-over keys at its own pace, so hash only the shard's own range.
@@ -66,7 +71,8 @@ export function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId
     leases = crc32(utf8(`${id}:${ttl}:${remaining}`), leases)
     store.leases.visitKeys(id, undefined, 1_000_000, (key) => (leases = crc32(key, leases)))
   })
-  return { keys, leases, records: recordsOf(engine, space) }
+  const indexes = JSON.stringify(store.indexes().map(({ id, phase, entryCount }) => [id, phase, entryCount]))
+  return { keys, leases, indexes, records: recordsOf(engine, space) }
 }
 
 function recordsOf(engine: EngineReader, space: SpaceId): number {

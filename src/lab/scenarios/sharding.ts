@@ -1,15 +1,17 @@
 /**
  * Sharded space scenario, with concurrent splits. Per partition key, registers are linearizable and bank transfers keep
  * their total. Across shards, scans return each permanent key once and in order, and watches deliver each key's changes
- * once and in order, also after resuming.
+ * once and in order, also after resuming. Some seeds also run the workload of `sharded-indexes.ts`, in a second space.
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import { codecs, type Client, type ShardedSpace } from '../../client/index.ts'
-import type { Stage } from '../run-case.ts'
+import type { ScenarioHooks, Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
 import { createRecord, checkRecord, type Record } from './history-recorder.ts'
 import { useRegister } from './register.ts'
-import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
+import { scenarioFrom, startTemplate, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
+import { SHARDED_INDEX_KEYS } from './sharded-indexes.ts'
 import { drawWithSpaces } from './space-plan.ts'
 import { splitRandomShard, awaitSplits } from './sharding-splits.ts'
 import { createShardedWatcher, type ShardedWatcher, type WatcherOptions } from './sharding-watcher.ts'
@@ -37,6 +39,8 @@ const SPLIT_BYTES = 400
 /** How long a parent shard keeps the keys it handed to its child: short, so that they are deleted during the run. */
 const GIVEN_KEPT_MS = 2_500
 const RETRY_MS = 100
+const INDEXES_CHANCE = 0.5
+const INDEX_CLIENTS = 4
 /** Three watchers: one local, one distant, one slow. */
 const WATCHERS: readonly WatcherOptions[] = [
   { name: 'witness', batches: 40 },
@@ -152,7 +156,27 @@ async function scan(users: ShardedSpace<number>, by: string): Promise<readonly s
   return lost.length === 0 ? problems : [...problems, `scan: ${by} did not read ${lost.join(', ')}`]
 }
 
-const drawn = scenarioFrom(SHARDED_KEYS)
+/** Lower seeds, which tests and mutants name, have no indexes. */
+export const FIRST_SEED_WITH_INDEXES = 1_000
+
+export const hasIndexes = (seed: number): boolean =>
+  seed >= FIRST_SEED_WITH_INDEXES && drawsOf(seed, 'sharding', 'indexes').fraction(0) < INDEXES_CHANCE
+
+function withIndexes(stage: Stage, keys: ScenarioHooks): ScenarioHooks {
+  if (!hasIndexes(stage.seed)) return keys
+  const indexes = startTemplate(SHARDED_INDEX_KEYS, stage, INDEX_CLIENTS, SHARDED_INDEX_KEYS.name)
+  return {
+    ...keys,
+    clients: { ...keys.clients, ...indexes.clients },
+    settle: async (members) => void (await Promise.all([keys.settle?.(members), indexes.settle?.(members)])),
+    check() {
+      const [first, second] = [keys.check(), indexes.check()]
+      return { ...first, tally: second.tally ?? {}, problems: [first, second].flatMap(({ problems = [] }) => problems) }
+    },
+  }
+}
+
+const drawn = scenarioFrom(SHARDED_KEYS, withIndexes)
 
 export const SHARDING: Scenario = {
   ...drawn,

@@ -65,3 +65,24 @@ test('indexes and live queries agree with their records beside an undo and a res
     'restore-cluster checked by indexes',
   ])
 })
+
+test('sharded indexes and searches agree with their records through splits, beside an undo and a restore', async () => {
+  await reach({ workloads: ['sharded-indexes', 'config'], operators: ['undo', 'restore-cluster'] }, [
+    'sharded-indexes pages',
+    'sharded-indexes transactions',
+    'sharded-indexes searches',
+    'sharded-indexes crossings',
+    'sharded-indexes definitions',
+    'sharded-indexes children',
+    'sharded-indexes restores',
+    'undo done',
+  ])
+})
+
+test('sharded indexes are refused at an older feature level, and work once the upgrade is finished', async () => {
+  await reach({ workloads: ['sharded-indexes'], operators: ['upgrade'], release: '0.10.0' }, [
+    'sharded-indexes refusals',
+    'sharded-indexes pages',
+    'sharded-indexes searches',
+  ])
+})

@@ -49,9 +49,10 @@ export function startWorkload(
 ): RunningWorkload {
   const { name, data = { kind: 'strong', name: sharedSpace } } = workload
   const { simulation, cluster } = stage
+  const isOfUser = workload.data === undefined || (workload.permitsUser === true && given.mix.hasUsers === true)
   const access = {
     ...cluster.access,
-    ...(workload.data === undefined && cluster.access.auth !== undefined && { auth: APPLICATION_USER }),
+    ...(isOfUser && cluster.access.auth !== undefined && { auth: APPLICATION_USER }),
     ...(data.kind === 'strong' && data.name !== 'default' && { metadata: { [SPACE_METADATA]: data.name } }),
   }
   /** From its first operation to its last. */

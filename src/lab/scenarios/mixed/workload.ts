@@ -22,6 +22,8 @@ export interface MixedWorkload {
    * creates strong spaces, and directs the workload's clients there. A workload creates anything else in `prepare`.
    */
   readonly data?: DataSet
+  /** In a cluster that starts with users it acts as the application's user, whom its `prepare` permits its `data`. */
+  readonly permitsUser?: true
   /** How often it is drawn, relative to the others. Default: 1. */
   readonly weight?: number
   /** Its checker reads the history from the first revision, so the servers must retain all of it. */

@@ -18,6 +18,7 @@ import { BUCKET } from '../s3-retries.ts'
 import { OBJECTS } from '../s3.ts'
 import { startTemplate } from '../scenario-template.ts'
 import { SET } from '../set.ts'
+import { checkRestoredIndexes, INDEXED_SPACE, SHARDED_INDEX_KEYS } from '../sharded-indexes.ts'
 import { SHARDED_KEYS, SHARDED_SPACE } from '../sharding.ts'
 import { startWatches } from '../watch.ts'
 import { levelOfMix } from './shape.ts'
@@ -115,4 +116,9 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   INDEXES,
   QUERIES,
   ARCHIVE,
+  fromTemplate(SHARDED_INDEX_KEYS, {
+    data: { kind: 'sharded', name: INDEXED_SPACE },
+    permitsUser: true,
+    checkRestored: async ({ root, name }, state) => checkRestoredIndexes(root, name, state),
+  }),
 ]
