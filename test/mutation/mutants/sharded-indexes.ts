@@ -1,6 +1,8 @@
 /** Bugs in indexes that tenants share, and in those of sharded spaces. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 import type { NamedTest } from '../../../src/cli/lab/mutant-tests.ts'
+import type { Case } from '../../../src/lab/index.ts'
+import { FIRST_SEED_WITH_INDEXES, hasIndexes } from '../../../src/lab/scenarios/sharding.ts'
 
 const STORAGE = 'src/storage/mvcc/indexes'
 const [READS, SPLITS, PERMITTED] = [
@@ -17,6 +19,10 @@ const FORGED = inStore('a tenant’s request cannot reach the entries of another
 const TRIMS = inStore('a parent hides and trims the moved entries, and counts its odd records again')
 const TAKES = inStore('a child indexes what it takes in bounded steps, and trusts no stamp before it opens')
 const RESTART = inCluster('a parent shard builds only its own keys, also after a restart')
+const MEMORY = {
+  file: 'src/client/sharded/page-memory.long.test.ts',
+  name: 'a page across shards holds no more memory for more shards',
+}
 
 const mutant = (
   name: string,
@@ -35,6 +41,72 @@ const STAMP_MODEL: NamedTest = {
   file: `${STORAGE}/recent-heads.test.ts`,
   name: 'stamps miss no change, are exact for recent heads, and survive restarts',
 }
+
+const IN_MIXED = { scenario: 'mixed', mix: { workloads: ['sharded-indexes'], operators: [] }, seeds: 60 } as const
+const IN_SHARDING = {
+  scenario: 'sharding',
+  seeds: FIRST_SEED_WITH_INDEXES + 100,
+  needs: ({ seed }: Case) => hasIndexes(seed),
+} as const
+
+/** One for each of the workload's first five invariants. */
+const SIMULATED: readonly Mutant[] = [
+  {
+    name: 'sharded-index-never-trims',
+    bug: 'a parent shard keeps the entries of its moved keys',
+    edits: [{ file: SPLITS, text: "index.trimFrom = ''", replacement: 'index.trimFrom = undefined' }],
+    check: 'index-entries',
+    ...IN_SHARDING,
+  },
+  {
+    name: 'sharded-index-reads-discarded-keys',
+    bug: 'a build indexes the moved keys that its replica has not removed yet',
+    edits: [
+      { file: `${STORAGE}/index-commands.ts`, text: 'if (store.indexes.hasMoved(key)) return false', replacement: '' },
+    ],
+    check: 'state equal',
+    ...IN_MIXED,
+  },
+  {
+    name: 'sharded-index-rereads-whole-view',
+    bug: 'after a split the client asks for all keys again, and not only for those of the parent',
+    edits: [
+      {
+        file: FAN_OUT,
+        text: 'this.#read(definition, keys, read, this.#afterRejection(',
+        replacement: 'this.#read(definition, keysOfView(definition), read, this.#afterRejection(',
+      },
+    ],
+    check: 'index-cover',
+    ...IN_MIXED,
+  },
+  {
+    name: 'sharded-index-drop-not-inherited',
+    bug: 'a child shard does not learn of its parent’s drops',
+    edits: [
+      {
+        file: SPLITS,
+        text: 'indexes.all().map((index) => INDEX_RECORD',
+        replacement: "indexes.all().filter(({ phase }) => phase.type !== 'dropped').map((index) => INDEX_RECORD",
+      },
+    ],
+    check: 'index-definitions',
+    ...IN_MIXED,
+  },
+  {
+    name: 'sharded-index-search-loses-term',
+    bug: 'a search across shards sends all its terms but the first',
+    edits: [
+      {
+        file: FAN_OUT,
+        text: '{ ...read, revision: 0 }',
+        replacement: '{ ...read, terms: read.terms?.slice(1), revision: 0 }',
+      },
+    ],
+    check: 'index-search',
+    ...IN_SHARDING,
+  },
+]
 
 export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -220,4 +292,26 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
       name: 'a restored sharded space has its indexes, whatever the bytes of their prefixes',
     },
   ),
+  mutant(
+    'rescue-trusts-foreign-drop',
+    'a rescue takes the state of an index from a shard that no longer has its keys',
+    ['src/ops/backup/rescue-shards.ts', 'if (isOwner && byName', 'if (byName'],
+    {
+      file: 'src/ops/restore/rescue.long.test.ts',
+      name: 'a rescue holds the index definitions of the shards that own their keys',
+    },
+  ),
+  mutant(
+    'shard-page-pins-responses',
+    'each record of a page across shards keeps its whole response in memory',
+    [FAN_OUT, 'rowOf(layout, interval, copyOf(kv))', 'rowOf(layout, interval, kv)'],
+    MEMORY,
+  ),
+  mutant(
+    'shard-page-buffers-all',
+    'a page across shards buffers every shard’s response',
+    [FAN_OUT, 'budget: { maxBytes: MAX_PAGE_BYTES,', 'budget: { maxBytes: Infinity,'],
+    MEMORY,
+  ),
+  ...SIMULATED,
 ]
