@@ -42,7 +42,7 @@ const LONG_STATUS = 'long'.repeat(500)
 type DeskRecord = { readonly status: string; readonly n: number; readonly text: string }
 type Desk = ShardedView<DeskRecord>
 type Row = Pick<Entry<DeskRecord>, 'key' | 'value'>
-type Counter =
+type IndexEvent =
   | 'pages'
   | 'transactions'
   | 'searches'
@@ -59,7 +59,7 @@ type State = {
   /** Whether the set-up has built the text index of all tenants, which every backup then has. */
   isPrebuilt: boolean
   readonly problems: string[]
-  readonly tally: Record<Counter, number>
+  readonly tally: Record<IndexEvent, number>
 }
 
 const deskOf = (client: Client, name: string = INDEXED_SPACE): Desk =>
