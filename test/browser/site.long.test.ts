@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import type { Browser } from 'playwright-core'
 import { freePorts } from '../../src/platform/world/node/index.ts'
@@ -10,6 +10,8 @@ import { repository } from '../architecture/sources.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { readPages } from '../docs/pages.testkit.ts'
 import { openBrowser, openTab } from './browser.testkit.ts'
+
+const routeOf = (path: string): string => `/${path}`.replace(/README\.md$/, '').replace(/\.md$/, '.html')
 
 describe('the manual’s site', { skip: missing('chromium') }, () => {
   let host = ''
@@ -49,7 +51,7 @@ describe('the manual’s site', { skip: missing('chromium') }, () => {
         const id = `id="${decodeURIComponent(hash.slice(1))}"`
         assert.ok(hash === '' || pages.get(target)?.includes(id), `${path} links to ${link}`)
       }
-    const routes = readPages().map(({ path }) => `/${path}`.replace(/README\.md$/, '').replace(/\.md$/, '.html'))
+    const routes = readPages().map(({ path }) => routeOf(path))
     assert.deepEqual(
       routes.filter((route) => !pages.has(route)),
       [],
@@ -62,6 +64,22 @@ describe('the manual’s site', { skip: missing('chromium') }, () => {
       assert.ok(listed.includes(path), `docs/README.md lacks ${path}`)
       assert.equal(await textAt(`/markdown/${path}`), text)
     }
+  })
+
+  test('every diagram is drawn', async () => {
+    const { page, complaints } = await openTab(browser, {}, [host])
+    for (const { path, text } of readPages()) {
+      const count = text.split('```mermaid').length - 1
+      if (count === 0) continue
+      await page.goto(`http://${host}${routeOf(path)}`)
+      const diagrams = page.locator('.diagram:has(svg)')
+      await diagrams.nth(count - 1).waitFor()
+      assert.equal(await page.getByText('Syntax error').count(), 0, path)
+      const directory = process.env['SKEIN_PICTURES']
+      if (directory !== undefined)
+        await diagrams.first().screenshot({ path: join(directory, `diagram-${basename(path, '.md')}.png`) })
+    }
+    assert.deepEqual(complaints, [])
   })
 
   test('a reader finds “fencing token” by search, and sees a diagram, without a network', async () => {
