@@ -134,3 +134,24 @@ test('ranges agree with a model under puts, deletes, rollbacks and compactions',
   for (let seed = first; seed < first + Number(process.env['SKEIN_SEEDS'] ?? 10); seed++)
     withLabChecks(() => compareWithModel(seed))
 })
+
+test('a range at each older revision finds what was deleted since, beyond the remembered deletions too', () => {
+  const { store, put, deleteRange } = testStore()
+  const list = (more: Partial<RangeRequest> = {}) => keysOf(store, rangeRequest('a', 'z', more))
+  for (let i = 0; i < 8; i++) put(`k${i}`, '')
+  deleteRange('k', 'l')
+  list()
+  // A key that is deleted again would hide a forgotten deletion.
+  const keys = Array.from({ length: 1_030 }, (_, i) => (i >= 500 && i < 524 ? `k3-${i}` : 'k5'))
+  const revisions = keys.map((key) => {
+    put(key, '')
+    const { revision } = store
+    deleteRange(key)
+    return revision
+  })
+  for (const [i, revision] of revisions.entries()) {
+    assert.deepEqual(list({ revision }), [keys[i]], `revision ${revision}`)
+    assert.deepEqual(list({ revision: revision + 1, ...REVERSE }), [], `revision ${revision + 1}`)
+  }
+  assert.ok(store.deadIntervals.sizeBytes < 1_000, 'all fragments have joined again')
+})
