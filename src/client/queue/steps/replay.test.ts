@@ -79,3 +79,27 @@ test('an outcome lists the calls that are unfinished beside it, once', async () 
     for (const name of pending) assert.equal(next.isResumed(name), listed.has(name))
   })
 })
+
+test('a new outcome follows all stored ones, whatever gaps a retry has left, and each interruption is stored once', async () => {
+  await checkCases({ word: 'steps/replay', count: 100 }, (dice) => {
+    const orders = dice.subset([0, 0.5, 1, 2, 2.25, 3, 4, 9, 9.5])
+    const recordOf = (order: number): StepRecord => ({ kind: 'step', state: 'completed', startedMs: 0, order })
+    const replay = new Replay(new Map(orders.map((order) => [`${order}`, recordOf(order)])))
+    const [interrupted, stored] = [dice.subset(orders), [] as string[]]
+    const commit = (meanwhile: () => void): void => {
+      const notes = replay.notesFor('new')
+      meanwhile()
+      replay.onStored(notes)
+      stored.push(...(notes.passed ?? []))
+    }
+    for (const order of orders) {
+      assert.equal(replay.expected(), order)
+      if (!interrupted.includes(order)) replay.onDelivered(`${order}`, order)
+      else if (dice.chance(0.5)) replay.onInterrupted(`${order}`)
+      else commit(() => replay.onInterrupted(`${order}`))
+    }
+    commit(() => {})
+    assert.deepEqual(stored, interrupted.map(String))
+    assert.ok(replay.nextOrder() > Math.max(-1, ...orders))
+  })
+})
