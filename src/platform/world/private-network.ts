@@ -1,5 +1,5 @@
 /** A network inside one World. Nothing outside can connect to it, and it reaches nothing outside. */
-import { err, failure, ok, type Failure } from '../base/index.ts'
+import { err, failure, invariant, ok, type Failure } from '../base/index.ts'
 import type { Address, Connection, ConnectionHandlers, Network } from './network.ts'
 
 const BUFFER_BYTES = 1_048_576
@@ -98,6 +98,7 @@ class PipeEnd implements Connection {
       this.#queuedBytes -= bytes.length
       if (peer.#state === 'open') peer.handlers?.onData(bytes)
     }
+    invariant(this.#queuedBytes === 0, 'private-queue-counted')
     if (this.#state === 'closing') return this.#closeBoth(undefined)
     if (this.#state === 'closed' || !this.#awaitsDrain) return
     this.#awaitsDrain = false

@@ -142,7 +142,9 @@ export class DeadIntervals {
     for (const [interval, records] of this.#created) {
       // An earlier split may have evicted it.
       const at = this.#indexOf(interval.start)
-      if (at !== undefined) this.#replace(at, 1, fragmentsOf(interval, records))
+      if (at === undefined) continue
+      invariant(this.#intervals[at] === interval, 'dead-interval-unchanged-until-split')
+      this.#replace(at, 1, fragmentsOf(interval, records))
     }
     this.#forgetCreated()
   }
@@ -161,6 +163,8 @@ export class DeadIntervals {
 
   #replace(at: number, count: number, intervals: readonly DeadInterval[]): void {
     const removed = this.#intervals.splice(at, count, ...intervals)
+    for (let i = at; i <= at + intervals.length; i++)
+      invariant(areApart(this.#intervals[i - 1], this.#intervals[i]), 'dead-intervals-apart')
     this.#sizeBytes += sizeOf(intervals) - sizeOf(removed)
     while (this.#sizeBytes > this.#maxBytes) {
       const longestFirst = this.#intervals.toSorted((a, b) => b.keys - a.keys)
@@ -229,6 +233,8 @@ export class TombstoneRun {
 
 const lowest = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) <= 0 ? a : b)
 const highest = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) >= 0 ? a : b)
+const areApart = (before: Interval | undefined, after: Interval | undefined): boolean =>
+  before === undefined || after === undefined || compareBytes(before.end, after.start) < 0
 
 function union(a: DeadInterval, b: DeadInterval): DeadInterval {
   return {

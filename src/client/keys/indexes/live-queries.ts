@@ -1,5 +1,5 @@
 /** The live queries of one client. Those of one prefix share a watch, whose events find their queries by interval. */
-import { latin1 } from '../../../platform/base/index.ts'
+import { invariant, latin1 } from '../../../platform/base/index.ts'
 import type { LifetimeHost } from '../../following-lifetime.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EncodedRecord, IndexLayout, KeyInterval } from '../../../protocol/wire/index.ts'
@@ -66,6 +66,7 @@ export class LiveQueries {
       if (!query.remove(subscriber as Subscriber<unknown>)) return
       forget()
       if (feed.queries.size > 0) return
+      invariant(feed.indexes.size === 0 && this.#feeds.get(nameOfFeed(keys)) === feed, 'live-feed-closes-once-empty')
       feed.closing.abort()
       this.#feeds.delete(nameOfFeed(keys))
     }

@@ -1,5 +1,5 @@
 /** Plans what `dead.retry` changes in a run's steps. A reset step keeps its key, which counts its generations. */
-import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { failure, invariant, refuse, SkeinError } from '../../../platform/base/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Records } from '../key-layout.ts'
 import { rewriteStep } from '../state/runs.ts'
@@ -66,6 +66,7 @@ function inTransactions(dependents: readonly NamedStep[], roots: readonly NamedS
     transactions.push(open)
     open = []
   }
+  invariant(open.length === 0, 'rewind-ends-with-a-root')
   return transactions
 }
 

@@ -2,7 +2,7 @@
  * The only code by which a server compacts history on its own. It gathers the facts of one space, asks
  * `compaction-policy.ts`, and proposes an ordinary compaction, one at a time. Backups read a snapshot, and are unaffected.
  */
-import type { Failure } from '../../../platform/base/index.ts'
+import { invariant, type Failure } from '../../../platform/base/index.ts'
 import { FIRST_POLL_MS, type Uptime } from '../../../platform/tasks/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import type { HistoryPin } from '../../../protocol/wire/index.ts'
@@ -288,6 +288,7 @@ export class Compactor {
   }
 
   #scan(): void {
+    invariant(this.#state.type === 'idle', 'history-scan-begins-idle')
     const store = this.#host.store()
     const start = { store, supersededBytes: store.supersededBytes(), compactedRevision: store.compactedRevision }
     const cancel = this.#host.scan((scan) => {
@@ -302,6 +303,8 @@ export class Compactor {
 
   #compact(compaction: Compaction, onFailed?: () => void): void {
     const { revision, reason } = compaction
+    invariant(this.#state.type === 'idle' || this.#state.type === 'scanning', 'one-compaction-at-a-time')
+    invariant(this.#host.rules.limits !== undefined || reason === 'retention', 'retention-is-binding', reason)
     const { diagnostics } = this.#world
     const store = this.#host.store()
     const before = { from: Math.max(1, store.compactedRevision), usedBytes: this.#host.usedBytes() }

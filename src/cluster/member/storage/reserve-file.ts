@@ -2,7 +2,7 @@
  * A ballast file, which a server deletes when its disk is full. Starting, deleting and compacting all need some space
  * before they free any, and other programs may have taken the last byte.
  */
-import { ok, type Done, type Result } from '../../../platform/base/index.ts'
+import { invariant, ok, type Done, type Result } from '../../../platform/base/index.ts'
 import type { Disk, World } from '../../../platform/world/index.ts'
 
 /** Random, and longer than the blocks of a compressing file system. */
@@ -49,6 +49,7 @@ export class ReserveFile {
   }
 
   #changeTo(sizeBytes: number, done: Done<void>): Done<void> {
+    invariant(this.#waiting === undefined, 'one-reserve-change-at-a-time')
     const waiting: (() => void)[] = (this.#waiting = [])
     return (result: Result<void>) => {
       if (result.ok) this.#sizeBytes = sizeBytes

@@ -4,7 +4,7 @@
  * when either side does, also if its thread dies.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
-import { failure, type Failure } from '../../base/index.ts'
+import { failure, invariant, type Failure } from '../../base/index.ts'
 import type { Address, CertificateRules, Connection, ConnectionHandlers } from '../index.ts'
 import { UNREAD_MS, WRITE_LIMIT_BYTES } from './connection.ts'
 import { requiresCertificate, WITHOUT_TLS } from './peer-certificate.ts'
@@ -179,6 +179,7 @@ class ThreadConnection implements Connection {
       const { type } = this.#state
       if (type === 'closed' || (this.#isPaused && type !== 'flushing')) return
       const bytes = this.#input.read(left)
+      invariant(bytes.length > 0, 'ring-has-one-reader')
       left -= bytes.length
       if (this.#input.takeWantsRoom()) this.#wake(1 - this.#end.side)
       if (type !== 'flushing') this.#turns.enter(this.#onData, bytes)
