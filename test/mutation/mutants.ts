@@ -50,6 +50,7 @@ import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { CONFLICT_MUTANTS } from './mutants/conflicts.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { MODEL_MUTANTS } from './mutants/models.ts'
+import { QUICK_MODEL_MUTANTS } from './mutants/quick-models.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
@@ -108,6 +109,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WORKER_MUTANTS,
   ...TRANSACT_MUTANTS,
   ...MODEL_MUTANTS,
+  ...QUICK_MODEL_MUTANTS,
   ...CONFLICT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,
