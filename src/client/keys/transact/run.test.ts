@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { checkCases, type Dice } from '../../../platform/base/cases.testkit.ts'
-import { utf8 } from '../../../platform/base/index.ts'
+import { failure, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
 import { codecs, type Tx } from '../../index.ts'
 import type { Deadline } from '../deadline.ts'
@@ -95,4 +95,18 @@ test('a function may change the bytes that it has put or got', async () => {
     return tx.get(bytes, 'a')
   })
   assert.deepEqual(outcome, { type: 'returned', result: Uint8Array.of(1) })
+})
+
+test('parallel reads share one revision, also if the first ones are denied', async () => {
+  await checkCases({ word, count: 30 }, async (dice) => {
+    const reads = new ReadSet({ hasRevisions: true } as Store, { limits: () => undefined } as Deadline, NO_HINT)
+    let newest = 1
+    const read = async () =>
+      reads.request(async (at) => {
+        if (dice.chance(0.4)) throw new SkeinError(failure('permission-denied', 'the user may not read this key'))
+        return { revision: ++newest, readAt: at || newest }
+      })
+    const results = await Promise.allSettled(dice.list(3, 6, read))
+    assert.ok(new Set(results.flatMap((one) => (one.status === 'fulfilled' ? one.value.readAt : []))).size <= 1)
+  })
 })
