@@ -101,7 +101,11 @@ async function checkConnection(connect: Connect, dice: Dice, reach: Reach): Prom
     await exchange()
 
     const ending = dice.pick('close', 'close', 'both close', 'reset')
-    if (far.isPaused && far.receivedBytes < near.sentBytes) reach(`${ending} before a paused reader`)
+    for (const side of dice.chance(0.3) ? sides : []) {
+      side.setPaused(true)
+      side.write(2.5 * MIB)
+    }
+    if (sides.every((side) => side.isPaused && side.awaitsDrain)) reach(`${ending} with full buffers`)
     near.end(ending === 'reset' ? 'reset' : 'close')
     near.write(1)
     await idle(dice.pick(0, 10))
@@ -117,7 +121,7 @@ async function checkConnection(connect: Connect, dice: Dice, reach: Reach): Prom
   }
 }
 
-const reaches = ['backpressure', ...['close', 'both close', 'reset'].map((how) => `${how} before a paused reader`)]
+const reaches = ['backpressure', ...['close', 'both close', 'reset'].map((how) => `${how} with full buffers`)]
 const CASES = { word: 'connection-model', count: 60, reaches }
 
 test('a connection between threads keeps the contract of a socket', async () => {
