@@ -1,5 +1,5 @@
 /**
- * `npm run screenshot` takes the README's screenshot of the console. It takes two minutes, because it records three real
+ * `npm run screenshot` takes the manual's screenshots of the console. It takes two minutes, because it records three real
  * servers at work.
  */
 import { fileURLToPath } from 'node:url'
@@ -9,7 +9,7 @@ import { openBrowser } from './browser.testkit.ts'
 import { pause, serverProcesses } from '../support/processes.testkit.ts'
 
 const WIDTH = 1_280
-const PICTURE = fileURLToPath(new URL('../../../docs/console.png', import.meta.url))
+const pathOf = (name: string): string => fileURLToPath(new URL(`../../../docs/${name}.png`, import.meta.url))
 const MINUTE_MS = 60_000
 const WRITERS = 4
 
@@ -35,6 +35,26 @@ async function work(writer: number): Promise<void> {
   }
 }
 
+/** Resolves once the run has reached its wait. */
+async function startOrder(): Promise<void> {
+  const orders = client.queue<string>('checkout')
+  const payments = client.with<number>({ prefix: 'payments/' })
+  const throttled = Object.assign(new Error('throttled'), { status: 429 })
+  orders.work(
+    async (job) => {
+      await job.step('reserve', async () => pause(400))
+      await job.step('invoice', async ({ attempt }) => (attempt < 3 ? Promise.reject(throttled) : pause(300)), {
+        backoffMs: 300,
+      })
+      await job.sleep('cool off', '1s')
+      await job.waitFor('paid', async (tx) => tx.get(payments, job.id), { timeout: '3d' })
+    },
+    { onError: () => undefined },
+  )
+  await orders.push('two lamps', { id: 'order-1042' })
+  while ((await orders.get('order-1042'))?.steps?.at(-1)?.name !== 'paid') await pause(100)
+}
+
 const browser = await openBrowser()
 try {
   for (const i of servers.endpoints.keys()) servers.start(i)
@@ -58,9 +78,20 @@ try {
   await page.getByRole('link', { name: 'Objects' }).nth(1).waitFor()
   // The picture ends below the spaces.
   const last = await page.locator('section', { has: page.getByRole('heading', { name: 'Servers' }) }).boundingBox()
-  await page.screenshot({ path: PICTURE, fullPage: true, clip: { x: 0, y: 0, width: WIDTH, height: last?.y ?? 800 } })
+  await page.screenshot({
+    path: pathOf('console'),
+    fullPage: true,
+    clip: { x: 0, y: 0, width: WIDTH, height: last?.y ?? 800 },
+  })
   closing.abort()
   await Promise.all(working)
+
+  await startOrder()
+  await pause(2_000)
+  await page.setViewportSize({ width: WIDTH, height: 540 })
+  await page.goto(`http://${servers.endpoints[0]}/console/#queues/default/checkout/job-order-1042`)
+  await page.getByText('4 steps').waitFor()
+  await page.screenshot({ path: pathOf('timeline') })
 } finally {
   closing.abort()
   client.close()
