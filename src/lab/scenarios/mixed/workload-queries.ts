@@ -4,6 +4,7 @@
  * a scan at its revision (`query-page`, QUERY-8).
  */
 import { oneOf, type Client, type Entry } from '../../../client/index.ts'
+import { text } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import type { OperationContext, ScenarioTemplate } from '../scenario-template.ts'
 import { spaceOf } from './operator.ts'
@@ -83,7 +84,8 @@ async function checkPage(client: Client, state: State): Promise<void> {
 /** The restored space must reject a name that it has, or else be unable to write at all. */
 async function checkRestored(client: Client, state: State): Promise<void> {
   const accounts = accountsOf(client)
-  const all = await accounts.scan().all()
+  // A writer beside a restore replaces some records with plain text.
+  const all = (await accounts.scan().all()).filter(({ bytes }) => text(bytes).startsWith('{'))
   checkUnique(all, state)
   const holder = all.find(({ value, lease }) => value.name !== null && lease === 0n)
   if (holder === undefined) return
