@@ -41,8 +41,7 @@ class Side {
         check(!this.isPaused && !this.hasEnded && this.closed === undefined, 'data while paused or closed')
         check(streamAt(this.receivedBytes, bytes.length).equals(bytes), 'other bytes than were sent')
         this.receivedBytes += bytes.length
-        // They belong to the receiver.
-        bytes.fill(0)
+        check(bytes.buffer !== PATTERN.buffer, 'bytes that still belong to the sender')
       },
       onDrain: () => {
         check(this.awaitsDrain && !this.hasEnded && this.closed === undefined, 'an unexpected drain')
