@@ -111,3 +111,10 @@ test('a source is released if its response is never read, was aborted already, o
     for (const { assertReleased } of [unread, aborted, refused]) assertReleased()
   }
 })
+
+test('anything but live queries is refused, and those beside it are released', () => {
+  const { values, calls } = manualSource(true)
+  for (const given of [undefined, {}, { values, page: Promise.resolve() }])
+    assert.throws(() => eventStream(given as never), { code: 'invalid-request' })
+  assert.deepEqual([...calls], ['release'])
+})

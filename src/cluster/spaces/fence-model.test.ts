@@ -21,6 +21,7 @@ type Tombstone = { readonly number: number; readonly servers: readonly bigint[];
 
 function checkFence(dice: Dice, reach: Reach): void {
   const clock = manualClock()
+  const callDeadlineMs = clock.monotonicMs() + dice.pick(200, Infinity)
   const tombstoneOf = (number: number): Tombstone => {
     const servers = dice.subset([SELF, 2n, 3n, 4n], 0.7)
     return { number, servers, confirmed: Number(servers.includes(SELF)), safeMs: 0 }
@@ -65,7 +66,10 @@ function checkFence(dice: Dice, reach: Reach): void {
     done(result)
   }
   const home = {
-    linearizable: (_ms: number, done: Done<void>) => done(unlessFailing()),
+    linearizable(untilMs: number, done: Done<void>) {
+      assert.equal(untilMs, Math.min(callDeadlineMs, clock.monotonicMs() + SETTINGS.requestTimeoutMs))
+      done(unlessFailing())
+    },
     tombstoneOf: () => tombstone,
     propose,
   }
@@ -79,7 +83,7 @@ function checkFence(dice: Dice, reach: Reach): void {
   if (dice.chance(0.4)) clock.setTimer(dice.between(1, LEASE_MS), () => remove(1))
   const deleted = dice.pick(ok(), err(failure('space-unknown', 'it is gone')))
   const results: unknown[] = []
-  afterFence<void>({ home, member, refreshPeer } as never, 'a', Infinity, (result) => {
+  afterFence<void>({ home, member, refreshPeer } as never, 'a', callDeadlineMs, (result) => {
     if (!hasFailed) assert.equal(tombstone, undefined, 'the name is free')
     results.push(result === deleted ? 'as deleted' : !result.ok && result.error.code)
   })(deleted)

@@ -6,6 +6,7 @@ import { checkCases, type Dice } from '../../platform/base/cases.testkit.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import {
   ALL_ENTRIES,
+  checkIndexDefinition,
   costOfEntries,
   encodeField,
   encodeRecord,
@@ -134,4 +135,23 @@ test('only a JSON object in UTF-8 is a record', () => {
   for (const json of ['', '[{}]', 'null', '"{}"', '{"a":', '{}{}'])
     assert.equal(parseIndexedRecord(utf8(json)), undefined)
   assert.equal(parseIndexedRecord(Buffer.from('{"a":"\xff"}', 'latin1')), undefined)
+})
+
+test('a record of a text index is oversized by its filter values alone, and by its bytes alone', () => {
+  const isOversized = (text: string, count: number, key = 'r/1'): boolean =>
+    encodeRecord(layoutOf('[words]text;tags[]'), key, { text, tags: Array.from({ length: count }, (_, i) => i) })
+      .isOversized
+  const words = Array.from({ length: 700 }, (_, i) => `w${i}`).join(' ')
+  assert.deepEqual([isOversized('a', 256), isOversized('a', 257)], [false, true])
+  assert.deepEqual([isOversized(words, 0), isOversized(words, 0, 'r/'.padEnd(1_000, 'k'))], [false, true])
+})
+
+test('a definition has up to eight distinct paths, one array, and a prefix of 900 bytes', () => {
+  const isValid = (fields: string, prefixBytes = 1): boolean =>
+    checkIndexDefinition({ prefix: new Uint8Array(prefixBytes), fields: fields.split(' ').filter(Boolean) }) ===
+    undefined
+  for (const fields of ['a', 'a b c d e f g h', 'a[] b.c', '[words]a b']) assert.ok(isValid(fields), fields)
+  for (const fields of ['', 'a b c d e f g h i', 'a a', 'a [lower]a', 'a[] b[]', '[words]a b[]', 'a..b'])
+    assert.ok(!isValid(fields), fields)
+  assert.deepEqual([isValid('a', 900), isValid('a', 901)], [true, false])
 })

@@ -79,6 +79,7 @@ test('conditions that no interval expresses are refused', () => {
   const refused: readonly (readonly [fields: string, conditions: object])[] = [
     ['a b', { b: 1 }],
     ['a b', { a: 1, c: 1 }],
+    ['a b', { a: 1, b: 1, c: 1 }],
     ['a b', { a: gt(1), b: 1 }],
     ['a b[]', { a: 1 }],
     ['a b[]', { a: 1, b: gt(1) }],

@@ -7,7 +7,7 @@ import { failure, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
 import { INDEX_COMMAND, INDEX_PATHS, INDEX_RECORD, type IndexRecord } from '../../../protocol/wire/index.ts'
 import { createSignals, type CallOptions } from '../../rpc/index.ts'
-import { IndexRequests, NO_READ } from './index-requests.ts'
+import { IndexRequests, NO_READ, statusOf } from './index-requests.ts'
 
 type Phase = IndexRecord['phase']['type'] | 'missing'
 type Code = Parameters<typeof failure>[0]
@@ -119,5 +119,27 @@ test('only an index that is ready answers at once, and one that is being built i
     assert.deepEqual(server.changes, [])
     assert.equal(await requests.prepare(DEFINITION, undefined), phase === 'missing' || phase === 'building')
     assert.deepEqual(server.changes, phase === 'missing' ? ['create'] : [])
+  })
+})
+
+test('a status has the progress of a build, the reason of a failure, and counts only once they are complete', async () => {
+  await checkCases(cases, (dice) => {
+    const type = dice.pick('building', 'ready', 'failed', 'dropped')
+    const counts = { oddCount: 2, unreadableCount: 3, stampedAfter: 0, uncountedFrom: dice.pick(undefined, 'r/5') }
+    const totals = dice.pick(counts, undefined)
+    const phase = { type, nextKey: '', scannedKeys: 7, key: '', reason: 'too large' }
+    const status = statusOf({
+      id: 1,
+      definition: DEFINITION,
+      phase,
+      hasGarbage: false,
+      entryCount: 4,
+      sizeBytes: 5,
+      totals,
+    })
+    const isCounted = totals !== undefined && totals.uncountedFrom === undefined
+    const ready = isCounted && { oddRecords: 2, unreadableRecords: 3 }
+    const details = { building: { scannedKeys: 7 }, ready, failed: { failure: 'too large' }, dropped: {} }[type]
+    assert.deepEqual(status, { prefix: 'r/', fields: ['a'], state: type, entries: 4, sizeBytes: 5, ...details })
   })
 })

@@ -143,3 +143,11 @@ async function checkSubscriptions(dice: Dice, reach: Reach): Promise<void> {
 test('every subscriber catches up with the records, and a prefix is watched only while it has one', async () => {
   await checkCases({ word: 'live-queries.test', count: 30, reaches: ['closed', 'broken'] }, checkSubscriptions)
 })
+
+test('queries are shared only if their filters and schemas are the same objects', () => {
+  const [live, one, other] = [new LiveQueries({} as LiveHost), {}, {}]
+  assert.deepEqual(
+    [one, other, undefined, one].map((target) => live.identityOf(target)),
+    [1, 2, 0, 1],
+  )
+})

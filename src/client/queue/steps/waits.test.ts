@@ -51,3 +51,19 @@ test('a time that is none, or beyond the year 9999, is refused', () => {
     for (const plan of [planSleep, planSleepUntil])
       assert.throws(() => plan(time as never), { code: 'invalid-request' })
 })
+
+test('a timestamp for a duration warns, as does a duration for a timestamp', async () => {
+  const warned: string[] = []
+  const plans = {
+    timestamp: planSleep(1e12),
+    long: planSleep(1e12 - 1),
+    seconds: planSleepUntil(1.8e9),
+    zero: planSleepUntil(0),
+  }
+  for (const [name, plan] of Object.entries(plans)) {
+    const clocks = { world: { clock: { wallMs: () => -1 } }, time: { clusterMs: Number } }
+    const session = { ...clocks, records: { name: 'q' }, warnSparingly: () => warned.push(name) }
+    await plan.execute({ record: { state: 'waiting', startedMs: 0 }, attempt: { session, claim: {} } } as never)
+  }
+  assert.deepEqual(warned, ['timestamp', 'seconds'])
+})

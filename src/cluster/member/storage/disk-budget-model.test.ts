@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
+import { LIMITS } from '../limits.ts'
 import {
   availableBytes,
   deleteCostBytes,
@@ -103,6 +104,9 @@ test('creating or releasing the reserve file never calls for the opposite', asyn
 
 test('history is limited before a warning or a rejection, and never on a disk with room', async () =>
   forAllDisks(['warns', 'has room'], (usage, _dice, reach) => {
+    const compact = { ...usage, reusableBytes: 0, reservedBytes: 0 }
+    if (fitOnDisk(compact, LIMITS.maxRequestBytes, 0) === 'full')
+      assert.equal(historyBudgetBytes(compact), reserveBytes(compact) / 2, 'it yields to the largest request')
     const isLimited = Number.isFinite(historyBudgetBytes(usage))
     if (availableBytes(usage) < warningBytes(usage)) {
       reach('warns')

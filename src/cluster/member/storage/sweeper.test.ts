@@ -63,6 +63,7 @@ function checkSweeps(dice: Dice, reach: Reach): void {
       oldVersionsRemovedTo: () => (isShortOfRoom ? 0 : newest()),
     },
     uptime,
+    bounds: dice.pick(undefined, { ofShard: true }),
     status: () => state,
     refusalOfClients: () => state.refusal,
     propose,
@@ -103,6 +104,8 @@ function checkSweeps(dice: Dice, reach: Reach): void {
   state.failureRate = 0.2
   run(16, () => {})
   assertSweptBefore(newest())
+  const hasQueues = replica.bounds === undefined && !isShortOfRoom
+  assert.equal(uptime.timers('sweep-queues')?.note('swept'), hasQueues ? `${newest()}` : undefined)
   const idleFrom = proposals
   run(6, () => {})
   assert.equal(proposals, idleFrom, 'an idle group stops writing')

@@ -96,6 +96,7 @@ const checkStop = async (dice: Dice, reach: Reach): Promise<void> =>
       if (isAbandoned) reach(step)
       assert.equal(warnings.join().includes(step), isAbandoned, step)
     }
+    if ([...users, 'clean-up', 'close'].every((step) => endedMs(step) < HUNG_MS)) assert.deepEqual(warnings, [])
     assert.equal(warnings.join().includes('last upload'), hasBackup && closedMs === Infinity)
   })
 

@@ -67,6 +67,8 @@ async function checkLifeCycle(dice: Dice, reach: Reach): Promise<void> {
 
   const lastFirst = [...open.keys()].toReversed()
   closing.length = 0
+  register('too late', 0)
+  void started.run([...started.hooks.all])
   started.abort()
   await finish(started.cleanUp())
   assert.deepEqual([closing, open.size, started.unfinished, problems], [lastFirst, 0, [], []])
@@ -136,5 +138,39 @@ test('a deferred worker or repeated job runs from the start of the store until i
     const counts = (isStoppedFirst ? steps.toReversed() : steps).map((step) => (step(), runningCount))
     assert.deepEqual(counts, [Number(!isStoppedFirst), 0])
     await activity.stopped
+  })
+})
+
+test('a replaced hook’s workers stop, unless it has no name and its successor is of another bundle', async () => {
+  await checkCases({ word: WORD, count: 40 }, async (dice) => {
+    const [isNamed, isSameOpening] = [dice.chance(0.5), dice.chance(0.5)]
+    let stopCount = 0
+    const startWorker = ({ stops }: { readonly stops: (() => void)[] }): number => stops.push(() => stopCount++)
+    const open = (): Opening =>
+      openingOf({ callContext: { run: startWorker } as never }, { isInOwnModule: () => false })
+    const [started, first] = [new StartHooks(async (steps) => steps(), assert.fail, false), open()]
+    for (const opening of [first, isSameOpening ? first : open()]) {
+      started.hooks.add(opening, isNamed ? ['mail', () => {}] : [() => {}], true)
+      await started.run(started.hooks.all)
+    }
+    assert.deepEqual([started.hooks.all.size, stopCount], [1, Number(isNamed || isSameOpening)])
+  })
+})
+
+test('only in development, after the start, does an importing module repeat its hooks without opening the store', async () => {
+  await checkCases({ word: WORD, count: 100, reaches: ['repeats'] }, async (dice, reach) => {
+    const [mode, isStarted, isOwn, awaits] = [
+      dice.pick('development', 'test'),
+      dice.chance(0.7),
+      dice.chance(0.3),
+      dice.chance(0.7),
+    ]
+    const [hooks, opening] = [new Hooks('onStart', false), openingOf({ mode }, { isInOwnModule: () => isOwn })]
+    hooks.add(opening, [() => 1], isStarted)
+    if (awaits) await setImmediate()
+    hooks.add(opening, [() => 2], isStarted)
+    const isRepeated = mode === 'development' && isStarted && !isOwn && awaits
+    if (isRepeated) reach('repeats')
+    assert.equal(hooks.all.size, isRepeated ? 1 : 2)
   })
 })
