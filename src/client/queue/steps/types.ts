@@ -158,7 +158,11 @@ export interface JobSteps {
   waitFor<V, Late = never>(
     name: string,
     check: TransactionFunction<V> &
-      (unknown extends V ? unknown : false extends Extract<V, false> ? 'return undefined instead of false' : unknown),
+      (unknown extends V
+        ? unknown
+        : false extends Extract<V, false>
+          ? 'false is ambiguous: return undefined to keep waiting, or an object to end the wait'
+          : unknown),
     options: WaitForOptions<Late>,
   ): Promise<AsJson<Exclude<V, null> | Exclude<NoInfer<Late>, null | void>> | undefined>
   /** Pushes a child job for each value, waits without a worker until all have ended, and resolves with their outcomes. */
