@@ -119,6 +119,7 @@ function sourceOf({ module: { text } }: Declaration, start: number, end: number)
   const indentation = /^ */.exec(text.slice(text.lastIndexOf('\n', start) + 1))?.[0] ?? ''
   return text
     .slice(start, end)
+    .replaceAll(/^ *\/\*\* @internal.*\*\/\n.*\n/gm, '')
     .replaceAll(/^ *\/\*\*[^]*?\*\/\n/gm, '')
     .replaceAll(`\n${indentation}`, '\n')
     .replace(/^async /, '')
