@@ -91,7 +91,10 @@ let operation: Operation | undefined
 async function serve(request: Request): Promise<Reading> {
   const before = process.cpuUsage()
   if (request.type === 'run') {
-    for (let i = 0; i < request.times; i++) await operation?.run()
+    for (let i = 0; i < request.times; i++) {
+      await operation?.run()
+      if (isCounting && operation?.isCountedAlone === true) await operation.drain()
+    }
     const { user, system } = process.cpuUsage(before)
     return { calls: {}, cpuMicroseconds: user + system }
   }

@@ -10,6 +10,8 @@ export type Operation = {
   /** Waits for the work that earlier runs have left behind. */
   readonly drain: () => Promise<void>
   readonly stop: () => Promise<void>
+  /** How many delayed jobs share a take depends on the machine's speed, which a count of calls must not. */
+  readonly isCountedAlone?: boolean
 }
 
 const VALUE = 'v'.repeat(256)
@@ -87,7 +89,7 @@ export async function startOperation(
     case 'job-group':
       return jobs(client, name, (number) => ({ group: `tenant-${number % GROUPS}` }))
     case 'job-delay':
-      return jobs(client, name, () => ({ delayMs: 1 }))
+      return { ...jobs(client, name, () => ({ delayMs: 1 })), isCountedAlone: true }
     default:
       return name satisfies never
   }

@@ -9,13 +9,13 @@ import { OPERATION_NAMES, type OperationName } from '../../bench/cost/operations
 
 const CALLS: Readonly<Record<OperationName, number>> = {
   get: 730,
-  page: 5_000,
+  page: 8_550,
   put: 1_700,
   transact: 3_320,
   job: 6_830,
   'job-id': 9_080,
   'job-group': 12_600,
-  'job-delay': 9_280,
+  'job-delay': 12_200,
 }
 const SLACK = 1.1
 
