@@ -70,7 +70,7 @@ function declare(
   const others = indexes.all().filter((index) => index !== known)
   const forgettable = others.filter((index) => index.phase.type === 'dropped' && !index.hasGarbage)
   if (others.length - forgettable.length >= MAX_INDEXES) {
-    const limit = `a space has at most ${MAX_INDEXES} indexes. Drop one, or index a field instead of many prefixes, or let them share one with perPartition`
+    const limit = `a space has at most ${MAX_INDEXES} indexes. Drop one, or index a field instead of many prefixes, or let them share one with perPartition, set to the tenant's prefix if that has several slashes`
     return err(failure('invalid-request', `cannot create ${describeIndex(definition)}: ${limit}`))
   }
   if (known === undefined) indexes.add(writer, definition, phase)
