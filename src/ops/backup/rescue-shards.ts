@@ -2,6 +2,7 @@
 import { createScan, type Client, type IndexStatus, type SpaceInfo } from '../../client/index.ts'
 import { compareBytes, EMPTY, latin1, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
 import {
+  decodeShardRedirect,
   describeKeyRange,
   indexedKeys,
   intersectBounds,
@@ -46,14 +47,18 @@ async function indexesOf(
   warn: SourceOptions['warn'],
 ): Promise<readonly IndexStatus[]> {
   const byName = new Map<string, IndexStatus>()
+  let preceding: readonly IndexStatus[] = []
   for (const { replica, ...bounds } of ranges) {
     const listed = await replica?.shard.indexes({ shardKeys: intervalOf(bounds) }).catch((error: unknown) => {
       if (!(error instanceof SkeinError)) throw error
-      // A server of 0.10.0 has no indexes in shards, and a parent lists its own for the keys that it has kept.
-      if (error.code !== 'unimplemented' && error.code !== 'part-moved')
+      // A parent that stands in for its child lists its indexes only for the keys that it has kept, which precede these.
+      if (error.code === 'part-moved') return preceding
+      // A server of 0.10.0 has no indexes in shards.
+      if (error.code !== 'unimplemented')
         warn(`the backup of ${space} may lack indexes of the keys ${describeKeyRange(bounds)}: ${error.message}`)
       return []
     })
+    preceding = listed ?? preceding
     for (const index of listed ?? []) {
       const prefix = index.prefixBytes ?? utf8(index.prefix)
       const name = JSON.stringify([latin1(prefix), index.fields])
@@ -109,8 +114,9 @@ async function probe(shard: Client, bounds: ShardBounds): Promise<Replica> {
     return { shard, position: (await shard.range(read)).header?.revision ?? 0 }
   } catch (error) {
     // A parent serves the keys that it has handed over at the revision of the split, until it discards them.
-    const revision = error instanceof SkeinError && error.code === 'part-moved' ? Number(error.details['revision']) : 0
-    if (!(revision > 0)) throw error
+    const moved = error instanceof SkeinError && error.code === 'part-moved' ? error.details['moved'] : undefined
+    const revision = typeof moved === 'string' ? (decodeShardRedirect(moved)?.revision ?? 0) : 0
+    if (revision === 0) throw error
     await shard.range({ ...read, revision })
     return { shard, position: revision }
   }

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { connectClient, type Client } from '../../client/index.ts'
 import { backUp, BackupDirectory, createSimCluster, createSimulation, openRestore } from '../../lab/index.ts'
 import type { SimCluster, SimServer, Simulation } from '../../lab/index.ts'
-import { LEVELS, NEWEST_FEATURE } from '../../platform/base/index.ts'
+import { LEVELS, NEWEST_FEATURE, utf8 } from '../../platform/base/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { describeMissingPart, MISSING_PARTS_KEY } from '../../protocol/wire/index.ts'
 import { rescueSource, saveCluster, withSurvivors, type BackupContext, type SaveReport } from '../backup/index.ts'
@@ -103,6 +103,8 @@ async function place({ client, simulation }: Stage, name: string, server: SimSer
 }
 
 const usersOf = (client: Client) => client.space('users', { kind: 'sharded' })
+const firstShardOf = async (client: Client): Promise<string> =>
+  (await client.spaces.list()).find(({ part }) => part !== undefined && !part.from?.length)?.name ?? assert.fail()
 const entriesOf = async (client: Client): Promise<readonly string[]> =>
   (await usersOf(client).scan().all()).map(({ key, value }) => `${key}=${value}`)
 const photo = async (client: Client, key: string): Promise<string | undefined> =>
@@ -113,6 +115,7 @@ rescueTest('a restarted survivor gives up every kind of space, its objects and p
   await client.users.add(ROOT.username, ROOT.password)
   await client.users.grant('root', 'root')
   await client.users.add('ann', 'password')
+  await client.users.add('bob', 'password')
   await client.users.enable()
   await client.spaces.create('orders')
   await client.space('orders').put('order', 'paid')
@@ -121,6 +124,7 @@ rescueTest('a restarted survivor gives up every kind of space, its objects and p
   await client.spaces.createSharded('users', { splits: ['m/'] })
   for (const name of ['carts', 'users']) await client.spaces.allow(name, 'ann', 'read')
   for (const key of ['ann/name', 'zoe/name']) await usersOf(client).put(key, 'saved')
+  const firstShard = await firstShardOf(client)
   await client.buckets.create('photos')
   const objects = Object.entries({ large: LARGE, inline: 'tiny', a: 'a'.repeat(1_000), b: 'b'.repeat(1_000) })
   for (const [key, content] of objects) await client.bucket('photos').put(key, content)
@@ -139,6 +143,12 @@ rescueTest('a restarted survivor gives up every kind of space, its objects and p
     await assert.rejects(survivor.objects.readBlob(blob), { code: 'permission-denied' })
     await assert.rejects(survivor.client.spaces.users('carts', { serializable: true }), { code: 'permission-denied' })
   })
+  const listAs = async (username: string): Promise<unknown> =>
+    withSurvivors(old.world, { ...old.options, auth: { username, password: 'password' } }, async ([survivor]) =>
+      survivor.client.space(firstShard).indexes({ shardKeys: { key: utf8('a'), rangeEnd: utf8('b') } }),
+    )
+  assert.deepEqual(await listAs('ann'), [])
+  await assert.rejects(listAs('bob'), /bob may not read the space users/)
   const saved = await rescue(old)
   assert.deepEqual(
     saved.manifest.staleSpaces?.map(({ name, isTorn }) => [name, isTorn]),
@@ -244,6 +254,45 @@ rescueTest('each part comes from the survivor that has its newest state', 3, asy
   const { client: fresh } = await replace(old, await rescue(old))
   for (const space of [fresh, fresh.space('orders'), usersOf(fresh)]) assert.ok(await space.get('ann/a'))
   assert.equal(await photo(fresh, 'large'), LARGE)
+})
+
+rescueTest('a rescue keeps an index dropped if the drop has reached only one shard', 2, async (old, _S1, S2) => {
+  const { client, simulation } = old
+  await client.spaces.createSharded('users', { splits: ['m/'] })
+  await usersOf(client).with<{ age: number }>({ perPartition: false }).index(['age']).build()
+  const firstShard = await firstShardOf(client)
+  await client.space(firstShard).with<{ age: number }>({}).index(['age']).drop()
+  await simulation.sleep(2_000)
+  S2.crash()
+  const fresh = await replace(old, await rescue(old))
+  assert.deepEqual(
+    (await usersOf(fresh.client).indexes()).map(({ state }) => state),
+    ['dropped'],
+  )
+})
+
+rescueTest('a rescue holds the keys that a parent has handed over, and their indexes', 2, async (old, S1, S2) => {
+  const { client, simulation, world } = old
+  await client.spaces.createSharded('users')
+  for (const key of ['ann/1', 'zoe/1']) await usersOf(client).put(key, '{"age":7}')
+  await usersOf(client).with<{ age: number }>({ prefix: 'zoe/', perPartition: false }).index(['age']).build()
+  const parent = await firstShardOf(client)
+  const local = connectClient(world, { endpoints: [S1.address] }).space(parent)
+  const isKept = async (): Promise<boolean> =>
+    local.range({ key: 'zoe/1', serializable: true }).then(Boolean, () => false)
+  await simulation.sleep(1_000)
+  assert.ok(await isKept())
+  client.spaces.split('users', 'm/').catch(() => {})
+  while (await isKept()) await simulation.sleep(1)
+  S2.crash()
+  const fresh = await replace(old, await rescue(old))
+  await assertMissing(fresh, [])
+  assert.deepEqual(await entriesOf(fresh.client), ['ann/1={"age":7}', 'zoe/1={"age":7}'])
+  const listed = await usersOf(fresh.client).indexes()
+  assert.deepEqual(
+    listed.map(({ prefix, entries }) => `${prefix} ${entries}`),
+    ['zoe/ 1'],
+  )
 })
 
 rescueTest('a shard that was being split is rescued whole', 2, async (old, S1, S2) => {
