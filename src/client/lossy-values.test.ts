@@ -7,6 +7,11 @@ import { clusterTest } from './simulated.testkit.ts'
 
 type Account = { readonly balance: number }
 
+clusterTest('JSON from a file may begin with a byte-order mark', async ({ clients: [ann] }) => {
+  await ann.put('account', '\uFEFF{"balance":7}')
+  assert.deepEqual((await ann.with({ codec: codecs.json<Account>() }).get('account'))?.value, { balance: 7 })
+})
+
 test('only values that JSON loses are flagged', () => {
   class Plain {
     readonly id = 1

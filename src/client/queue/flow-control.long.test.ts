@@ -328,3 +328,49 @@ clusterTest('purge does not wait for busy workers to leave the cursor alone', as
   assert.deepEqual(await keysOf(ann, 'q/segments/'), [])
   assert.deepEqual(await keysOf(ann, 'q/cursor'), [])
 })
+
+const SPACED = { limit: 1, windowMs: 300 }
+for (const [limits, settings, gapMs] of [
+  ['a concurrency limit', { concurrency: 1 }, 100],
+  ['a group’s concurrency limit', { groups: { concurrency: 1 } }, 100],
+  ['a concurrency limit and a rate', { concurrency: 1, rate: SPACED }, SPACED.windowMs],
+  ['a group’s concurrency limit and rate', { groups: { concurrency: 1, rate: SPACED } }, SPACED.windowMs],
+] as const)
+  clusterTest(
+    `idle slots on any server start the next job as soon as ${limits} allows`,
+    async ({ clients, simulation }) => {
+      const { clock } = simulation.process('clock').world
+      const queue = queueOf(clients[0])
+      await queue.configure(settings)
+      const startsMs: number[] = []
+      const handle = async (): Promise<void> => {
+        startsMs.push(clock.monotonicMs())
+        await simulation.sleep(100)
+      }
+      const workers = clients.map((client) => queueOf(client).work(handle, { concurrency: 3 }))
+      await queue.pushMany(['a1', 'a2', 'a3', 'a4'], byLetter)
+      await queue.pushMany(['a5', 'a6', 'a7', 'a8'], { ...byLetter, delayMs: 250 })
+      while (startsMs.length < 8) await simulation.sleep(100)
+      await Promise.all(workers.map(async (worker) => worker.stop()))
+      const gapsMs = startsMs.slice(1).map((atMs, i) => atMs - (startsMs[i] ?? 0))
+      // A missed wake-up would wait for the server's next poll, up to a second later.
+      assert.ok(Math.max(...gapsMs) < gapMs + 100, gapsMs.join())
+    },
+    {},
+    {},
+    3,
+  )
+
+clusterTest('under flow control, a slot joins the long poll without an empty take', async (scene) => {
+  const { clients, simulation } = scene
+  const queue = queueOf(clients[0])
+  await queue.configure({ concurrency: 2 })
+  const worker = queueOf(clients[1]).work(async () => simulation.sleep(50), { concurrency: 2 })
+  const runJob = async (): Promise<void> => {
+    await queue.push('a')
+    await simulation.sleep(200)
+  }
+  await runJob()
+  assert.equal((await scene.callsOf(runJob)).length, 3, 'a push, a take and a completion')
+  await worker.stop()
+})

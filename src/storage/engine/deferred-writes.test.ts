@@ -61,6 +61,8 @@ test('every reader sees a deferred record', () =>
     count()
     assert.equal(list(snapshot.value.reader), 'bookcount=8')
     snapshot.value.close()
+    count()
+    assert.equal(text(engine.peek?.(KEY) ?? KEY), '10')
   }))
 
 test('a deferred record overwrites no later write or restore', () =>

@@ -92,6 +92,18 @@ test('one read returns as many pairs and bytes as were asked for, in either dire
   await told<void>((done) => store.close(done))
 })
 
+test('a value from get outlives later reads, and peek reads the same bytes', async (context) => {
+  const store = await bench(context).open()
+  // lmdb reads small values into a shared buffer, and large ones in other ways.
+  const sizes = [0, 100, 100, 70_000, 300_000, 100]
+  const valueOf = (i: number): Uint8Array => new Uint8Array(sizes[i] ?? 0).fill(i)
+  await put(store, 0, sizes.length, valueOf)
+  const values = sizes.map((_, i) => store.get(SLOT, keyOf(i)))
+  for (const i of sizes.keys()) assert.deepEqual(store.peek?.(SLOT, keyOf(i)), valueOf(i))
+  for (const [i, value] of values.entries()) assert.deepEqual(value && new Uint8Array(value), valueOf(i))
+  await told<void>((done) => store.close(done))
+})
+
 test('defragmentation includes all in-flight commits and loses no later ones', async (context) => {
   const { directory, open } = bench(context)
   const store = await open()

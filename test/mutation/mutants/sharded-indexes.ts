@@ -123,7 +123,7 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
     'evicted-stamp-is-forgotten',
     'a count misses a change whose stamp was evicted',
     [RECENT, 'changesMembers ? revision : horizon', 'changesMembers ? revision : 0 * horizon'],
-    STAMP_MODEL,
+    { ...STAMP_MODEL, name: 'a head that returns after its eviction still shows that its members have changed' },
   ),
   mutant(
     'stamps-evicted-in-another-order',

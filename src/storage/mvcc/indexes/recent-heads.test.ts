@@ -44,7 +44,9 @@ test('stamps miss no change, are exact for recent heads, and survive restarts', 
         const members = changesMembers ? revision : (model.get(tenant + hash)?.members ?? 0)
         if (ending !== 'abort') model.set(tenant + hash, { tenant, hash, members, entries: revision })
       }
-      for (const table of [steady, restarted]) ending === 'abort' ? table.abort() : table.commit(revision)
+      for (const table of [steady, restarted])
+        if (ending === 'abort') table.abort()
+        else table.commit(revision)
       if (ending === 'restart') restarted = restartedDisk.open()
     }
     assert.deepEqual(restartedDisk.saved, steadyDisk.saved)
@@ -60,6 +62,17 @@ test('stamps miss no change, are exact for recent heads, and survive restarts', 
   fc.assert(property, { seed: SEED, numRuns: 12 })
 })
 
+test('a head that returns after its eviction still shows that its members have changed', () => {
+  const table = new Disk().open()
+  table.touch(TENANTS[0], 0, true)
+  table.commit(2)
+  for (let hash = 0; hash < RECENT_HEADS; hash++) table.touch(TENANTS[1], hash, true)
+  table.commit(3)
+  table.touch(TENANTS[0], 0, false)
+  table.commit(4)
+  assert.equal(table.lastChange(TENANTS[0], 0, true), 3)
+})
+
 test('the format of a slot is frozen', () => {
   const disk = new Disk()
   const table = disk.open()
@@ -68,5 +81,5 @@ test('the format of a slot is frozen', () => {
   table.touch(TENANTS[0], 0x0102_0304, false)
   table.commit(9)
   const slot = toHex(disk.saved.get(0)?.subarray(0, 28) ?? assert.fail())
-  assert.equal(slot, '5c9d06ef31b16e9c' + '01020304' + '0000000000000007' + '0000000000000009')
+  assert.equal(slot, ['5c9d06ef31b16e9c', '01020304', '0000000000000007', '0000000000000009'].join(''))
 })
