@@ -11,7 +11,13 @@ export type Setup = { readonly concurrency: number } & (
 )
 
 /** How producers and handlers behave. Each producer awaits its push, then `pauseMs`. */
-export type Pace = { readonly producers: number; readonly pauseMs: number; readonly handlerMs: number }
+export type Pace = {
+  readonly producers: number
+  readonly pauseMs: number
+  readonly handlerMs: number
+  /** Of each producer, in one round. */
+  readonly maxPushes?: number
+}
 export type Command =
   | { readonly type: 'push'; readonly pace: Pace; readonly forMs: number }
   | { readonly type: 'report' }
@@ -47,8 +53,8 @@ async function startBullmq(port: number, concurrency: number): Promise<Push> {
   return async (job) => jobs.add('job', job, { attempts: 3, backoff: 500, removeOnComplete: true })
 }
 
-async function produce({ pauseMs, handlerMs }: Pace, untilMs: number): Promise<void> {
-  while (nowMs() < untilMs) {
+async function produce({ pauseMs, handlerMs, maxPushes = Infinity }: Pace, untilMs: number): Promise<void> {
+  for (let pushes = 0; pushes < maxPushes && nowMs() < untilMs; pushes++) {
     await push({ pushedMs: nowMs(), handlerMs })
     report.pushed++
     if (pauseMs > 0) await pause(pauseMs)

@@ -21,7 +21,8 @@ const WARM_UP_MS = 5_000
 
 const LONE: Pace = { producers: 1, pauseMs: 20, handlerMs: 0 }
 const AWAITED: Pace = { producers: 1, pauseMs: 0, handlerMs: 0 }
-const BUSY: Pace = { producers: CONCURRENCY, pauseMs: 0, handlerMs: 5 }
+/** On a fast machine the producers outrun the handlers, and a round would last as long as its backlog. */
+const BUSY: Pace = { producers: CONCURRENCY, pauseMs: 0, handlerMs: 5, maxPushes: 400 }
 
 /** `pids` includes Redis. `startMs` does not, because Redis keeps running through a deploy. */
 type Deployment = {
