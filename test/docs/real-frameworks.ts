@@ -101,8 +101,8 @@ async function createProject(t: TestContext, { heading, scaffold }: Framework) {
   return { directory, port, run }
 }
 
-/** Waits until the framework has noticed an edit. From then on, only the new handler may run. */
-async function assertHandledBy(app: Application, port: number, version: string): Promise<void> {
+/** Waits until the framework has noticed an edit. From then on, only the new handler may run, and the one `beside` it. */
+async function assertHandledBy(app: Application, port: number, version: string, beside = version): Promise<void> {
   await app.until(`the handler is ${version}`, async () => {
     // Nuxt answers with an error page while it builds.
     await postMail(app, port, 'probe').catch(() => undefined)
@@ -112,7 +112,7 @@ async function assertHandledBy(app: Application, port: number, version: string):
   await Promise.all(mails.map(async (to) => postMail(app, port, to)))
   for (const to of mails) {
     await app.prints(to)
-    assert.ok(app.output.includes(`${version} to ${to}`), app.output)
+    assert.ok(app.output.includes(`${version} to ${to}`) || app.output.includes(`${beside} to ${to}`), app.output)
   }
 }
 
@@ -139,7 +139,8 @@ for (const framework of FRAMEWORKS) {
       writeFiles(directory, {
         [route]: `${routeCode}\nmails.work(async (job) => console.log('${version} to', job.value))`,
       })
-      await assertHandledBy(app, port, version)
+      // A route's worker replaces its predecessor, but not the worker of a named hook (EMBED-9).
+      await assertHandledBy(app, port, version, 'posted')
     }
     assert.doesNotMatch(app.output, /SkeinWarning|SkeinError/)
     app.child.kill('SIGTERM')
