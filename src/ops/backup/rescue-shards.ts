@@ -19,7 +19,7 @@ const UNBOUNDED = Uint8Array.of(0)
 
 /** A replica that has a key range at the revision `position`. */
 type Replica = { readonly shard: Client; readonly position: number }
-type KeyRange = ShardBounds & { readonly replica: Replica | undefined }
+type KeyRange = ShardBounds & { readonly replica: Replica | undefined; readonly isFromParent?: boolean }
 
 export async function* rescueShards(
   survivors: Survivors,
@@ -30,7 +30,10 @@ export async function* rescueShards(
   const gaps = ranges.filter(({ replica }) => replica === undefined)
   if (gaps.length === ranges.length) refuse('space-elsewhere', `no survivor has a shard of the space ${space.name}`)
   const lost = gaps.length === 0 ? '' : `, and no survivor has the keys ${gaps.map(describeKeyRange).join(', ')}`
-  const tear = ranges.length === 1 ? undefined : `its shards were read without a quorum${lost}`
+  const older = ranges.filter(({ replica, isFromParent }) => replica !== undefined && isFromParent === true)
+  const stale =
+    older.length === 0 ? '' : `, and the keys ${older.map(describeKeyRange).join(', ')} lack any write after a split`
+  const tear = ranges.length === 1 ? undefined : `its shards were read without a quorum${lost}${stale}`
   if (tear !== undefined) warn(`the backup of ${space.name} ${TORN}: ${tear}`)
   yield* encodeShardedSpace(checksums, survivors[0].client, space, {
     pairs: pairsOf(ranges),
@@ -93,7 +96,7 @@ async function locateRanges(survivors: Survivors, shards: readonly SpaceInfo[]):
     // During a split, the keys stay in the parent until the child is open.
     const parent = shard.part?.cutFrom ?? sorted[index - 1]?.name
     if (own !== undefined || parent === undefined) return { ...bounds, replica: own }
-    return { ...bounds, replica: await findReplica(survivors, parent, bounds) }
+    return { ...bounds, replica: await findReplica(survivors, parent, bounds), isFromParent: true }
   }
   return Promise.all(sorted.map(locate))
 }
