@@ -2,7 +2,17 @@
 import { EventEmitter, once } from 'node:events'
 import type * as Library from '../../src/index.ts'
 
-export const OPERATION_NAMES = ['get', 'page', 'put', 'transact', 'job', 'job-id', 'job-group', 'job-delay'] as const
+export const OPERATION_NAMES = [
+  'get',
+  'page',
+  'put',
+  'transact',
+  'job',
+  'job-id',
+  'job-group',
+  'job-delay',
+  'lone-group',
+] as const
 export type OperationName = (typeof OPERATION_NAMES)[number]
 
 export type Operation = {
@@ -48,6 +58,16 @@ function jobs(client: Library.Client, name: string, optionsOf: (number: number) 
   }
 }
 
+/** A grouped job that completes before the next is pushed. */
+function loneGroupedJobs(client: Library.Client): Operation {
+  const queue = client.queue<number>('lone-group')
+  const events = new EventEmitter()
+  const worker = queue.work(async () => undefined, { concurrency: 48, onEvent: ({ type }) => void events.emit(type) })
+  let number = 0
+  const push = async (): Promise<unknown> => queue.push(++number, { ...RETRIES, group: `tenant-${number % GROUPS}` })
+  return { ...alone(async () => Promise.all([once(events, 'completed'), push()])), stop: async () => worker.stop() }
+}
+
 /** A page of an index, with its values decoded. */
 async function pages(client: Library.Client): Promise<Operation> {
   const notes = client.with<{ owner: number; id: number; text: string }>({ prefix: 'notes/' })
@@ -90,6 +110,8 @@ export async function startOperation(
       return jobs(client, name, (number) => ({ group: `tenant-${number % GROUPS}` }))
     case 'job-delay':
       return { ...jobs(client, name, () => ({ delayMs: 1 })), isCountedAlone: true }
+    case 'lone-group':
+      return loneGroupedJobs(client)
     default:
       return name satisfies never
   }

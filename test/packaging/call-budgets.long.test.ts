@@ -16,6 +16,7 @@ const CALLS: Readonly<Record<OperationName, number>> = {
   'job-id': 9_080,
   'job-group': 12_600,
   'job-delay': 12_200,
+  'lone-group': 14_100,
 }
 const SLACK = 1.1
 

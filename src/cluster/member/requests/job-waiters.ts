@@ -29,6 +29,8 @@ type WaitQueue = {
   readonly callers: Map<() => void, number>
   /** The jobs for which a worker was woken, and when. */
   woken: Map<string, number>
+  /** When its first worker began to wait. */
+  readonly sinceMs: number
   timer: Timer | undefined
 }
 
@@ -57,6 +59,8 @@ export function createJobWaiters(
       waitQueue.queue,
       Math.min(MAX_WOKEN, wanted),
       Math.min(MAX_PACKED, wanted + spares),
+      // The next job's take deletes the keys of finished groups too, so a busy queue needs no take for that alone.
+      nowMs - waitQueue.sinceMs >= POLL_MS,
     )
     const woken = new Map<string, number>()
     let prefetched = 0
@@ -81,14 +85,21 @@ export function createJobWaiters(
 
   const stopListening = replica.onJobs(scheduleWake)
   const dueInMs = ({ queue }: WaitQueue): number => {
-    const { items, packed, nextInMs } = findReadyJobs(replica, queue, 1, 1)
+    const { items, packed, nextInMs } = findReadyJobs(replica, queue, 1, 1, true)
     return items.length + packed.length > 0 ? 0 : nextInMs
   }
   const leaveSkips = world.clock.skips?.join({ dueInMs: () => Math.min(...Array.from(waitQueues.values(), dueInMs)) })
   return {
     wait(queue, wake, spare = 0) {
       const name = latin1(queue)
-      const waitQueue = waitQueues.get(name) ?? { queue, callers: new Map(), woken: new Map(), timer: undefined }
+      const sinceMs = world.clock.monotonicMs()
+      const waitQueue = waitQueues.get(name) ?? {
+        queue,
+        callers: new Map(),
+        woken: new Map(),
+        sinceMs,
+        timer: undefined,
+      }
       waitQueues.set(name, waitQueue)
       waitQueue.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
       scheduleWake()
@@ -117,6 +128,7 @@ function findReadyJobs(
   name: Uint8Array,
   limit: number,
   mostPacked: number,
+  countsFinishedGroups: boolean,
 ): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
@@ -147,8 +159,8 @@ function findReadyJobs(
     packed = []
   }
   // Only a take parks blocked groups, which may hide runnable ones, and deletes the keys of finished groups.
-  if (plan !== undefined && items.length + packed.length === 0 && plan.blocked.length + plan.expired.length > 0)
-    items.push('tidy')
+  const untidy = plan === undefined ? 0 : plan.blocked.length + (countsFinishedGroups ? plan.expired.length : 0)
+  if (items.length + packed.length === 0 && untidy > 0) items.push('tidy')
   store.queues.visit(queue, 'lost', (lease) => items.push(latin1(lease)) < limit)
   // Only a take deletes expired dead jobs. The next poll is soon enough for those that expire later.
   if (queue.isOrdered && keepDeadMs !== undefined)
