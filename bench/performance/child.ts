@@ -1,4 +1,5 @@
 /** Measures one section and sends its block to the parent. Arguments: effort, name and, optionally, another build. */
+import { cpus } from 'node:os'
 import { othersShare } from '../cpu-usage.ts'
 import { markdownOf, type Block } from './page.ts'
 import { ROUNDS, type Effort, type Section } from './section.ts'
@@ -17,6 +18,7 @@ const block: Block = {
   peers: result.peers,
   rounds: ROUNDS[effort],
   othersPercent: Math.round(share() * 100),
+  cpu: cpus()[0]?.model.trim() ?? 'unknown CPU',
   markdown: markdownOf(title, result),
 }
 process.send?.(block, () => process.exit(0))

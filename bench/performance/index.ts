@@ -59,7 +59,7 @@ function chosen(wanted: readonly string[], all: readonly string[]): readonly str
 async function runSection(args: readonly [Effort, string, ...string[]]): Promise<Block | undefined> {
   const [, name] = args
   const startMs = performance.now()
-  console.error(`Measuring ${name}, which takes up to six minutes...`)
+  console.error(`Measuring ${name}, which takes up to seven minutes...`)
   // Not `startProcess`, whose SIGKILL would keep the child from killing its servers.
   const { execArgv = [] } = SECTIONS.find((section) => section.name === name) ?? {}
   const child = spawn(process.execPath, [...execArgv, CHILD, ...args], {

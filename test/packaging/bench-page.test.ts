@@ -13,7 +13,8 @@ function block(name: string, rate: string, othersPercent: number): Block {
     ['load', 'Skein'],
     ['puts', rate],
   ]
-  return { name, peers, rounds: 5, othersPercent, markdown: markdownOf(name, { peers, about: 'The load.', table }) }
+  const markdown = markdownOf(name, { peers, about: 'The load.', table })
+  return { name, peers, rounds: 5, othersPercent, cpu: `CPU ${rate}`, markdown }
 }
 
 test('rerunning a section replaces it, keeps the others and restates the setup', () => {
@@ -22,6 +23,7 @@ test('rerunning a section replaces it, keeps the others and restates the setup',
   assert.equal(page, updatePage(PAGE, [first, second], ORDER))
   assert.ok(page.includes(`${first.markdown}\n`) && page.includes(`${second.markdown}\n`))
   assert.match(page, /at most 4 % [^]*first-peer 1\.0, second-peer 1\.0\./)
+  assert.match(page, /\(CPU 2 for first; CPU 3 for second\)/)
   assert.ok(page.startsWith(PAGE.slice(0, PAGE.indexOf('<!--'))))
   assert.ok(page.endsWith(PAGE.slice(PAGE.lastIndexOf('<!--'))))
 })
