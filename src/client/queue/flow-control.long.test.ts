@@ -374,3 +374,32 @@ clusterTest('under flow control, a slot joins the long poll without an empty tak
   assert.equal((await scene.callsOf(runJob)).length, 3, 'a push, a take and a completion')
   await worker.stop()
 })
+
+clusterTest(
+  'a lone grouped job takes three log entries, and its group’s key is deleted beside a busy queue',
+  async ({ clients: [ann], cluster, simulation }) => {
+    const queue = queueOf(ann)
+    const worker = queue.work(async () => undefined, { concurrency: 4 })
+    const logIndex = async (): Promise<number> =>
+      Number((await ann.status(cluster.servers[0]?.address ?? assert.fail())).raftIndex)
+    const runJobs = async (count: number): Promise<void> => {
+      for (let n = 0; n < count; n++) {
+        await queue.push('job', { group: `tenant-${n}` })
+        await simulation.sleep(60)
+      }
+    }
+    await runJobs(5)
+    const before = await logIndex()
+    await runJobs(20)
+    const entries = (await logIndex()) - before
+    assert.ok(entries < 20 * 3.5, `${entries} entries`)
+    assert.equal(await queue.size(), 0)
+
+    // Each job of another queue restarts the server's timer for this one.
+    const other = ann.queue<string>('other')
+    const otherWorker = other.work(async () => undefined)
+    for (let n = 0; n < 20; n++) await Promise.all([other.push('job'), simulation.sleep(100)])
+    assert.deepEqual(await keysOf(ann, 'q/groups/'), [])
+    await Promise.all([worker.stop(), otherWorker.stop()])
+  },
+)
