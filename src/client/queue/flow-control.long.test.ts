@@ -381,7 +381,7 @@ clusterTest(
     const queue = queueOf(ann)
     const worker = queue.work(async () => undefined, { concurrency: 4 })
     const logIndex = async (): Promise<number> =>
-      Number((await ann.status(cluster.servers[0]?.address ?? assert.fail())).raftIndex)
+      (await ann.status(cluster.servers[0]?.address ?? assert.fail())).raftIndex
     const runJobs = async (count: number): Promise<void> => {
       for (let n = 0; n < count; n++) {
         await queue.push('job', { group: `tenant-${n}` })
