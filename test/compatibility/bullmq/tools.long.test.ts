@@ -125,7 +125,8 @@ test('a new worker drains a queue in a full store, past a job that fails', async
   const worker = closing(context, new Worker('full', handle, { connection: { endpoints: cluster.endpoints } }))
   worker.on('completed', ({ name }) => completed.push(name)).on('error', () => undefined)
   await until(() => completed.length === 2)
-  assert.deepEqual(await queue.getJobCounts('waiting', 'active', 'completed'), { waiting: 0, active: 1, completed: 0 })
+  const counts = await queue.getJobCounts('waiting', 'active', 'completed', 'failed')
+  assert.deepEqual(counts, { waiting: 0, active: 0, completed: 0, failed: 1 })
 })
 
 test('a native job keeps its own failure, even if its value is a failed BullMQ job', async (context) => {
