@@ -1,6 +1,6 @@
 /**
  * `npm run screenshot` takes the manual's screenshots of the console. It takes two minutes, because it records three real
- * servers at work.
+ * servers at work. The package includes them, so shrink them afterwards: `pngquant --force --ext .png docs/*.png`.
  */
 import { fileURLToPath } from 'node:url'
 import { codecs, connectClient } from '../../src/client/index.ts'
