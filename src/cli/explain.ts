@@ -15,7 +15,8 @@ export function explain(parsed: Parsed, output: Output): number {
     if (output.json) output.object(CODES.map(codeJson))
     else {
       for (const code of CODES) output.print(`${code.padEnd(22)}  ${FAILURES[code].meaning}`)
-      output.progress(`The warnings of the library: ${WARNING_CODES.join(', ')}`)
+      // A script gets one line for each error, and nothing on stderr.
+      if (output.terminal) output.progress(`The warnings of the library: ${WARNING_CODES.join(', ')}`)
     }
     return EXIT.ok
   }
