@@ -12,6 +12,7 @@ const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   [': `codecs.bytes` reads any', ''],
   [/Open the space with its `kind`, or use/, 'Use'],
   [/, or pass `acrossPartitions: true` to `txn` or `getMany`/, ''],
+  ['push with `afterActive`, or wait', 'wait'],
   ['Push with keepResult.', 'Let the program that pushes the job keep its result.'],
   ['needs the option clusterKey', 'needs --cluster-key-file'],
   ['need the option tls with requestClientCert: true', 'need --client-cert-auth'],
