@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { toHex } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
@@ -49,7 +50,7 @@ test('stamps miss no change, are exact for recent heads, and survive restarts', 
         else table.commit(revision)
       if (ending === 'restart') restarted = restartedDisk.open()
     }
-    assert.deepEqual(restartedDisk.saved, steadyDisk.saved)
+    assert.ok(isDeepStrictEqual(restartedDisk.saved, steadyDisk.saved), 'a restart changes the pages')
     const newestFirst = [...model.values()].toSorted((a, b) => b.entries - a.entries)
     const horizon = newestFirst[RECENT_HEADS - 1]?.entries ?? 0
     for (const { tenant, hash, members, entries } of newestFirst) {
@@ -59,7 +60,8 @@ test('stamps miss no change, are exact for recent heads, and survive restarts', 
     }
     assert.equal(restarted.lastChange(headOfPartition('idle/'), writes[0]?.first ?? 0, false), horizon)
   })
-  fc.assert(property, { seed: SEED, numRuns: 12 })
+  // Shrinking writes of thousands of heads takes minutes.
+  fc.assert(property, { seed: SEED, numRuns: 12, endOnFailure: true })
 })
 
 test('a head that returns after its eviction still shows that its members have changed', () => {
