@@ -13,9 +13,12 @@ function placeFor(path) {
   return place
 }
 
+const hasRule = (path, name) => /-\d+$/.test(name) && readPage(path).includes(`\n- **${name}.**`)
+
 function stageLink(from, pages, [, imageMark, text, relative, anchor = '']) {
   const target = posix.join(posix.dirname(from), relative)
-  if (pages.includes(target)) return `[${text}](/${stagedPath(target)}${anchor})`
+  // In the repository a link to a rule leads to its section, because only headings have anchors there.
+  if (pages.includes(target)) return `[${text}](/${stagedPath(target)}${hasRule(target, text) ? `#${text}` : anchor})`
   if (statSync(join(ROOT, target)).isDirectory()) return text
   const served = imageMark === '' ? `files/${target.replaceAll(/(^|\/)\./g, '$1')}.txt` : `files/${target}`
   copyFileSync(join(ROOT, target), placeFor(`public/${served}`))

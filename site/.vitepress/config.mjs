@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitepress'
 import { navigation, routeOf } from '../pages.mjs'
+import { ruleAnchors, withRulesAsSections } from './rules.mjs'
 
 const sidebarItem = ({ text, path, items }) => ({
   text,
@@ -29,6 +30,18 @@ function asPlainMarkdown(markdown) {
       : fence(tokens, at, ...rest)
 }
 
+/** VitePress sends these functions to the browser as text, so they can use nothing outside themselves. */
+const miniSearch = {
+  options: {
+    // A rule's number is one term.
+    tokenize: (text) => text.match(/[\p{L}\p{N}]+(?:-\d+)?/gu) ?? [],
+    // "clocks" finds `trustClocks`.
+    processTerm: (term) =>
+      [...new Set([term, ...term.split(/(?<=\p{Ll})(?=\p{Lu})/u)])].map((one) => one.toLowerCase()),
+  },
+  searchOptions: { combineWith: 'AND', fuzzy: (term) => !/\d/.test(term) && 0.2 },
+}
+
 export default defineConfig({
   title: 'Skein',
   description: 'An embeddable distributed store for TypeScript',
@@ -37,11 +50,19 @@ export default defineConfig({
   head: [['link', { rel: 'icon', href: '/icon.svg' }]],
   // Those of servers that the reader runs.
   ignoreDeadLinks: [/^https?:\/\/(?:127\.0\.0\.1|localhost)/],
-  markdown: { html: false, attrs: { disable: true }, anchor: { slugify }, config: asPlainMarkdown },
+  markdown: {
+    html: false,
+    attrs: { disable: true },
+    anchor: { slugify },
+    config: (markdown) => markdown.use(asPlainMarkdown).use(ruleAnchors),
+  },
   vite: { build: { chunkSizeWarningLimit: 4_096 } },
   themeConfig: {
     logo: '/icon.svg',
-    search: { provider: 'local' },
+    search: {
+      provider: 'local',
+      options: { miniSearch, _render: (source, env, markdown) => withRulesAsSections(markdown.render(source, env)) },
+    },
     outline: [2, 3],
     sidebar: navigation().map(({ text, items }, i) => ({ text, collapsed: i > 1, items: items.map(sidebarItem) })),
   },

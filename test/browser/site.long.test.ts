@@ -82,6 +82,22 @@ describe('the manual’s site', { skip: missing('chromium') }, () => {
     assert.deepEqual(complaints, [])
   })
 
+  test('a search finds a rule by its number, and an option by a part of its name', async () => {
+    const { page, complaints } = await openTab(browser, {}, [host])
+    const results = page.locator('.VPLocalSearchBox a.result')
+    await page.goto(`http://${host}/`)
+    await page.getByRole('button', { name: 'Search' }).click()
+    await page.getByPlaceholder('Search').fill('unknown fields keep')
+    await results.filter({ hasText: 'KEY-6' }).waitFor()
+    await page.getByPlaceholder('Search').fill('STEP-22')
+    await results.filter({ hasText: 'STEP-22' }).waitFor()
+    await results.first().click()
+    await page.waitForURL(/\/rules\/steps\.html#STEP-22$/)
+    await page.locator('strong#STEP-22').waitFor()
+    assert.match(await textAt('/docs/rules/bullmq.html'), /href="[^"]*disk\.html#DISK-26"/)
+    assert.deepEqual(complaints, [])
+  })
+
   test('a reader finds “fencing token” by search, and sees a diagram, without a network', async () => {
     const { page, complaints } = await openTab(browser, {}, [host])
     await page.goto(`http://${host}/`)
