@@ -190,7 +190,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     await client.put('shop/12', 'closed')
     const tab = await opened('#data/default/shop%2F/shop%2F1')
     const { page } = tab
-    await page.locator('.value').getByRole('link', { name: 'History' }).click()
+    await page.locator('.value').getByRole('link', { name: 'Past revisions' }).click()
     await page.locator('summary', { hasText: 'created' }).first().waitFor()
     assert.deepEqual(await page.locator('summary .key').allInnerTexts(), ['shop/1'])
     await shows(page, 'skein log shop/1')

@@ -56,7 +56,9 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
                     </button>
                   )}
                   {kv !== undefined && <Delete kv={kv} isOff={mayBeOld} onDone={found.refresh} />}
-                  {kind === 'strong' && <a href={hrefOf({ view: 'history', space, place, item: name })}>History</a>}
+                  {kind === 'strong' && (
+                    <a href={hrefOf({ view: 'history', space, place, item: name })}>Past revisions</a>
+                  )}
                   <a href={hrefOf({ view: 'changes', space, place: name })}>Watch</a>
                 </div>
                 {kv !== undefined && <Command words={['get']} space={space} keys={[name]} />}
