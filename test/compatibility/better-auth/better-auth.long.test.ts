@@ -1,6 +1,6 @@
 /** `skein/better-auth` with the real package, which is installed from npm beside the packed Skein. */
 import assert from 'node:assert/strict'
-import { cpSync, readFileSync } from 'node:fs'
+import { appendFileSync, cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { freePorts } from '../../../src/platform/world/node/index.ts'
@@ -34,15 +34,30 @@ test('no ordinary flow of better-auth scans a table', async (t) => {
   assert.match(await runSpec(t, 'flows.spec.mjs'), /Tests +\d+ passed/)
 })
 
-test('the guide’s code has better-auth’s types, and runs', async (t) => {
+/** Follows the guide's server, and calls it as a browser would. */
+const visit = (origin: string): string => `
+  const credentials = { email: 'ann@example.com', password: 'correct horse' }
+  const headers = { 'content-type': 'application/json', origin: '${origin}' }
+  const signedIn = await fetch('${origin}/api/auth/sign-in/email', { method: 'POST', headers, body: JSON.stringify(credentials) })
+  const cookie = signedIn.headers.getSetCookie().map((line) => line.split(';')[0]).join('; ')
+  console.log((await fetch('${origin}/')).status, await (await fetch('${origin}/', { headers: { cookie } })).text())
+  await skein.stop()`
+
+test('the guide’s code has better-auth’s types, and serves a session', async (t) => {
   const guide = readFileSync(join(repository(), 'docs/guides/log-in.md'), 'utf8')
   const snippets = Array.from(guide.matchAll(/^`{3}ts\n([^]*?)^`{3}$/gm), ([, code]) => code).join('\n')
-  const [port] = await freePorts(1)
+  const [, server = ''] = /^`{3}js\n([^]*?)^`{3}$/m.exec(guide) ?? []
+  const [port, httpPort] = await freePorts(2)
   const program = snippets
+    .replace('127.0.0.1:3000', `127.0.0.1:${httpPort}`)
     .replace('127.0.0.1:7711', `127.0.0.1:${port}`)
     .replace("'data'", JSON.stringify(emptyDirectory()))
-  writeFiles(project(), { 'guide.mts': `${program}\nawait skein.stop()` })
+  writeFiles(project(), { 'guide.mts': program })
   const options = ['--strict', '--ignoreConfig', '--skipLibCheck', '--module', 'nodenext', '--target', 'es2022']
   await run(t, join(repository(), 'node_modules/typescript/bin/tsc'), ...options, 'guide.mts')
-  assert.match(await run(t, 'guide.mjs'), /^ann@example\.com$/m)
+  appendFileSync(
+    join(project(), 'guide.mjs'),
+    server.replace('3000', `${httpPort}`) + visit(`http://127.0.0.1:${httpPort}`),
+  )
+  assert.match(await run(t, 'guide.mjs'), /^ann@example\.com\n401 Hello, Ann$/m)
 })
