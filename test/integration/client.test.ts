@@ -219,21 +219,26 @@ describe('client', () => {
     const isLong = process.env['SKEIN_CHECKS'] === undefined && 'takes 25 s: SKEIN_CHECKS=1'
     test('etcd tolerates the client’s keep-alive pings', { skip: isLong }, async () => {
       const proxy = await startProxy(etcd.endpoints[0] as string)
+      const watchProxy = await startProxy(etcd.endpoints[0] as string)
       const client = open({ endpoints: [proxy.address] })
       try {
-        const watch = client.watch({ key: 'client/idle' })
+        // A silent watch requests progress, and each response resets etcd's count. A long lease's stream stays silent.
+        const watch = open({ endpoints: [watchProxy.address] }).watch({ key: 'client/idle' })
         await watch.started
-        const before = proxy.connections()
+        const lease = await client.grantLease(600)
+        const connections = (): number[] => [proxy.connections(), watchProxy.connections()]
+        const before = connections()
         await new Promise((resolve) => setTimeout(resolve, 25_000))
-        assert.ok(proxy.pings() >= 4, `${proxy.pings()} signs of life`)
-        await client.put('client/idle', '1')
+        assert.ok(proxy.pings() >= 4, `${proxy.pings()} pings`)
+        await client.put('client/idle', '1', { lease })
         for await (const { events } of watch) {
           assert.equal(events.length, 1)
           break
         }
-        assert.equal(proxy.connections(), before, 'the connection was kept')
+        assert.deepEqual(connections(), before, 'the connections were kept')
       } finally {
         proxy.close()
+        watchProxy.close()
       }
     })
 
