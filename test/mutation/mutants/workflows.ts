@@ -84,6 +84,15 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     test: { file: LONG_RUNS, name: 'short waits keep the stack, and a suspension runs the clean-ups' },
   },
   {
+    name: 'workflow-budget-per-sleep',
+    bug: 'each sleep has a budget of its own, so a loop of them keeps its slot',
+    edits: edit('queue/steps/short-waits.ts', "['', SHORT_SLEEP_MS]", '[name, SHORT_SLEEP_MS]'),
+    test: {
+      file: 'src/client/queue/steps/short-waits.test.ts',
+      name: 'each step’s backoffs have a budget, and all sleeps share one',
+    },
+  },
+  {
     name: 'workflow-commits-after-limit',
     bug: 'a step commits after its time limit',
     edits: edit('queue/steps/step.ts', '{ ...execution, signal }', 'execution'),

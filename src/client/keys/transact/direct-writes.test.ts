@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkCases, type Dice } from '../../../platform/base/cases.testkit.ts'
+import { utf8 } from '../../../platform/base/index.ts'
 import { asyncContext } from '../../../platform/world/node/index.ts'
 import type { RequestOp, ResponseOp } from '../../../protocol/etcd/index.ts'
 import { WriteSet } from '../footprint.ts'
@@ -22,7 +23,13 @@ type Exchange = {
 }
 
 function drawExchange(dice: Dice, depth: number = 0): Exchange {
-  const [type, key] = [dice.pick('get', 'put', 'delete', depth < 2 ? 'txn' : 'get'), dice.pick(...KEYS)]
+  const [type, key] = [dice.pick('get', 'put', 'delete', 'deleteRange', depth < 2 ? 'txn' : 'get'), dice.pick(...KEYS)]
+  if (type === 'deleteRange') {
+    const request: RequestOp = { type, deleteRange: { key: utf8(key), rangeEnd: utf8('z'), prevKv: false } }
+    const deleted = dice.between(0, 1)
+    const response = { type, deleteRange: { deleted } } as unknown as ResponseOp
+    return { request, response, mayWrite: true, written: deleted > 0 ? KEYS.filter((other) => other >= key) : [] }
+  }
   if (type !== 'txn') {
     const { request } = type === 'put' ? table.op.put(key, 1) : table.op[type](key)
     const deleted = dice.between(0, 1)
