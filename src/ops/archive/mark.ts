@@ -105,8 +105,10 @@ export async function registerMember({ files, name }: ServerArchive): Promise<vo
 }
 
 /** These are an archive's oldest files, so a lifecycle rule expires them first. An unmounted directory lacks them too. */
-export async function isMarked(archive: ServerArchive): Promise<boolean> {
-  return (await archive.files.getPlain(STORE)) !== undefined && isRegistered(archive)
+export async function isMarked({ files, name }: ServerArchive): Promise<boolean> {
+  // `archived()` waits for these requests, so a hung one is repeated.
+  const found = await Promise.all([STORE, MEMBERS + name].map(async (file) => files.getPlain(file, true)))
+  return !found.includes(undefined)
 }
 
 /** Deletes a member's archive. Its registration goes last, so that an interrupted call is repeated. */

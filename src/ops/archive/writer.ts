@@ -93,6 +93,8 @@ export class ArchiveWriter {
   readonly #pruning: Wakeup
   readonly #startedMs: number
   readonly #warnOfRequest: (message: string) => void
+  /** Each `flush` needs a check of the mark that began after its upload. Concurrent calls share one. */
+  readonly #markChecks = { requested: 0, passed: 0 }
   #phase: Phase = { type: 'running' }
   #local: { readonly tap: LogTap; readonly needs: Needs } | undefined
   #cutter: Cutter | undefined
@@ -197,6 +199,10 @@ export class ArchiveWriter {
     this.#urgentSerial = Math.max(this.#urgentSerial, serial)
     this.#work.notify()
     await holds(() => (this.#uploader?.archivedSerial ?? 0) >= serial && (need === 'recorded' || this.isRestorable))
+    if (need === 'recorded') return
+    const check = ++this.#markChecks.requested
+    this.progress.notify()
+    await holds(() => this.#markChecks.passed >= check)
   }
 
   /** Resolves once the archive says that this server is not alone. That holds until the result is called. */
@@ -529,8 +535,13 @@ export class ArchiveWriter {
   /** A target that was emptied or unmounted still accepts records, from which nothing can be restored. */
   async #checkMark(archive: ServerArchive, uploader: Uploader): Promise<void> {
     const { records } = uploader.counts
-    await this.progress.until(() => this.stopReason !== undefined, CHECK_MARK_EVERY_MS)
-    if (uploader.counts.records > records && !(await isMarked(archive))) this.#onLost('the mark')
+    const isRequested = (): boolean => this.#markChecks.requested > this.#markChecks.passed
+    await this.progress.until(() => this.stopReason !== undefined || isRequested(), CHECK_MARK_EVERY_MS)
+    if (!isRequested() && uploader.counts.records === records) return
+    const { requested } = this.#markChecks
+    if (!(await isMarked(archive))) return this.#onLost('the mark')
+    this.#markChecks.passed = requested
+    return this.progress.notify()
   }
 
   #onLost(what: string): void {

@@ -7,6 +7,18 @@ const SUCCESSION = 'src/lab/scenarios/archive/succession.long.test.ts'
 
 export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
   {
+    name: 'archive-confirms-without-mark',
+    bug: 'archived() resolves although the target was emptied or unmounted',
+    edits: [
+      {
+        file: 'src/ops/archive/writer.ts',
+        text: 'await holds(() => this.#markChecks.passed >= check)',
+        replacement: 'void check',
+      },
+    ],
+    test: { file: DAMAGE, name: 'archived() fails at once if the target was emptied' },
+  },
+  {
     name: 'archive-rollback-needs-every-log',
     bug: 'a rolled-back directory is refused only if all its logs are behind the archive',
     edits: [

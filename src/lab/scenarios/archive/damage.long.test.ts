@@ -90,6 +90,18 @@ test('a writer notices within a minute that its target was emptied', async () =>
     await assertRestores(site, machine, 'packed')
   }))
 
+test('archived() fails at once if the target was emptied', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await archivePhoto(client)
+    site.bucket.files.clear()
+    await client.put('order', 'packed')
+    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged', message: /the mark has vanished/ })
+    assert.deepEqual(warningsOf(machine), ['backup-stopped'])
+    await site.start(machine)
+    await assertRestores(site, machine, 'packed')
+  }))
+
 test('a writer notices the files that it has written while its target was unmounted', async () =>
   onSite({ backup: { keepMs: 60_000 } }, async (site) => {
     const { machine, client } = await beginStore(site)
