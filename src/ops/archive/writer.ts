@@ -310,7 +310,8 @@ export class ArchiveWriter {
   }
 
   #lagMs(): number {
-    return this.#nowMs() - (this.#oldestMs() ?? this.#nowMs())
+    const oldestMs = this.#oldestMs()
+    return oldestMs === undefined ? 0 : this.#nowMs() - oldestMs
   }
 
   #describeLag(): string {
