@@ -10,6 +10,8 @@ const KEYS = ['a/key', 'n/key', 'y/key'] as const
 const LARGE = 'x'.repeat(65_536)
 /** Longer than a parent keeps the history of the keys that have moved. */
 const DISCARD_MS = 660_000
+/** Shorter than the silence after which a client requests progress, which would revive a watch that was forgotten. */
+const STALLED_MS = 3_000
 
 type Watch = ReturnType<ShardedSpace['watch']>
 
@@ -37,7 +39,7 @@ async function createUsers({ simulation, clients: [writer, watcher] }: Scene) {
     async read(watch: Watch, total: number, versions = latest): Promise<void> {
       const batches = watch[Symbol.asyncIterator]()
       while (Array.from(versions.values()).reduce((sum, version) => sum + version, 0) < total) {
-        const next = await Promise.race([batches.next(), simulation.sleep(20_000)])
+        const next = await Promise.race([batches.next(), simulation.sleep(STALLED_MS)])
         assert.ok(next?.done === false, `the watch stops after ${Array.from(versions).join(' ')}`)
         for (const { entry } of next.value.events) {
           assert.equal(entry.version, (versions.get(entry.key) ?? 0) + 1, entry.key)
