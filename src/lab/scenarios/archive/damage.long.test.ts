@@ -94,6 +94,8 @@ test('archived() fails at once if the target was emptied', async () =>
   onSite({}, async (site) => {
     const { machine, client } = await beginStore(site)
     await archivePhoto(client)
+    // No earlier check of the mark is in flight then.
+    await site.simulation.sleep(5_000)
     site.bucket.files.clear()
     await client.put('order', 'packed')
     await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged', message: /the mark has vanished/ })
