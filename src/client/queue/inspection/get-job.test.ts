@@ -1,6 +1,7 @@
 /** Tests the timeline that `get` reports, from a run's first wait until after its end. */
 import assert from 'node:assert/strict'
 import { ODD_NAME, payOrder, startOrder } from '../../../../test/support/runs.testkit.ts'
+import { recordsOf } from '../key-layout.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 
 clusterTest(
@@ -63,5 +64,9 @@ clusterTest(
     assert.deepEqual([job.failure?.status, job.steps?.map(({ state }) => state)], [402, ['failed']])
     await queue.push(2, { id: 'a' })
     assert.equal((await queue.get('a'))?.steps, undefined)
+    // A client before 0.11.0 pushes it without metadata.
+    assert.ok(await recordsOf(ann, 'q').about.delete('a'))
+    const bare = await queue.get('a')
+    assert.deepEqual([bare?.state, bare?.steps], ['waiting', undefined])
   },
 )
