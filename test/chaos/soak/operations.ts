@@ -12,7 +12,7 @@ import { resetCoverage } from './coverage.ts'
 import type { Procedure } from './feature.ts'
 import { SPARED_SERVER } from './layout.ts'
 import { PARTITION_KEYS, SHARDED_SPACE } from './space-workloads.ts'
-import { type Soak, WINDOW_MS } from './windows.ts'
+import { NEVER_CAUSED_BY_FAULTS, type Soak, WINDOW_MS } from './windows.ts'
 
 const FAULT_INTERVAL_MS = 30_000
 const [MIN_FAULT_MS, MAX_FAULT_MS] = [3_000, 12_000]
@@ -156,6 +156,8 @@ export async function takeBackups(soak: Soak, target: string, durationMs: number
   for (let i = 1; await until(soak, i * intervalMs); i++) {
     const backUp = async (): Promise<void> =>
       soak.cluster.skein('backup', 'create', target, '--all-spaces', '--files').catch((error: Error) => {
+        // A later attempt can succeed by accident, such as after the upgrade.
+        if (NEVER_CAUSED_BY_FAULTS.some((code) => error.message.includes(`(${code};`))) throw new Error(error.message)
         soak.log(`backup ${i} is repeated: ${error.message}`)
         throw error
       })

@@ -22,7 +22,12 @@ const MIN_WINDOW_MS = 10_000
 const UPGRADE_POLL_MS = 1_000
 const DRAWS_PER_OPERATION = 32
 const MAX_PROBLEMS_PER_WINDOW = 5
-const NEVER_CAUSED_BY_FAULTS = ['invalid-request', 'permission-denied', 'protocol-error']
+export const NEVER_CAUSED_BY_FAULTS: readonly string[] = [
+  'invalid-request',
+  'permission-denied',
+  'protocol-error',
+  'space-kind',
+]
 
 export type Tally = { windows: number; ok: number; readonly errors: Map<string, number> }
 
