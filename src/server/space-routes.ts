@@ -2,7 +2,7 @@
  * Routes each call to the space named by the metadata `skein-space` (default: `default`). Each space acts as a separate
  * etcd, so each local replica has its own services. Calls for spaces without a local replica are forwarded.
  */
-import { failure, type Failure } from '../platform/base/index.ts'
+import { failure, PHRASE, type Failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import { overrideCall, type Call, type StreamHandler, type UnaryHandler } from '../api/listener/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
@@ -161,7 +161,7 @@ const otherKindsHandlers: ReadonlyMap<string, UnaryHandler> = new Map(
 function wrongSpaceKind(name: string, path: string): Failure {
   const shardedSpace = shardedSpaceNameOf(name)
   if (shardedSpace !== undefined)
-    return failure('space-kind', `the space ${shardedSpace} is sharded, and has keys, transactions and watches only`)
+    return failure('space-kind', `the space ${shardedSpace} is sharded, and ${PHRASE.notInShards}`)
   if (SHARD_ONLY_PATHS.includes(path)) return failure('space-kind', `the space ${name} is not a shard`)
   if (AVAILABLE_ONLY_PATHS.includes(path))
     return failure('space-kind', `the space ${name} is strong, and this call needs an available one`)

@@ -4,6 +4,7 @@ import {
   failure,
   fromLatin1,
   jitteredBackoffMs,
+  PHRASE,
   SkeinError,
   strictText,
   text,
@@ -230,7 +231,7 @@ export class IndexRequests {
         options,
       )
     } catch (error) {
-      if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
+      if (!(error instanceof SkeinError) || !lacksIndexes(error)) throw error
       const need =
         'indexes need Skein 0.10.0 on every server (0.11.0 in a sharded space) and a finished upgrade, and etcd has none'
       throw new SkeinError(failure('unimplemented', `${need}: ${error.message}`), { cause: error })
@@ -241,6 +242,11 @@ export class IndexRequests {
     const { clock, random } = this.#host.world
     return new Promise((resolve) => void clock.setTimer(jitteredBackoffMs(POLL, attempt, random.fraction()), resolve))
   }
+}
+
+/** A server of 0.10.0 knows these RPCs, but not in a shard. */
+function lacksIndexes({ code, message }: SkeinError): boolean {
+  return code === 'unimplemented' || (code === 'space-kind' && message.includes(PHRASE.notInShards))
 }
 
 function encodeRequest(definition: ViewDefinition, read: IndexRead): Uint8Array {
