@@ -70,6 +70,11 @@ test('free pages admit small writes for longer than large ones, which may grow t
   assert.equal(fitOnDisk({ ...disk({ free: 5, reusable }), arePagesPinned: true }, 300, 0), 'full')
 })
 
+test('a large write leaves room for its delete and the WAL, even if it grows the file', () => {
+  assert.equal(fitOnDisk(disk({ free: 6, reusable: 40 }), MIB, 0), 'tight')
+  assert.equal(fitOnDisk(disk({ free: 5.9, reusable: 40 }), MIB, 0), 'full')
+})
+
 test('a drained database that cannot be defragmented takes large writes again', () => {
   const drained = disk({ size: 64, free: 3.6, inUse: 4.6, reusable: 53 })
   assert.equal(wantsDefragmentation(drained), false)

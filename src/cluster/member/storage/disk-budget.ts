@@ -143,7 +143,7 @@ export function fitOnDisk(
 }
 
 /**
- * What a write leaves outside the database file: half the reserve, and for a large one the room to log and copy its
+ * What a write needs outside the database file: half the reserve, and for a large one the room to log and copy its
  * delete. Draining a backlog can grow the file into that room, and a defragmentation may never fit. So beside many free
  * pages, where the file seldom grows, the half of the reserve also serves as the WAL's room.
  */
@@ -152,7 +152,8 @@ function outsideFloorBytes(usage: DiskUsage, costBytes: number): number {
   if (!needsAdjacentPages(costBytes)) return halfReserveBytes
   const isShared = hasManyFreePages(usage) && !usage.arePagesPinned
   const keptBytes = isShared ? Math.max(halfReserveBytes, APPEND_SLACK_BYTES) : halfReserveBytes + APPEND_SLACK_BYTES
-  return keptBytes + DELETE_FACTOR * costBytes
+  // The value itself may grow the file too.
+  return keptBytes + (1 + DELETE_FACTOR) * costBytes
 }
 
 const hasManyFreePages = (usage: DiskUsage): boolean => usage.reusableBytes >= 4 * reserveBytes(usage)
