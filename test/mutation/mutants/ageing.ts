@@ -145,8 +145,8 @@ export const AGEING_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'test/chaos/small-disk.long.test.ts',
-      name: 'overwrites beside a stalled backup stop in time, and resume after it',
+      file: 'src/cluster/member/storage/disk-budget.test.ts',
+      name: 'free pages admit small writes for longer than large ones, which may grow the file',
     },
   },
   {
