@@ -391,7 +391,7 @@ function start(
 
 /**
  * Declares an application's store, and starts nothing: the first request or `start` opens it. Several processes may open
- * one directory. One runs the server, and another takes over when it exits. Experimental.
+ * one directory. One runs the server, and another takes over when it exits.
  *
  * ```ts
  * const skein = Skein.open({ dataDirectory: './data' })

@@ -56,7 +56,7 @@ export const INDEX_COMMAND: Command = noun({
   group: 'keys',
   summary: 'list, query, build or drop secondary indexes',
   details: [
-    'Experimental. An index is named by its view’s prefix and its fields, separated by commas.',
+    'An index is named by its view’s prefix and its fields, separated by commas.',
     'One that tenants share, such as "[each 1]tickets/,status", is queried with a tenant’s prefix: acme/tickets/.',
     'To build a text index, give its fields as a JSON list, such as ["[words]title,body;status","createdMs"].',
   ],

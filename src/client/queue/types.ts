@@ -253,7 +253,7 @@ export interface JobQueue<T, R = unknown> {
     promote(id: string): Operation<boolean>
     /**
      * Returns a transaction operation that makes a job in `job.waitFor` check again. Its result is whether the job was
-     * suspended there. Any other job finds the event by itself. Experimental.
+     * suspended there. Any other job finds the event by itself.
      *
      * ```ts
      * const payments = client.with({ prefix: 'payments/' })

@@ -130,7 +130,6 @@ export interface View<T> extends TransactCalls {
   page(options?: ViewRange & PageOptions & CallOptions): Promise<Page<T>>
   /**
    * Declares a secondary index on fields of the view's JSON records, without a request. Its first query builds it.
-   * Experimental.
    *
    * ```ts
    * const byName = users.index(['name'])

@@ -187,7 +187,7 @@ export interface Search<T> extends Query<T> {
   best(options?: BestOptions & CallOptions): Promise<readonly Entry<T>[]>
 }
 
-/** A secondary index on JSON fields, which the servers maintain under every writer. Experimental. */
+/** A secondary index on JSON fields, which the servers maintain under every writer. */
 export interface Index<T, Fields extends readonly string[] = readonly string[]> {
   /** Returns a query, without a request. Throws `invalid-request` for conditions that the index cannot answer. */
   where(conditions?: IndexConditions<T, Fields>): SearchableQuery<T, Fields>

@@ -4,7 +4,7 @@ import type { JobFailure } from '../job-failure.ts'
 import type { StepRecord } from '../steps/format.ts'
 import type { RunMetadata } from '../steps/metadata.ts'
 
-/** One step on a job's timeline. Times are Unix milliseconds. Experimental. */
+/** One step on a job's timeline. Times are Unix milliseconds. */
 export type StepStatus = {
   /** The step's name. */
   readonly name: string
@@ -43,13 +43,13 @@ export type StepStatus = {
   readonly result?: unknown
 }
 
-/** An unfinished job that has begun its steps. Experimental. */
+/** An unfinished job that has begun its steps. */
 export type RunStatus = {
   /** The first three calls for which it is suspended. Empty unless its state is `delayed`. A `step` awaits its retry. */
   readonly waitsFor: readonly Pick<StepStatus, 'name' | 'kind'>[]
 }
 
-/** What `get` reports about durable steps. Listings have only `run` and `parent`. Experimental. */
+/** What `get` reports about durable steps. Listings have only `run` and `parent`. */
 export type JobTimeline = {
   /** Present if the job has begun its steps, and has not completed. */
   readonly run?: RunStatus

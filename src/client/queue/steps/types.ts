@@ -69,7 +69,7 @@ export type WaitForOptions<Late = never> = {
   readonly everyMs?: number
   /**
    * A transaction function on the current data, which commits with the timeout. It can close a record against late
-   * writers, or return a value, with which the wait then resolves. Default: none, and a late event warns.
+   * writers, or return a value, with which the wait then resolves. Experimental. Default: none, and a late event warns.
    */
   readonly onTimeout?: TransactionFunction<Late>
 }
@@ -120,7 +120,7 @@ export type RaceOutcome<Branches extends Readonly<Record<string, () => unknown>>
 
 /**
  * Durable steps, for the handlers of `work`. After a crash or a wait the handler runs again from the top, and finished
- * steps return their stored outcomes. Names are unique within a job. Experimental.
+ * steps return their stored outcomes. Names are unique within a job.
  */
 export interface JobSteps {
   /**

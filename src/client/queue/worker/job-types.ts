@@ -76,7 +76,7 @@ export interface Job<T, R = unknown> extends JobSteps {
   /**
    * Starts the job again with this value and no steps, like Temporal's continue-as-new. It keeps its id, options, parent
    * and place in its group, and `result` waits for its end. Return it from a handler of `work`, without `await`:
-   * it then acts after the handler's `finally`. Experimental.
+   * it then acts after the handler's `finally`.
    *
    * ```ts
    * client.queue<number>('months').work(async (job) => {
