@@ -7,7 +7,8 @@ import { type Client, codecs, Skein } from '../../../src/index.ts'
 import { serverProcesses } from '../../support/processes.testkit.ts'
 import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
 
-const usersOf = (client: Client) => client.space('users', { kind: 'sharded' }).with({ codec: codecs.json<object>() })
+const usersOf = (client: Client) =>
+  client.space('users', { kind: 'sharded' }).with({ codec: codecs.json<{ plan: string }>() })
 const visitsOf = (client: Client) => client.space('carts', { kind: 'available' }).counter('visits')
 const USERS = ['ann/profile', 'zoe/profile']
 

@@ -18,7 +18,7 @@ test('each step’s backoffs have a budget, and all sleeps share one', async () 
       const isGuarded = dice.chance(0.1)
       const sharing = spent.filter((other) => other.isBackoff === isBackoff && (!isBackoff || other.name === name))
       const isTooLong = isGuarded || ms > (isBackoff ? 5_000 : 1_000)
-      const isSpent = sharing.reduce((sum, other) => sum + other.ms, ms) > 10_000
+      const isSpent = sharing.reduce<number>((sum, other) => sum + other.ms, ms) > 10_000
       const wait = { name, untilMs: nowMs + ms, ...(isGuarded && { guards: [] }) }
       assert.equal(waits.admit(wait, isBackoff ? RETRYING : undefined, nowMs), !isTooLong && !isSpent)
       if (isTooLong) reach('too long')
