@@ -15,6 +15,7 @@ export const THIS_CHECKOUT: string = fileURLToPath(new URL('../../..', import.me
 const APPLICATION = fileURLToPath(new URL('application.js', import.meta.url))
 const COUNTED_ROUNDS = 5
 const OPERATIONS_PER_ROUND = 10
+const WATCHING_LIMIT_MS = 15_000
 /** So few that a change in the machine's speed affects all builds alike. */
 const OPERATIONS_PER_TURN = 25
 
@@ -46,11 +47,21 @@ export async function startApplication(
 
 export type CallCount = { readonly total: number; readonly byFunction: ReadonlyMap<string, number> }
 
+/** A new worker may open a watch for each job during its first seconds. One that never stops is counted with them. */
+async function runUntilPolling(application: Application): Promise<void> {
+  for (const endMs = performance.now() + WATCHING_LIMIT_MS; performance.now() < endMs;) {
+    await application.ask({ type: 'run', times: OPERATIONS_PER_ROUND })
+    const { calls } = await application.ask({ type: 'read' })
+    if (!Object.keys(calls).some((where) => where.endsWith(' createFailoverStream'))) return
+  }
+}
+
 /** The calls of one operation, in client and servers together: those of the median round. */
 export async function countCalls(application: Application, name: OperationName): Promise<CallCount> {
   await application.ask({ type: 'start', name })
   await application.ask({ type: 'run', times: 2 * OPERATIONS_PER_ROUND })
   await application.ask({ type: 'read' })
+  if (name === 'lone-group') await runUntilPolling(application)
   const rounds: CallCount[] = []
   while (rounds.length < COUNTED_ROUNDS) {
     await application.ask({ type: 'run', times: OPERATIONS_PER_ROUND })
