@@ -73,6 +73,26 @@ test('corruption that is overwritten before being read is not a loss', async () 
   assert.deepEqual(it.nemesis.injected, { 'flipped-bits': 1 })
 })
 
+test('a running server is not blamed for the corruption of its identity file', async () => {
+  // An invariant reads that file at a server's first Raft message. Without its peers, that is a pre-vote, after the bit flips.
+  const it = scene([
+    { kind: 'crash', atMs: 2_000, untilMs: 2_100, params: { targets: [0], keepWrites: true, silent: false } },
+    { kind: 'pause', atMs: 2_050, untilMs: 3_000, params: { targets: [1, 2] } },
+    {
+      kind: 'flipped-bits',
+      atMs: 2_200,
+      untilMs: 5_000,
+      params: { ...DAMAGE, part: 'all', count: 400, restarts: false },
+    },
+  ])
+  await it.awaitTo(2_201)
+  const { disk } = it.one.process
+  assert.notDeepEqual(disk.peek('data/identity.json'), disk.peekAsWritten('data/identity.json'))
+  await it.awaitTo(4_999)
+  assert.deepEqual(it.nemesis.injected, { crash: 1, pause: 1, 'flipped-bits': 1 })
+  assert.deepEqual([it.simulation.findings, it.cluster.problems], [[], []])
+})
+
 test('the loss budget allows only one of three members to lose data', async () => {
   const plan: FaultPlan = [
     { kind: 'lost-disk', ...FIRST, params: { target: 0 } },

@@ -17,8 +17,8 @@ type Identity = {
   readonly peers: Readonly<Record<string, string>>
 }
 
-/** Returns undefined if the server has no identity file yet. */
+/** Returns the identity that the server last wrote, even if a fault has corrupted it since. Undefined if it has none yet. */
 export function identityOf({ process }: { readonly process: Pick<SimProcess, 'disk'> }): Identity | undefined {
-  const bytes = process.disk.peek(FILE)
+  const bytes = process.disk.peekAsWritten(FILE)
   return bytes === undefined ? undefined : (JSON.parse(text(bytes)) as Identity)
 }

@@ -40,7 +40,7 @@ export function createMetadataFeedInvariants(
 
   const digestOnDisk = (name: string): number | undefined => {
     const [snapshot, delta] = FILES.map((path) => {
-      const file = simulation.process(name).disk.peek(path)
+      const file = simulation.process(name).disk.peekAsWritten(path)
       const stored = file && decodeStoredMetadata(file.subarray(CHECKSUM_BYTES))
       return stored?.ok === true ? stored.value : undefined
     })

@@ -192,6 +192,21 @@ test('an atomically replaced file can be corrupted anywhere, and an empty direct
   assert.deepEqual(wrongSectors(b.a.disk.peek('d/whole') ?? new Uint8Array(0), [7]), [0])
 })
 
+test('invariants can read a corrupted file as its process last wrote it', () => {
+  const fills = [1, 2, 3, 4, 5]
+  for (let seed = 0; seed < 20; seed++) {
+    const b = bench(seed)
+    const file = written(b, fills)
+    for (const how of ['flip', 'misdirect', 'flip', 'flip'] as const) b.a.disk.damage(how, 'd')
+    assert.notDeepEqual(wrongSectors(b.a.disk.peek('d/f')!, fills), [])
+    assert.deepEqual(wrongSectors(b.a.disk.peekAsWritten('d/f')!, fills), [])
+
+    ask<void>(b, (done) => file.write(0, [sector(8), sector(9)], done))
+    ask<void>(b, (done) => file.truncate(3 * SECTOR_BYTES, done))
+    assert.deepEqual(b.a.disk.peekAsWritten('d/f'), Uint8Array.from([8, 9, 3].flatMap((fill) => [...sector(fill)])))
+  }
+})
+
 test('effects of one kind overlap and are removed independently', () => {
   const b = bench()
   const end = (effect: DiskEffect): (() => void) => b.a.disk.impair(effect)

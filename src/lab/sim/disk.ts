@@ -90,6 +90,8 @@ export interface SimDisk {
   misplace(directory: string, newest?: boolean): boolean
   /** A file's current contents, for invariant checks. Undefined if it does not exist. */
   peek(path: string): Uint8Array | undefined
+  /** @internal Like `peek`, without the corruption that faults added. For invariants about what a server wrote. */
+  peekAsWritten(path: string): Uint8Array | undefined
   /** Whether the file and its directory entry would survive a power loss. For invariant checks. */
   isDurable(path: string): boolean
 }
@@ -177,6 +179,7 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
       const inode = files.get(normalizePath(path))
       return inode?.read(0, inode.size)
     },
+    peekAsWritten: (path) => files.get(normalizePath(path))?.readAsWritten(),
     isDurable(path) {
       const [inode, durable] = [files.get(normalizePath(path)), durableFiles.get(normalizePath(path))]
       if (inode === undefined || durable === undefined || !inode.isSynced || !durable.isSynced) return false

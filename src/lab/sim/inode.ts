@@ -44,8 +44,8 @@ export class SimInode {
    * them.
    */
   #latest: readonly number[] = []
-  /** The corrupted contents that faults wrote, by sector index. */
-  readonly #damaged = new Map<number, Uint8Array>()
+  /** The sectors that faults corrupted, by index: what the process had written, and what the fault left. */
+  readonly #damaged = new Map<number, { readonly written: Uint8Array; readonly left: Uint8Array }>()
   #isWhole: boolean
 
   /** `isWhole` is true for a file that is written once and is always read as a whole. */
@@ -134,8 +134,16 @@ export class SimInode {
 
   /** True if a fault has corrupted the file, and the corrupt sector has not been overwritten since. */
   get isDamaged(): boolean {
-    for (const [sector, left] of this.#damaged) if (equalBytes(this.#sector(sector), left)) return true
+    for (const [sector, { left }] of this.#damaged) if (equalBytes(this.#sector(sector), left)) return true
     return false
+  }
+
+  /** Reads the whole file as its process wrote it, without the corruption that faults have added since. */
+  readAsWritten(): Uint8Array {
+    const content = this.read(0, this.#size)
+    for (const sector of this.#damaged.keys())
+      if (sector * SECTOR_BYTES < this.#size) content.set(this.#sectorAsWritten(sector), sector * SECTOR_BYTES)
+    return content
   }
 
   /** Flips one bit of the file where a server can detect the corruption. Returns false if there is no such bit. */
@@ -190,9 +198,16 @@ export class SimInode {
     return this.read(sector * SECTOR_BYTES, SECTOR_BYTES)
   }
 
+  #sectorAsWritten(sector: number): Uint8Array {
+    const current = this.#sector(sector)
+    const damage = this.#damaged.get(sector)
+    return damage !== undefined && equalBytes(current, damage.left) ? damage.written : current
+  }
+
   #damage(sector: number, content: Uint8Array): void {
+    const written = this.#sectorAsWritten(sector)
     this.#put(content, sector * SECTOR_BYTES)
-    this.#damaged.set(sector, content)
+    this.#damaged.set(sector, { written, left: content })
   }
 
   /** Picks a random non-empty sector, other than `except`, whose corruption a server can detect. */
