@@ -2,18 +2,16 @@
  * The key-value scenario: clients read and write a few keys under seeded faults. The history must be linearizable, and
  * the healed cluster must make progress and retain all acknowledged writes.
  */
-import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { SkeinError, utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
 import { type Draws, drawsOf, type Seed } from '../sim/keyed-random.ts'
 import {
   checkLinearizable,
   createHistory,
   type Evidence,
-  checkConvergence,
   checkRevisions,
   type Operation,
   problemsOf,
-  type Replica,
 } from '../checkers/index.ts'
 import { drawCall, perform, type Recording } from './kv-calls.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
@@ -21,6 +19,7 @@ import { drawCase, type Scenario } from '../scenario.ts'
 import type { SimServer } from '../cluster.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { maybeUseLeaseReads } from './lease-read-cases.ts'
+import { compareReplicas } from './kv-replicas.ts'
 
 /**
  * Small checkpoint and WAL segment limits, so that a short run compacts its log, rotates segments and sends snapshots.
@@ -302,7 +301,6 @@ export function drawRunSettings(seed: Seed): RunSettings {
 async function settle(table: ClientContext, servers: readonly SimServer[]): Promise<readonly string[]> {
   const problems: string[] = []
   const { world } = table.stage.simulation.process('settle')
-  const replicas: Replica[] = []
   for (const server of servers) {
     const client = connectClient(world, { endpoints: [server.address], timeoutMs: SETTLE_MS })
     for (let k = 0; k < KEYS; k++) {
@@ -316,31 +314,5 @@ async function settle(table: ClientContext, servers: readonly SimServer[]): Prom
       problems.push(`alive: ${server.name} does not accept a write after all faults were healed`)
     client.close()
   }
-  // A linearizable read first catches each server up with the last write.
-  for (const server of servers) {
-    const client = connectClient(world, { endpoints: [server.address], timeoutMs: SETTLE_MS })
-    try {
-      const keys = table.keysOf(client)
-      const range = await keys.range({ key: utf8('k'), rangeEnd: utf8('l') })
-      const contents = range.kvs
-        .map(
-          ({ key, value, createRevision, modRevision, version }) =>
-            `${text(key)} (created at ${createRevision}, changed at ${modRevision}, version ${version}): ${text(value)}`,
-        )
-        .join('\n')
-      const revision = range.header?.revision ?? 0
-      // The key-value hash covers all versions since the last compaction, which may advance between calls, so record
-      // the compact revision too.
-      const { hash, compactRevision } = await keys.maintenance.hashKv(server.address, revision)
-      replicas.push({ name: server.name, revision, contents, hash, compactRevision })
-      for (const { memberId, alarm } of await client.maintenance.alarms())
-        problems.push(`alarms: ${server.name} has alarm ${alarm} of member ${memberId.toString(16)}`)
-    } catch (error) {
-      problems.push(
-        `alive: ${server.name} does not answer at the end: ${error instanceof Error ? error.message : String(error)}`,
-      )
-    }
-    client.close()
-  }
-  return [...problems, ...problemsOf(checkConvergence(replicas))]
+  return [...problems, ...(await compareReplicas(world, servers, table.keysOf, SETTLE_MS))]
 }
