@@ -198,12 +198,15 @@ test('invariants can read a corrupted file as its process last wrote it', () => 
     const b = bench(seed)
     const file = written(b, fills)
     for (const how of ['flip', 'misdirect', 'flip', 'flip'] as const) b.a.disk.damage(how, 'd')
-    assert.notDeepEqual(wrongSectors(b.a.disk.peek('d/f')!, fills), [])
-    assert.deepEqual(wrongSectors(b.a.disk.peekAsWritten('d/f')!, fills), [])
+    assert.notDeepEqual(wrongSectors(b.a.disk.peek('d/f') ?? new Uint8Array(0), fills), [])
+    assert.deepEqual(wrongSectors(b.a.disk.peekAsWritten('d/f') ?? new Uint8Array(0), fills), [])
 
     ask<void>(b, (done) => file.write(0, [sector(8), sector(9)], done))
     ask<void>(b, (done) => file.truncate(3 * SECTOR_BYTES, done))
-    assert.deepEqual(b.a.disk.peekAsWritten('d/f'), Uint8Array.from([8, 9, 3].flatMap((fill) => [...sector(fill)])))
+    assert.deepEqual(
+      b.a.disk.peekAsWritten('d/f'),
+      Uint8Array.from([8, 9, 3].flatMap((fill) => Array.from(sector(fill)))),
+    )
   }
 })
 
