@@ -9,6 +9,7 @@ import { connectClient, type Client } from '../../../client/index.ts'
 import { HOME_SPACE } from '../../../cluster/member/index.ts'
 import { SkeinError, spaceId } from '../../../platform/base/index.ts'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
+import type { ReplicaObserver } from '../../../replication/replica/index.ts'
 import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
 import { LAB_CHECK_SCAN } from '../../../storage/mvcc/index.ts'
 import type { SimServer } from '../../cluster.ts'
@@ -47,8 +48,16 @@ function connect({ stage, skipper }: AgeingRun): Client {
   return connectClient(world, { ...stage.access, endpoints: stage.cluster.endpoints, timeoutMs: 30_000 })
 }
 
-/** Counts the server's reads from its next start on. */
+/** Counts the server's reads from its next start on, without those of the invariants that share its engine. */
 function observe({ engines, tally }: AgeingRun, server: SimServer): void {
+  const uncounted = (observer: ReplicaObserver | undefined): ReplicaObserver => ({
+    ...allObservers([observer]),
+    applied(index, engine, store) {
+      const { reads } = tally
+      observer?.applied(index, engine, store)
+      tally.reads = reads
+    },
+  })
   const applied = (_index: number, engine: EngineReader): void => {
     if (engines.get(server.name) === engine) return
     engines.set(server.name, engine)
@@ -64,7 +73,10 @@ function observe({ engines, tally }: AgeingRun, server: SimServer): void {
     }
   }
   const counter = { started() {}, ready() {}, persisted() {}, applied }
-  server.configure?.(({ witness }) => ({ witness: allObservers([witness, counter]) }))
+  server.configure?.(({ witness, witnessOf }) => ({
+    witness: allObservers([uncounted(witness), counter]),
+    witnessOf: (space, self) => uncounted(witnessOf?.(space, self)),
+  }))
 }
 
 async function deploy({ stage: { cluster, simulation } }: AgeingRun): Promise<void> {
