@@ -92,6 +92,7 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
     }
     phase = 'at-rest'
     await checkAtRest(stage)
+    await writeAfterLastHole(stage)
     const { problem, cuts } = await audit(site, application)
     count('cuts', cuts)
     if (problem !== undefined) report(problem)
@@ -149,6 +150,18 @@ async function checkAtRest(stage: ArchiveStage): Promise<void> {
   await worker.stop()
   client.close()
   site.kill(machine)
+}
+
+/**
+ * Gives `checkMoments` writes in a restorable range. The image that ends a hole waits for the objects of the outage
+ * (ARCHIVE-2, ARCHIVE-27), so every earlier write may be in that hole, or pruned.
+ */
+async function writeAfterLastHole(stage: ArchiveStage): Promise<void> {
+  const { site, application, machine } = stage
+  application.run(machine)
+  await site.simulation.sleep(1_000)
+  await application.halt(false)
+  await awaitArchived(stage)
 }
 
 /** A moment that `backup list` offers has the writes before it, and no later one. */

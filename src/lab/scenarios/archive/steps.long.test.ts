@@ -15,3 +15,9 @@ test('an archive keeps its promises in the step lose-disk', async () => pass('lo
 test('an archive keeps its promises in the step staging', async () => pass('staging', 1))
 test('an archive keeps its promises in the step roll-back', async () => pass('roll-back', 1))
 test('an archive keeps its promises in the step zombie', async () => pass('zombie', 2))
+
+test('moments are restored even if all earlier writes are in holes', async () => {
+  const given = ARCHIVE.draw(25, { steps: ['long-outage', 'without-backup'] })
+  const { problems, tally } = await runScenario(ARCHIVE, given, { yieldMacrotask })
+  assert.deepEqual([problems, tally?.['holes'], tally?.['moments']], [[], 1, 3])
+})
