@@ -219,3 +219,22 @@ deployed('an embedded server warns of a server that has not confirmed the deleti
   await client.spaces.delete('orders', { timeoutMs: 60_000 })
   assert.match(platform.warnings.join('\n'), /deletion-unconfirmed \(space: orders, .*server: S2/)
 })
+
+deployed('an instance that returns is excused only what it has missed, and fetches that', 3, async (rig) => {
+  const { platform, ledger, instance } = rig
+  const disksOf = (...names: string[]) => names.map((name) => instance(name).machine.disk)
+  await platform.poll(async () =>
+    ['S1', 'S2', 'S3'].map((name) => ledger.findUnderReplicated(disksOf(name))).find(Boolean),
+  )
+  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2', 'S3')), undefined)
+  instance('S3').kill()
+  await ledger.write(platform.connect([instance('S1')]), 'large', 2)
+  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2')), undefined)
+  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2', 'S3')), '8/large-8 is on 2 disks instead of 3')
+  ledger.noteReturn()
+  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2', 'S3')), undefined)
+  const withEmptyDisk = [...disksOf('S1', 'S2'), platform.newMachine().disk]
+  assert.equal(ledger.findUnderReplicated(withEmptyDisk), '0/large-0 is on 2 disks instead of 3')
+  platform.start('S3')
+  await platform.poll(async () => ledger.findUnderReplicated(disksOf('S3')), 10_000)
+})

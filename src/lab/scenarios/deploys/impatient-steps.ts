@@ -101,7 +101,7 @@ async function undoMove(platform: Platform): Promise<void> {
   platform.slots.set(name, machine)
   const returned = platform.start(name)
   platform.newcomers.add(name)
-  if (await platform.isAnyReadyWithin([returned], PATIENT_MS)) return
+  if (await platform.isAnyReadyWithin([returned], PATIENT_MS)) return platform.onReturned()
   if (returned.exitCause() === undefined) await awaitReason(platform, returned, /empty directory/, 'names-remedy')
   await returned.terminate()
   machine.disk.lose(DATA)

@@ -107,7 +107,8 @@ export async function orError<T>(call: Promise<T>): Promise<T | SkeinError> {
 
 export class Ledger {
   readonly acknowledged: LedgerEntry[] = []
-  readonly #replicated = new Set<string>()
+  /** The objects that have had a replica on every disk, or three, with that number of replicas. */
+  readonly #replicated = new Map<string, number>()
   #writes = 0
 
   async write(client: Client, kind: KindName, servers: number): Promise<void> {
@@ -124,9 +125,17 @@ export class Ledger {
       const replicas = contents.filter((objects) => objects.has(id)).length
       const required = Math.min(disks.length, this.#replicated.has(id) ? REPLICAS : 2)
       if (replicas < required) return `${id} is on ${replicas} disks instead of ${required}`
-      if (replicas >= Math.min(disks.length, REPLICAS)) this.#replicated.add(id)
+      if (replicas >= Math.min(disks.length, REPLICAS)) this.#replicated.set(id, replicas)
     }
     return undefined
+  }
+
+  /**
+   * Call it when a missing instance returns as the same member. Unlike a new server, it is ready before it has fetched
+   * the objects that it has missed (MEMBER-11, CONSISTENCY-68).
+   */
+  noteReturn(): void {
+    for (const [id, replicas] of this.#replicated) if (replicas < REPLICAS) this.#replicated.delete(id)
   }
 }
 

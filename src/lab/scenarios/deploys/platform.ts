@@ -40,6 +40,8 @@ export class Platform {
   readonly warnings: string[] = []
   /** Checks the invariants that hold whenever all instances are ready. */
   onAllReady: () => void = () => undefined
+  /** Called when an instance whose move was undone is ready again as the same member. */
+  onReturned: () => void = () => undefined
   /** Checks that the given instances take every kind of write, or halts with `problem`. */
   checkServing: ((instances: readonly Instance[], problem: string) => Promise<void>) | undefined
   /** Checks that every acknowledged write can be read. */

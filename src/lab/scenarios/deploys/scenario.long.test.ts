@@ -32,3 +32,9 @@ passes('an instance whose move is undone is not ready without a vote', USERS, 3,
 passes('a move to a smaller disk is stuck until the disk grows', JOIN, 3, 'smaller-disk')
 passes('an instance under another name is not ready while the old member counts', JOIN, 3, 'other-name')
 passes('a data server is not ready before it has the removed member’s vote', 8 + JOIN, 3, 'other-name')
+
+test('an instance whose move is undone before its replacement joins is ready like a restarted one', async () => {
+  const given = DEPLOYS.draw(27, { servers: 3, steps: ['undone-move'] })
+  const { problems, tally } = await DEPLOYS.run(given, { yieldMacrotask })
+  assert.deepEqual([problems, tally?.['returned']], [[], 1])
+})

@@ -81,6 +81,10 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
   const platform = new Platform(simulation, hasSlowLinks(seed), onBug)
   const context = { platform, ledger: new Ledger(), report, onBug }
   platform.onAllReady = () => checkReplicated(context)
+  platform.onReturned = () => {
+    context.ledger.noteReturn()
+    tally['returned'] = (tally['returned'] ?? 0) + 1
+  }
   platform.hasUsers = seed % 8 >= 4
   platform.checkServing = async (instances, problem) => checkServing(context, instances, problem)
   platform.checkDurable = async () => checkDurable(context)
