@@ -11,6 +11,7 @@ import {
   type Simulation,
   startNemesis,
 } from '../index.ts'
+import { unexpectedCrashes } from '../problems.ts'
 import { JOINED_ADDRESSES } from './operator.ts'
 import { changesMembers } from './plan.ts'
 
@@ -64,5 +65,5 @@ export function assertHealthy({ simulation, cluster, runTo }: Scene): void {
     cluster.servers.map(({ running }) => running?.status().leader),
     cluster.servers.map(() => leader),
   )
-  assert.deepEqual(cluster.problems, [])
+  assert.deepEqual([...cluster.problems, ...unexpectedCrashes(simulation)], [])
 }
