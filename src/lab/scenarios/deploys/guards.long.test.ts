@@ -231,10 +231,12 @@ deployed('an instance that returns is excused only what it has missed, and fetch
   await ledger.write(platform.connect([instance('S1')]), 'large', 2)
   assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2')), undefined)
   assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2', 'S3')), '8/large-8 is on 2 disks instead of 3')
+  // As in `undone-move`, the last check before the return has two disks.
+  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2')), undefined)
   ledger.noteReturn()
-  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2', 'S3')), undefined)
   const withEmptyDisk = [...disksOf('S1', 'S2'), platform.newMachine().disk]
   assert.equal(ledger.findUnderReplicated(withEmptyDisk), '0/large-0 is on 2 disks instead of 3')
+  assert.equal(ledger.findUnderReplicated(disksOf('S1', 'S2', 'S3')), undefined)
   platform.start('S3')
   await platform.poll(async () => ledger.findUnderReplicated(disksOf('S3')), 10_000)
 })

@@ -107,7 +107,7 @@ export async function orError<T>(call: Promise<T>): Promise<T | SkeinError> {
 
 export class Ledger {
   readonly acknowledged: LedgerEntry[] = []
-  /** The objects that have had a replica on every disk, or three, with that number of replicas. */
+  /** The objects that have had a replica on every disk, or three, with the most replicas seen. */
   readonly #replicated = new Map<string, number>()
   #writes = 0
 
@@ -125,7 +125,8 @@ export class Ledger {
       const replicas = contents.filter((objects) => objects.has(id)).length
       const required = Math.min(disks.length, this.#replicated.has(id) ? REPLICAS : 2)
       if (replicas < required) return `${id} is on ${replicas} disks instead of ${required}`
-      if (replicas >= Math.min(disks.length, REPLICAS)) this.#replicated.set(id, replicas)
+      if (replicas >= Math.min(disks.length, REPLICAS))
+        this.#replicated.set(id, Math.max(replicas, this.#replicated.get(id) ?? 0))
     }
     return undefined
   }
