@@ -22,6 +22,20 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     seeds: 12,
   },
   {
+    name: 'archive-prunes-within-retention',
+    bug: 'a prune keeps only the newest image, whatever the retention',
+    edits: [
+      {
+        file: 'src/ops/archive/uploader.ts',
+        text: 'clock.wallMs() - settings.keepMs\n    const lastNeeded',
+        replacement: 'clock.wallMs() - 0 * settings.keepMs\n    const lastNeeded',
+      },
+    ],
+    scenario: 'archive',
+    check: 'keeps-retention',
+    seeds: 12,
+  },
+  {
     name: 'archive-keeps-cut-of-lost-chunk',
     bug: 'a cut is archived without a chunk that was deleted before its upload',
     edits: [

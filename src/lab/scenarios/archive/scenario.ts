@@ -154,7 +154,7 @@ async function checkAtRest(stage: ArchiveStage): Promise<void> {
 
 /**
  * Gives `checkMoments` writes in a restorable range. The image that ends a hole waits for the objects of the outage
- * (ARCHIVE-2, ARCHIVE-27), so every earlier write may be in that hole, or pruned.
+ * (ARCHIVE-27), so every earlier write may be in that hole (ARCHIVE-5), or pruned (ARCHIVE-25).
  */
 async function writeAfterLastHole(stage: ArchiveStage): Promise<void> {
   const { site, application, machine } = stage
@@ -171,6 +171,12 @@ async function checkMoments(stage: ArchiveStage): Promise<void> {
   await site.stop(stage.machine)
   const member = soleMember(await survey(site.filesOn(site.addMachine())))
   const { ranges = [] } = member === undefined ? {} : await rangesOf(member)
+  // ARCHIVE-25. The first image precedes the first write.
+  const oldestMs = member?.images[0]?.atMs ?? Infinity
+  const retentionStartMs = application.wallMs - (site.backup.keepMs ?? Infinity)
+  const keptSinceMs = Math.max(retentionStartMs, application.acknowledged[0]?.beganMs ?? 0)
+  if (oldestMs > keptSinceMs)
+    throw new Halt(`keeps-retention: the oldest image is of ${oldestMs}, after ${keptSinceMs}`)
   count('holes', Math.max(0, ranges.length - 1))
   const offered = application.acknowledged.filter(
     ({ acknowledgedMs: ms }) =>
