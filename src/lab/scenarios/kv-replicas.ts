@@ -30,15 +30,15 @@ export async function compareReplicas(
     return replicas
   }
 
-  const hadEtcdHash = hasEtcdHash(servers)
+  const hadEtcdHash = servers.every(hasEtcdHash)
   let replicas = await readAll()
   // UPGRADE-9: hashes from before and after this rise of the feature level are not comparable.
-  if (!hadEtcdHash && hasEtcdHash(servers)) replicas = await readAll()
+  if (!hadEtcdHash && servers.some(hasEtcdHash)) replicas = await readAll()
   return [...problems, ...problemsOf(checkConvergence(replicas))]
 }
 
-function hasEtcdHash(servers: readonly SimServer[]): boolean {
-  return servers.some(({ running }) => (running?.status().level ?? 0) >= LEVELS.snapshots)
+function hasEtcdHash({ running }: SimServer): boolean {
+  return (running?.status().level ?? 0) >= LEVELS.snapshots
 }
 
 async function readReplica(keys: Client, { name, address }: SimServer): Promise<Replica> {
