@@ -90,6 +90,6 @@ export function withCluster(use: (stage: Stage) => Promise<void>, tuning: object
       client.close()
       calls.close()
     })
-    assert.deepEqual(cluster.problems, [])
+    assert.deepEqual([...cluster.problems, ...simulation.findings], [])
   }
 }
