@@ -9,6 +9,8 @@ import { freePorts } from '../../src/platform/world/node/index.ts'
 import { mountTmpfs, run, unmountable, until } from './tmpfs.testkit.ts'
 
 const DISK_MIB = 128
+/** The follower rejects two snapshots (DISK-18), and each backoff lasts up to 16 times as long as the transfer did. */
+const CATCH_UP_MS = 300_000
 const VALUE = new Uint8Array(200_000)
 
 test(
@@ -59,7 +61,7 @@ test(
     await client.maintenance.erase(second.address)
     const returned = await start(cluster[2] ?? assert.fail())
 
-    await until('the follower catches up', async () => (await revisionOf(returned)) >= revision)
+    await until('the follower catches up', async () => (await revisionOf(returned)) >= revision, CATCH_UP_MS)
     assert.ok(warnings.includes('history-shortened'))
     assert.ok(!warnings.includes('server-log'), 'no write has met ENOSPC')
     assert.equal((await returned.client.range({ prefix: 'rows/', countOnly: true })).count, 10)

@@ -19,7 +19,11 @@ export function unmountable(): string | false {
   return can ? false : 'a file system cannot be mounted here'
 }
 
-export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = performance.now() + 60_000; !(await condition()); await sleep(100))
+export async function until(
+  what: string,
+  condition: () => boolean | Promise<boolean>,
+  limitMs = 60_000,
+): Promise<void> {
+  for (const endMs = performance.now() + limitMs; !(await condition()); await sleep(100))
     assert.ok(performance.now() < endMs, what)
 }
