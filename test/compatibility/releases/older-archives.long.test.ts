@@ -80,7 +80,7 @@ async function writeFixture(t: TestContext) {
 
 if (process.env['SKEIN_MAKE_ARCHIVE'] === '1') test(`writes the archive of ${VERSION}`, writeFixture)
 
-for (const version of new Set([...RELEASED.map((release) => release.version), VERSION]))
+for (const { version } of RELEASED)
   if (compareVersions(version, FIRST) >= 0)
     test(`the archive of ${version} restores, to a time too, and is continued`, async (t) => {
       const lab = labOf(t)

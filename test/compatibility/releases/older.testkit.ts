@@ -43,6 +43,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.8.0', commit: '6b3d9b65', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
   { version: '0.9.0', commit: '8623394c2', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
   { version: '0.10.0', commit: '80c7d089a', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
+  { version: '0.11.0', commit: '31339bb9a', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
 ]
 
 /** Returns why the version cannot be built here, or false if it can. */
