@@ -57,15 +57,7 @@ export type CommandSession = {
   readonly options: Omit<ClientOptions, 'endpoints'>
 }
 
-/** Middleware that wraps a command's handler once its clients can connect, such as the cluster feature level check. */
-export type SessionGuard = (session: CommandSession, run: () => Promise<number>) => Promise<number>
-/** Parsed arguments plus middleware. The dispatcher adds the middleware, so that no command can forget it. */
-export type GuardedParsed = Parsed & { readonly guard?: SessionGuard }
-
-export async function withSession(
-  parsed: GuardedParsed,
-  use: (session: CommandSession) => Promise<number>,
-): Promise<number> {
+export async function withSession(parsed: Parsed, use: (session: CommandSession) => Promise<number>): Promise<number> {
   const endpoints = await findEndpoints(parsed)
   if (endpoints.from === 'option') warnIfGiven(parsed, ['data'], 'with --endpoints')
   const timeoutMs = parsed.durationMs('timeout', 1, 3_600_000)
@@ -79,7 +71,7 @@ export async function withSession(
     const session = { connect, world, endpoints, options }
     await rejectOtherCluster(endpoints, () => connect({ ...options, endpoints: endpoints.addresses }))
     try {
-      return await (parsed.guard?.(session, () => use(session)) ?? use(session))
+      return await use(session)
     } catch (error) {
       // An error that names another party, such as an S3 endpoint, is not about the cluster.
       if (!(error instanceof SkeinError) || error.details['party'] !== undefined) throw error

@@ -7,7 +7,6 @@ import { explain } from './explain.ts'
 import { ACCESS_KEY_COMMAND, BUCKET_COMMAND, OBJECT_COMMAND } from './data/bucket-commands.ts'
 import { FOLLOW_COMMAND } from './follow/command.ts'
 import { keygen } from './server/keygen.ts'
-import { withYesOption } from './feature-level-needs.ts'
 import { MIGRATION_COMMANDS } from './migration/commands.ts'
 import { SERVER_COMMANDS } from './server/server-commands.ts'
 import { CLUSTER_COMMANDS } from './cluster/cluster-commands.ts'
@@ -26,7 +25,7 @@ async function labCommands(): Promise<readonly Subcommand[]> {
   return LAB_COMMANDS
 }
 
-const TABLE: readonly Command[] = [
+export const COMMANDS: readonly Command[] = [
   ...LOCAL_COMMANDS,
   ...SERVER_COMMANDS,
   {
@@ -90,7 +89,5 @@ const TABLE: readonly Command[] = [
   },
 ]
 
-export const COMMANDS: readonly Command[] = TABLE.map(withYesOption)
-
 /** Commands of earlier releases. They work, but the help does not list them. */
-export const FORMER_COMMANDS: readonly Command[] = [FORMER_DRAIN_COMMAND].map(withYesOption)
+export const FORMER_COMMANDS: readonly Command[] = [FORMER_DRAIN_COMMAND]

@@ -1,9 +1,6 @@
 /** Runs the command that a command line names, and turns errors into messages and exit codes. */
-import type { GuardedParsed } from './client-session.ts'
 import { describe, describeForPrograms, EXIT, exitCodeOf, usage } from './exit.ts'
 import { helpFor, listAll, overview } from './help.ts'
-import { levelGuard, terminalConfirm } from './feature-level-guard.ts'
-import { levelNeedOf } from './feature-level-needs.ts'
 import { createOutput, toJson, type Output } from './output.ts'
 import { printable } from './printable.ts'
 import { find, resolve, type Resolved } from './resolve.ts'
@@ -58,14 +55,7 @@ async function run({ command, parsed, ignored }: Resolved, output: Output): Prom
     warnings.add(message)
   }
   for (const option of ignored) onIgnored(option)
-  const levelNeed = levelNeedOf(command.name, parsed)
-  const confirm = levelNeed === undefined || parsed.flag('yes') ? undefined : terminalConfirm(output)
-  const guarded: GuardedParsed = {
-    ...parsed,
-    onIgnored,
-    ...(levelNeed && { guard: levelGuard(levelNeed, output, confirm) }),
-  }
-  const code = await command.run(guarded, output)
+  const code = await command.run({ ...parsed, onIgnored }, output)
   // Only now, because programs expect nothing but the error object on stderr if a command fails.
   if (output.json) for (const message of warnings) output.progress(toJson({ event: 'warning', message }))
   return code

@@ -188,7 +188,7 @@ test('servers that only time out are shown as slow, and no restart is advised', 
   assert.match(rows.find((row) => row.includes('S3')) ?? '', /down/)
 })
 
-test('during an upgrade, status shows the older servers and whether a rollback is possible', () => {
+test('during an upgrade, status shows the older servers and when it can be finished', () => {
   const at = (name: string, known: Partial<StatusResponse>): ServerProbe => ({
     name,
     address: `${name}:7701`,
@@ -197,21 +197,19 @@ test('during an upgrade, status shows the older servers and whether a rollback i
     process: undefined,
     status: status(known),
   })
-  const newer = { knownLevel: MAX_SUPPORTED_LEVEL, level: 0, skeinVersion: '0.10.0' }
-  const second = { knownLevel: 4, level: 0 }
+  const newer = { knownLevel: MAX_SUPPORTED_LEVEL, level: MAX_SUPPORTED_LEVEL - 1, skeinVersion: '0.12.0' }
+  const second = { knownLevel: newer.level, level: newer.level, skeinVersion: '0.11.0' }
   const told = (...servers: ServerProbe[]): readonly string[] =>
     describeVersions(clusterStateOf(servers), (words) => `skein ${words}`)
   assert.deepEqual(told(at('S1', {}), at('S2', {})), [])
   const finish = 'The upgrade can be finished, which enables its features and leaves no way back: skein upgrade finish'
   assert.deepEqual(told(at('S1', newer), at('S2', newer)), [finish])
-  assert.deepEqual(told(at('S1', newer), at('S2', {}), at('S3', second)), [
-    'An older version runs on S2 (0.1.0), S3 (0.2.0): install 0.10.0 there too.',
+  assert.deepEqual(told(at('S1', newer), at('S2', second), at('S3', second)), [
+    'An older version runs on S2 (0.11.0), S3 (0.11.0): install 0.12.0 there too.',
   ])
-  const unreached = { ...at('S2', {}), status: undefined, seenBy: 'S1', versionSeen: '0.9.1' }
-  assert.deepEqual(told(at('S1', newer), unreached), ['An older version runs on S2 (0.9.1): install 0.10.0 there too.'])
-  assert.deepEqual(told(at('S1', { ...newer, level: 1 }), at('S2', newer)), [
-    finish,
-    'The cluster uses level 1 (spaces), so it no longer accepts servers older than 0.2.0.',
+  const unreached = { ...at('S2', {}), status: undefined, seenBy: 'S1', versionSeen: '0.11.1' }
+  assert.deepEqual(told(at('S1', newer), unreached), [
+    'An older version runs on S2 (0.11.1): install 0.12.0 there too.',
   ])
 })
 

@@ -1,9 +1,8 @@
 /** The failure margin of simulated clusters, and the replication factor of their object metadata. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
 import { connectClient, type Client } from '../../src/client/index.ts'
 import type { Health, MemberResponse, Scrape } from '../../src/ops/health/index.ts'
-import { examineResponses, keepsNoHistory, parseMetrics } from '../../src/ops/health/index.ts'
+import { examineResponses, parseMetrics } from '../../src/ops/health/index.ts'
 import { summary } from '../../src/cli/cluster/status.ts'
 import { httpGet } from '../../src/lab/http-get.ts'
 import type { SimServer } from '../../src/lab/index.ts'
@@ -18,7 +17,7 @@ async function withClient<T>(b: Harness, use: (client: Client) => Promise<T>): P
 }
 
 /** Surveys the cluster as the console does. `without` leaves a metric out, as servers of older versions do. */
-const healthOf = (b: Harness, without = ''): Promise<Health> =>
+const healthOf = (b: Harness): Promise<Health> =>
   withClient(b, async (client) => {
     const { world } = b.simulation.process('client')
     const [responses, metrics] = [new Map<bigint, MemberResponse>(), new Map<bigint, Scrape>()]
@@ -26,7 +25,7 @@ const healthOf = (b: Harness, without = ''): Promise<Health> =>
       const status = await client.status(address)
       const text = await new Promise<string>((done) => httpGet(world, address, '/metrics', (r) => done(r?.body ?? '')))
       responses.set(status.header?.memberId ?? 0n, { status })
-      metrics.set(status.header?.memberId ?? 0n, new Map([...parseMetrics(text)].filter(([name]) => name !== without)))
+      metrics.set(status.header?.memberId ?? 0n, parseMetrics(text))
     }
     const [{ members }, spaces] = [await client.memberList(), await client.spaces.list({ serializable: true })]
     return examineResponses({ members, responses, spaces, metrics, commands: COMMANDS }, world.clock.wallMs())
@@ -92,14 +91,12 @@ clusterTest(
     })
     await b.simulation.sleep(30_000)
     assert.equal(holders(b, '.files').length, 3)
-    for (const without of ['', 'skein_failure_margin']) assert.equal(weakest(await healthOf(b, without)), '.files 1')
+    assert.equal(weakest(await healthOf(b)), '.files 1')
 
     await crash(b, holders(b, '.files').slice(0, 2))
-    for (const without of ['', 'skein_failure_margin']) {
-      const health = await healthOf(b, without)
-      assert.equal(weakest(health), '.files -1')
-      assert.ok(health.findings.some(({ code }) => code === 'files-without-quorum'))
-    }
+    const health = await healthOf(b)
+    assert.equal(weakest(health), '.files -1')
+    assert.ok(health.findings.some(({ code }) => code === 'files-without-quorum'))
     await withClient(b, (client) => assert.rejects(client.buckets.list(), /the space \.files has no leader/))
   },
 )
@@ -114,14 +111,6 @@ clusterTest('on seven servers a placement group can be the weakest', { servers: 
     b.cluster.servers.filter(({ process }) => process.disk.files().some(({ path }) => path.includes('/files/'))),
   )
   assert.ok((await healthOf(b)).findings.some(({ code }) => code === 'files-unreachable'))
-})
-
-test('a server counts as too old for a history only by its feature level', () => {
-  const knowing = (knownLevel: number | undefined): boolean =>
-    keepsNoHistory({ status: knownLevel === undefined ? undefined : { knownLevel } } as Parameters<
-      typeof keepsNoHistory
-    >[0])
-  assert.deepEqual([14, 21, undefined].map(knowing), [true, false, false])
 })
 
 clusterTest(

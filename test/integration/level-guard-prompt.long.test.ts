@@ -6,14 +6,14 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'node:test'
-import { LEVELS, quote } from '../../src/platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, quote } from '../../src/platform/base/index.ts'
 import { runHere, MAIN, within } from '../../src/cli/cli.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 const skip = process.platform === 'linux' ? missing('script') : 'script has other options on this system'
 
-test('on a terminal the command asks, unless it has --yes', { skip }, async (t) => {
+test('on a terminal, skein upgrade finish asks while a rollback is possible', { skip }, async (t) => {
   const cluster = await startCluster(1, { beginsAsOlder: true })
   t.after(() => cluster.close())
   assert.equal((await runHere(['put', 'old', 'data', '--endpoints', cluster.endpoints.join()])).code, 0)
@@ -32,8 +32,9 @@ test('on a terminal the command asks, unless it has --yes', { skip }, async (t) 
     const [code] = (await within(once(child, 'close'), () => printed)) as [number]
     return [code, hasAsked, cluster.servers[0]?.running.status().level]
   }
-  assert.deepEqual(await type('role add a', '\r'), [1, true, 0])
-  assert.deepEqual(await type('role add a', '\u0003'), [1, true, 0])
-  assert.deepEqual(await type('role add a', 'y\r'), [0, true, LEVELS.auth])
-  assert.deepEqual(await type('bucket create photos --yes', ''), [0, false, LEVELS.objects])
+  const before = cluster.servers[0]?.running.status().level
+  assert.deepEqual(await type('upgrade finish', '\r'), [1, true, before])
+  assert.deepEqual(await type('upgrade finish', '\u0003'), [1, true, before])
+  assert.deepEqual(await type('upgrade finish', 'y\r'), [0, true, MAX_SUPPORTED_LEVEL])
+  assert.deepEqual(await type('upgrade finish', ''), [0, false, MAX_SUPPORTED_LEVEL])
 })

@@ -163,31 +163,13 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     assert.equal((await client.range({ prefix: 'moved-from-bullmq/' })).count, 0)
   })
 
-  test('priorities above 9 keep their order among new jobs, and are clamped until an upgrade is finished', async (t) => {
+  test('priorities above 9 keep their order among new jobs', async (t) => {
     const old = bullmq(t, 'wide')
     const backoff = { type: 'exponential', delay: DAY_MS, jitter: 0.5 }
     for (const priority of [2_000_000, 10]) await old.add(`${priority}`, {}, { priority, attempts: 9, backoff })
     assert.equal((await run(url, 'import', 'bullmq', 'wide')).code, 0)
     await client.queue('wide', codecs.json()).push({ name: '50' }, { priority: -50 })
     assert.deepEqual(await drained('wide'), ['10', '50', '2000000'])
-
-    const older = await startCluster(1, { beginsAsOlder: true })
-    t.after(() => older.close())
-    for (const priority of [20, 9]) await old.add(`${priority}`, {}, { priority })
-    for (const more of [['--dry-run'], []]) {
-      const ran = await skein([
-        'import',
-        'bullmq',
-        'wide',
-        '--url',
-        url,
-        '--endpoints',
-        older.endpoints.join(),
-        ...more,
-      ])
-      assert.deepEqual([ran.code, ran.stdout.slice(0, 6)], [0, '2 jobs'], ran.stderr)
-      assert.match(ran.stderr, /job "3" gets the priority -9\n[^]*1 jobs with a priority above 9/)
-    }
   })
 
   test('what cannot be moved unchanged stays in Redis, is named, and fails the command', async (t) => {

@@ -82,12 +82,7 @@ function buildIncidents({ eventHistory, responses, range }: HistoryRecord): Inci
   return { ...incidents, incidents: incidentsWithSlowWrites(incidents, eventHistory, responses, range.stepMs) }
 }
 
-type Props = EventHistoryState & {
-  /** Servers too old to record event history. */
-  readonly tooOld: readonly string[]
-}
-
-export function EventHistory(props: Props): JSX.Element {
+export function EventHistory(props: EventHistoryState): JSX.Element {
   const { range, setRange, known } = props
   const loading = <p class="empty">Loading…</p>
   return (
@@ -113,7 +108,7 @@ export function EventHistory(props: Props): JSX.Element {
   )
 }
 
-function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
+function Metrics({ record, incidents, isAll, setAll }: EventHistoryState & LoadedHistory): JSX.Element {
   const { eventHistory, responses } = record
   /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
@@ -142,7 +137,7 @@ function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHis
           {isAll ? 'Fewer metrics' : 'More metrics'}
         </button>
       </Timeline>
-      <Notes record={record} tooOld={tooOld} beginMs={first?.fromMs === eventHistory.fromMs ? first.toMs : undefined} />
+      <Notes record={record} beginMs={first?.fromMs === eventHistory.fromMs ? first.toMs : undefined} />
     </>
   )
 }

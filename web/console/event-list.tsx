@@ -64,28 +64,21 @@ function mostImportant(report: readonly Incident[]): readonly Incident[] {
 
 type NotesProps = {
   readonly record: HistoryRecord
-  /** Servers too old to record event history. */
-  readonly tooOld: readonly string[]
   /** The start of the recorded history, if it is within the range. */
   readonly beginMs: number | undefined
 }
 
 /** Notes on the history: where it starts, and which servers did not contribute. */
-export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
+export function Notes({ record, beginMs }: NotesProps): JSX.Element {
   const { eventHistory, responses } = record
   const { silent, servers } = eventHistory
-  const older = silent.filter((name) => tooOld.includes(name))
-  const away = silent.filter((name) => !tooOld.includes(name))
   const witnesses = servers.filter((name) => !silent.includes(name))
-  const withoutBuckets = responses.flatMap(({ name, latencyBoundsMs }) => (latencyBoundsMs === undefined ? [name] : []))
   const { large } = usePage().cluster
   const notes = [
     large !== undefined && `The metrics cover ${responses.length} of ${large.servers} servers.`,
     beginMs !== undefined && `The history begins at ${formatTimeOn(eventHistory, beginMs)}.`,
-    away.length > 0 &&
-      `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
-    older.length > 0 && `${who(older, 'keeps', 'keep')} no history, because of an older version.`,
-    withoutBuckets.length > 0 && `Percentiles leave out ${formatList(withoutBuckets)}, because of an older version.`,
+    silent.length > 0 &&
+      `${who(silent, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
   ].filter((note) => note !== false)
   return <small class="notes">{escapeText(notes.join(' '))}</small>
 }

@@ -1,6 +1,5 @@
 /** The console's home view: verdict, key figures, metrics and incidents, spaces and servers. */
 import type { JSX } from 'preact'
-import { keepsNoHistory } from '../../src/ops/health/index.ts'
 import { useEffect, useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
 import { DeadJobNotice, useQueueSummary } from './dead-job-notice.tsx'
@@ -43,10 +42,7 @@ export function Overview(): JSX.Element {
           {hasVerdict(found) ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
           <DeadJobNotice queues={queues.value?.deadLetters ?? []} />
           <KeyMetrics survey={found} record={lately.known?.record} jobs={queues.value?.jobs} />
-          <EventHistory
-            {...lately}
-            tooOld={found.health.cluster.probes.filter(keepsNoHistory).map(({ name }) => name)}
-          />
+          <EventHistory {...lately} />
           <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.splits} />
           <Servers survey={found} />
           <Scaling />

@@ -1,4 +1,4 @@
-/** Restores that need further commands: from an old feature level, and after a lost quorum. */
+/** Restores that need further commands: from a directory of spaces, and after a lost quorum. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -7,9 +7,9 @@ import { freePortRange, skein, startSkein, untilTrue } from '../cli.testkit.ts'
 import { withClient } from './backup-files.testkit.ts'
 import { advised, pathsOf, run } from './restore-advice.testkit.ts'
 
-test('a directory of --all-spaces restores a cluster, and the advice raises an old level first', async (t) => {
+test('a directory of --all-spaces restores a cluster, and the advice restores the rest', async (t) => {
   const { saved, data } = pathsOf(t)
-  const old = await startCluster(1, { beginsAsOlder: true })
+  const old = await startCluster(1)
   t.after(async () => old.close())
   await withClient(old.endpoints, async (client) => {
     await client.spaces.create('orders')
@@ -32,7 +32,6 @@ test('a directory of --all-spaces restores a cluster, and the advice raises an o
     '1000',
   ])
   await startSkein(advised(printed, 'start it with')).line(/^ready/)
-  await run(advised(printed, 'raise the level first'))
   assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 1003/)
   const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))
   assert.equal(restored?.version, 2)

@@ -1,5 +1,5 @@
 /** Prints the next commands to run after a cluster is restored, ready to paste. */
-import { LEVELS, quote } from '../../platform/base/index.ts'
+import { quote } from '../../platform/base/index.ts'
 import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -12,7 +12,6 @@ type NewCluster = {
   readonly addresses: readonly string[]
   /** The cluster's directory, if `skein up` runs it. */
   readonly directory?: string
-  readonly level: number
   readonly hasAuth: boolean
   /** The commands that set the old cluster's number of voters and scaling policy. */
   readonly sizeCommands: readonly string[]
@@ -61,12 +60,6 @@ export function adviseRemaining(
     output.print(`once it runs, size it like the old one: ${quotedCommand(...command.split(' '), ...connection)}`)
   if (remaining === undefined) return
   const { place: location, at } = remaining
-  if (cluster.level < LEVELS.restores) {
-    output.print('The cluster has the feature level of the backup, at which other spaces would lose their revisions.')
-    output.print(
-      `unless older servers must run it, raise the level first: ${quotedCommand('upgrade', 'finish', ...connection)}`,
-    )
-  }
   const options = [
     ...(at === undefined ? [] : ['--at', at]),
     ...(parsed.flag('pause-queues') ? ['--pause-queues'] : []),

@@ -45,7 +45,6 @@ export async function createCluster(
     const { keys, users, size, backlog } = await describeBackup(world, file)
     const cluster = {
       addresses,
-      level: summary.level,
       hasAuth: users.some((user) => user.type === 'auth' && user.auth.isEnabled),
       sizeCommands: sizeCommands(size),
       ...(upData !== undefined && { directory }),

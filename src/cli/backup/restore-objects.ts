@@ -93,16 +93,16 @@ function describeObjects(
     output.print('  To keep them, change the rule before then, or restore into another bucket with --to.')
   if (report.withoutRules.length > 0)
     output.print(
-      `  The lifecycle rules of ${report.withoutRules.join(', ')} were not restored: an existing bucket keeps its own, and servers before 0.5.0 cannot restore them.`,
+      `  The lifecycle rules of ${report.withoutRules.join(', ')} were not restored: an existing bucket keeps its own.`,
     )
   for (const bucket of report.publicBuckets)
     output.print(
       bucket.isRestored
         ? `  Public, as in the backup: ${publicPatterns(bucket).join(', ')}`
-        : `  Public access to ${publicPatterns(bucket).join(', ')} was not restored: an existing bucket keeps its own setting, a new one may have objects that were private, and all servers need 0.6.0.`,
+        : `  Public access to ${publicPatterns(bucket).join(', ')} was not restored: an existing bucket keeps its own setting, and a new one may have objects that were private.`,
     )
   if (allObjects !== undefined && buckets.length > 0 && allObjects.withRules !== true)
-    output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')
+    output.print('  The format of this backup has no lifecycle rules. If the buckets had any, set them again.')
   if (kept.length > 0)
     output.print(`  ${count(kept.length, 'object')} existed and were left unchanged. --force replaces them.`)
   if (lackOldVersions.length > 0)

@@ -1,9 +1,10 @@
 /** A backup target among clusters that share a cluster id, after a restore, and with a space or a target that is down. */
 import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
-import type { ServerOptions } from '../../cluster/member/index.ts'
+import type { Manifest } from '../../ops/backup/index.ts'
 import { freePortRange, runHere, skein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 import { withClient } from './backup-files.testkit.ts'
 
@@ -20,12 +21,8 @@ function targetOf(t: TestContext): string {
 }
 
 /** Starts a server that has written these values to the key `owner`, and returns the options that name it. */
-async function started(
-  t: TestContext,
-  values: readonly string[],
-  options: Partial<ServerOptions> = {},
-): Promise<string[]> {
-  const cluster = await startCluster(1, options)
+async function started(t: TestContext, values: readonly string[]): Promise<string[]> {
+  const cluster = await startCluster(1)
   t.after(async () => cluster.close())
   await withClient(cluster.endpoints, async (client) => {
     for (const value of values) await client.put('owner', value)
@@ -59,41 +56,54 @@ test('a restored cluster warns of missing backups, and continues them once it ha
   await ends(1, 'backup', 'adopt', `${target}-mistyped`, ...restored)
 })
 
-test('clusters without an identity are told apart by their history', async (t) => {
+/** Leaves the target as the releases did whose manifests had no identity. */
+function eraseIdentity(target: string, ordersRevision?: number): void {
+  for (const name of readdirSync(join(target, 'moments'))) {
+    const path = join(target, 'moments', name)
+    const manifest = JSON.parse(readFileSync(path, 'utf8')) as Manifest
+    const spaces = manifest.spaces.map((space) =>
+      space.name === 'orders' ? { ...space, revision: ordersRevision ?? space.revision } : space,
+    )
+    writeFileSync(path, JSON.stringify({ ...manifest, spaces, identity: undefined }))
+  }
+}
+
+test('a target without an identity tells clusters apart by their history', async (t) => {
   const target = targetOf(t)
-  const older = { beginsAsOlder: true }
-  const own = await started(t, ['first', 'second'], older)
-  await backUp(7, target, own)
-  assert.match(await backUp(1, target, await started(t, ['first'], older)), /revision 3, and the cluster only 2/)
+  const own = await started(t, ['first', 'second'])
+  await backUp(0, target, own)
+  eraseIdentity(target)
+  assert.match(await backUp(1, target, await started(t, ['first'])), /revision 3, and the cluster only 2/)
   assert.match(await backUp(1, target, await started(t, ['a', 'b', 'c'])), /had other keys at revision 3/)
 
   await withClient(own.slice(1), async (client) => {
     await client.compact((await client.put('owner', 'third')).revision)
-    await client.maintenance.finishUpgrade()
   })
   await backUp(0, target, own)
-  assert.match(await backUp(1, target, await started(t, ['first', 'second', 'third'], older)), /this one has none/)
+  assert.match(await backUp(1, target, await started(t, ['first', 'second', 'third'])), /its identity is/)
 })
 
-test('clusters without an identity are told apart although default is empty', async (t) => {
+test('a target without an identity tells clusters apart although default is empty', async (t) => {
   const target = targetOf(t)
-  const older = { beginsAsOlder: true }
   const order = (at: readonly string[], value: string): Promise<string> =>
     ends(0, 'put', 'order', value, '--space', 'orders', ...at)
-  const [own, twin, newer] = [await started(t, [], older), await started(t, [], older), await started(t, [])]
+  const [own, twin] = [await started(t, []), await started(t, [])]
   await ends(0, 'space', 'create', 'orders', ...own)
   await order(own, 'real')
-  await backUp(7, target, own)
+  await backUp(0, target, own)
+  eraseIdentity(target)
 
   assert.match(await backUp(1, target, twin), /none of the spaces/)
-  for (const at of [twin, newer]) await ends(0, 'space', 'create', 'orders', ...at)
-  assert.match(await backUp(1, target, newer), /none of the spaces/)
-  assert.match(await backUp(1, target, twin), /orders was saved at revision 2, and this one has only 1/)
-  await order(twin, 'staged')
-  assert.match(await backUp(1, target, twin), /orders of this one had other keys at revision 2/)
+  await ends(0, 'space', 'create', 'orders', ...twin)
+  assert.match(await backUp(1, target, twin), /none of the spaces/)
+  // Spaces that were created without an identity may share a generation, so only their histories differ.
+  eraseIdentity(target, 3)
+  assert.match(await backUp(1, target, own), /orders was saved at revision 3, and this one has only 2/)
+  eraseIdentity(target, 1)
+  assert.match(await backUp(1, target, own), /orders of this one had other keys at revision 1/)
 
+  eraseIdentity(target, 2)
   await order(own, 'changed')
-  await ends(0, 'upgrade', 'finish', ...own)
   await backUp(0, target, own)
 })
 

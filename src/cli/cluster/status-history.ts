@@ -1,12 +1,6 @@
 /** `skein status --since 1h`: prints the servers' recent event history. */
 import type { ClusterState, Incident } from '../../ops/health/index.ts'
-import {
-  SLOW_WRITE_METRICS,
-  isWritable,
-  keepsNoHistory,
-  incidentReportOf,
-  incidentsWithSlowWrites,
-} from '../../ops/health/index.ts'
+import { SLOW_WRITE_METRICS, isWritable, incidentReportOf, incidentsWithSlowWrites } from '../../ops/health/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import { paint, type Output } from '../output.ts'
@@ -33,7 +27,6 @@ export async function showHistory(
   const metrics = { stepMs, names: SLOW_WRITE_METRICS }
   const { eventHistory, responses } = await fetchHistory(session, cluster.probes, { lengthMs, metrics })
   const incidents = incidentsWithSlowWrites(incidentReportOf(eventHistory), eventHistory, responses, stepMs)
-  const older = cluster.probes.filter((server) => keepsNoHistory(server) && eventHistory.silent.includes(server.name))
   if (output.json) {
     const { fromMs, toMs, silent } = eventHistory
     output.object({ from: timeOf(fromMs), to: timeOf(toMs), events: incidents.toReversed().map(incidentJson), silent })
@@ -46,9 +39,7 @@ export async function showHistory(
       output.print('No server returned its event history.')
     else if (incidents.length === 0 && eventHistory.silent.length > 0) output.print('No incident is recorded.')
     else if (incidents.length === 0) output.print('No server was down, and every space accepted writes throughout.')
-    if (older.length > 0)
-      output.print(`${older.map(({ name }) => name).join(', ')} sent no history: that version keeps none.`)
-    const unreachable = eventHistory.silent.filter((name) => !older.some((server) => server.name === name))
+    const unreachable = eventHistory.silent
     if (unreachable.length > 0 && unreachable.length < eventHistory.servers.length)
       output.print(`This is what the others know: ${unreachable.join(', ')} did not answer.`)
   }

@@ -1,8 +1,8 @@
 /** The section of `skein status` on server versions. */
-import { compareVersions, describeLevel, firstVersionWith, LEVELS } from '../../platform/base/index.ts'
-import { canFinishUpgrade, levelIn, versionsIn, type ClusterState } from '../../ops/health/index.ts'
+import { compareVersions } from '../../platform/base/index.ts'
+import { canFinishUpgrade, versionsIn, type ClusterState } from '../../ops/health/index.ts'
 
-/** During an upgrade, lists the servers on an older version and says whether a rollback is still possible. */
+/** During an upgrade, lists the servers on an older version and says when it can be finished. */
 export function describeVersions(cluster: ClusterState, command: (words: string) => string): readonly string[] {
   const versions = versionsIn(cluster)
   const newest = versions.reduce((a = '', b = '') => (compareVersions(a, b) < 0 ? b : a), '') ?? ''
@@ -10,17 +10,10 @@ export function describeVersions(cluster: ClusterState, command: (words: string)
     const version = versions[i]
     return version !== undefined && compareVersions(version, newest) < 0 ? [`${name} (${version})`] : []
   })
-  const level = levelIn(cluster)
   return [
     ...(older.length > 0 ? [`An older version runs on ${older.join(', ')}: install ${newest} there too.`] : []),
     ...(canFinishUpgrade(cluster)
       ? [`The upgrade can be finished, which enables its features and leaves no way back: ${command('upgrade finish')}`]
-      : []),
-    // The feature level is not worth showing after a finished upgrade or in a new cluster.
-    ...(level > 0 && (level < LEVELS.commands || older.length > 0)
-      ? [
-          `The cluster uses ${describeLevel(level)}, so it no longer accepts servers older than ${firstVersionWith(level)}.`,
-        ]
       : []),
   ]
 }

@@ -14,7 +14,6 @@ import { checkBucket } from './bucket-check.ts'
 import { changePublicAccess } from './bucket-public.ts'
 import { scrubBuckets } from './bucket-scrub.ts'
 import { changeVersions, undelete } from './bucket-versions.ts'
-import type { ObjectClient } from './object-client.ts'
 import { requireBucket } from './require-bucket.ts'
 
 type Context = {
@@ -41,15 +40,14 @@ const withoutEmptyWords = (name: string, verbs: readonly Verb[]): readonly Verb[
       words.includes('') ? rejectUsage(name, verb) : verb.run(words, parsed, output),
   }))
 
-/** Imports lazily: SigV4 signing pulls in server code, which other commands should not load. */
+/** Imports lazily: other commands should not load the code of transfers. */
 async function transferIn(
-  { client, session }: Context,
+  { client }: Context,
   location: string,
-  transfer: (verbs: typeof import('./bucket-objects.ts'), objects: ObjectClient) => Promise<number>,
+  transfer: (verbs: typeof import('./bucket-objects.ts'), objects: Client) => Promise<number>,
 ): Promise<number> {
   await requireBucket(client, location.split('/', 1)[0] ?? '')
-  const [verbs, { withObjectClient }] = await Promise.all([import('./bucket-objects.ts'), import('./object-client.ts')])
-  return withObjectClient(client, session, async (objects) => transfer(verbs, objects))
+  return transfer(await import('./bucket-objects.ts'), client)
 }
 
 const UNDELETE_OPTIONS: OptionSpecs = {

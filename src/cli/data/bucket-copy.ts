@@ -10,8 +10,7 @@ const CONCURRENCY = 4
 const READ_BYTES = 262_144
 /** Attempts for a file that becomes shorter during its upload. */
 const MAX_ATTEMPTS = 10
-/** `unimplemented` means that the file is too large for the servers' release. */
-const CODES_OF_ONE_FILE: readonly string[] = ['invalid-request', 'request-too-large', 'unimplemented']
+const CODES_OF_ONE_FILE: readonly string[] = ['invalid-request', 'request-too-large']
 const NOT_REGULAR = 'it is a link or a special file; --skip-special accepts that'
 /** How long a transfer may make no progress: enough for a restart of a server. */
 export const TRANSFER_TIMEOUT_MS = 60_000

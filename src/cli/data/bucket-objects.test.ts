@@ -11,7 +11,9 @@ import { getObject, removeObjects } from './bucket-objects.ts'
 
 const OUTPUT = { ...createOutput(false), print: () => {}, progress: () => {} }
 
-const clientWith = (bucket: object, buckets: object = {}): Client =>
+const WITHOUT_BULK = { deleteObjects: async () => refuse('permission-denied', 'not all of these') }
+
+const clientWith = (bucket: object, buckets: object = WITHOUT_BULK): Client =>
   ({ bucket: () => bucket, buckets }) as unknown as Client
 
 test('a download that fails midway overwrites nothing and leaves no temporary file', async (t) => {
@@ -68,7 +70,7 @@ test('a recursive delete sends many objects at once, and singly those of a call 
     delete: async (key: string) => void (singles++, stored.delete(key)),
   }
   const deleteObjects = async (_name: string, keys: readonly string[]): Promise<void> => {
-    if (keys.includes('a/1999')) refuse('unimplemented', 'this server is older')
+    if (keys.includes('a/1999')) refuse('permission-denied', 'not this object')
     for (const key of keys) stored.delete(key)
   }
   const lines: string[] = []

@@ -6,14 +6,13 @@ import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { formatSize } from '../../ops/health/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { ListedObject, ObjectList } from '../../client/index.ts'
+import type { Bucket, Client, ListedObject, ObjectList } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import { paint, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { temporaryAt, temporaryDirectory, type Temporary } from '../../ops/node/index.ts'
 import { putFile, TRANSFER_TIMEOUT_MS } from './bucket-copy.ts'
-import type { ObjectClient } from './object-client.ts'
 
 const SIZE_WIDTH = 10
 const DATE_WIDTH = 20
@@ -42,10 +41,8 @@ function parseObjectName(text: string): ObjectPath {
   return location
 }
 
-type Bucket = ReturnType<ObjectClient['bucket']>
-
 /** Yields the objects and folders directly under a prefix, page by page. Each page has its folders first. */
-async function* entriesOf({ buckets }: ObjectClient, { bucket, key }: ObjectPath): AsyncGenerator<ListedObject> {
+async function* entriesOf({ buckets }: Client, { bucket, key }: ObjectPath): AsyncGenerator<ListedObject> {
   let prefix = key
   for (let after: string | undefined = ''; after !== undefined;) {
     const { entries, next }: ObjectList = await buckets.listObjects(bucket, { prefix, after })
@@ -69,12 +66,7 @@ const isFolderEntry = ({ sizeBytes }: ListedObject): boolean => sizeBytes === un
  * them.
  * @public `bucket-commands.ts` imports it lazily, which knip does not follow.
  */
-export async function listObjects(
-  client: ObjectClient,
-  text: string,
-  isRecursive: boolean,
-  output: Output,
-): Promise<number> {
+export async function listObjects(client: Client, text: string, isRecursive: boolean, output: Output): Promise<number> {
   const location = parseObjectPath(text)
   let listedCount = 0
   const entries: AsyncIterable<ListedObject> = isRecursive
@@ -113,10 +105,10 @@ function unlessMissing(request: Promise<number>, output: Output): Promise<number
 }
 
 /** Downloads an object. `to` is a path, a directory, `-` for stdout, or empty for the object's base name. */
-export const getObject = (client: ObjectClient, text: string, destination: string, output: Output): Promise<number> =>
+export const getObject = (client: Client, text: string, destination: string, output: Output): Promise<number> =>
   unlessMissing(saveFile(client, text, destination, output), output)
 
-async function saveFile(client: ObjectClient, text: string, destination: string, output: Output): Promise<number> {
+async function saveFile(client: Client, text: string, destination: string, output: Output): Promise<number> {
   const location = parseObjectName(text)
   if (destination === STANDARD) {
     await receive(client, text, async (chunk) => {
@@ -159,11 +151,7 @@ async function pathFor(destination: string, name: string): Promise<string> {
 }
 
 /** Streams an object to `write` and returns its size. */
-async function receive(
-  client: ObjectClient,
-  text: string,
-  write: (chunk: Uint8Array) => Promise<void>,
-): Promise<number> {
+async function receive(client: Client, text: string, write: (chunk: Uint8Array) => Promise<void>): Promise<number> {
   const { bucket, key } = parseObjectPath(text)
   const object = await client.bucket(bucket).get(key, { timeoutMs: TRANSFER_TIMEOUT_MS })
   if (object === undefined) throw new ObjectNotFound(failure('not-found', `there is no object ${inOneLine(text)}`))
@@ -175,7 +163,7 @@ async function receive(
  * Uploads a local file, or stdin for `-`.
  * @public `bucket-commands.ts` imports it lazily, which knip does not follow.
  */
-export async function putObject(client: ObjectClient, from: string, text: string, output: Output): Promise<number> {
+export async function putObject(client: Client, from: string, text: string, output: Output): Promise<number> {
   const { bucket, key } = parseObjectPath(text)
   const isFolder = key === '' || key.endsWith('/')
   if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
@@ -215,7 +203,7 @@ type Removal = { removed: number; readonly failed: FailedDelete[] }
 
 /** Deletes one object, or with `isDeep` everything in a folder or bucket. One that fails does not stop the others. */
 export async function removeObjects(
-  client: ObjectClient,
+  client: Client,
   text: string,
   isRecursive: boolean,
   output: Output,
@@ -260,12 +248,10 @@ async function* keysToRemove(bucket: Bucket, prefix: string, isRecursive: boolea
 }
 
 /**
- * Resolves with the keys of the calls that failed, also on a server before 0.8.0. Deleting those one by one shows which
- * objects are at fault.
+ * Resolves with the keys of the calls that failed. Deleting those one by one shows which objects are at fault.
  */
-async function removeInBulk({ buckets }: ObjectClient, bucket: string, names: readonly string[]): Promise<string[]> {
+async function removeInBulk({ buckets }: Client, bucket: string, names: readonly string[]): Promise<string[]> {
   const remove = async (keys: readonly string[]): Promise<readonly string[]> => {
-    if (buckets.deleteObjects === undefined) return keys
     try {
       await buckets.deleteObjects(bucket, keys)
       return []

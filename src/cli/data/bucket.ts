@@ -9,7 +9,6 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { table } from '../table.ts'
 import { publicPatterns } from './bucket-public.ts'
-import type { ObjectClient } from './object-client.ts'
 import { requireBucket } from './require-bucket.ts'
 
 export async function createBucket(client: Client, name: string, output: Output): Promise<void> {
@@ -48,7 +47,7 @@ export async function openRestored(
 type CopyPaths = { readonly directory: string; readonly place: string; readonly skipsSpecial: boolean }
 
 export async function copyTo(
-  client: ObjectClient,
+  client: Client,
   { directory, place: location, skipsSpecial }: CopyPaths,
   output: Output,
 ): Promise<number> {
@@ -78,9 +77,8 @@ function describeCopy({ files, bytes, leftOut, failed }: CopyReport, location: s
 
 export async function listBuckets(client: Client, output: Output): Promise<void> {
   const buckets = await client.buckets.list()
-  const { objectQuotaOf } = await import('../../ops/restore/index.ts')
-  const quota = await objectQuotaOf(client)
-  if (output.json) return output.object({ buckets, ...(quota && { quota }) })
+  const quota = await client.buckets.quota()
+  if (output.json) return output.object({ buckets, quota })
   const rows = buckets.map((info) => {
     const { name, createdMs, counts } = info
     const { objects, bytes, oldVersions, oldBytes } = counts ?? {}
@@ -104,7 +102,7 @@ export async function listBuckets(client: Client, output: Output): Promise<void>
   ]
   for (const line of table(output, columns, rows)) output.print(line)
   // Scripts read the table, one bucket a line.
-  if (quota?.sizeBytes !== undefined)
+  if (quota.sizeBytes !== undefined)
     output.progress(`Object metadata: ${formatQuotaUse(quota.sizeBytes, quota.quotaBytes)}`)
 }
 

@@ -159,9 +159,7 @@ async function withRedis(
       const client = space === undefined ? cluster : cluster.space(space)
       const code = await use({ client, redis, freeBytes }).catch(explainRemote(`Redis at ${redis.address}`, redisHint))
       if (dryRun && freeBytes === undefined)
-        reporter.notice(
-          'the quota is not checked: that needs servers of 0.6.0, and permission to read the target prefix',
-        )
+        reporter.notice('the quota is not checked: that needs permission to read the target prefix')
       return code
     })
   } finally {

@@ -42,8 +42,7 @@ export async function restoreSize(restore: SizeRestore, size: ClusterSize): Prom
     try {
       onRestored(await action())
     } catch (error) {
-      const isRejected =
-        error instanceof SkeinError && ['invalid-request', 'unimplemented', 'not-enough-started'].includes(error.code)
+      const isRejected = error instanceof SkeinError && ['invalid-request', 'not-enough-started'].includes(error.code)
       if (!isRejected) throw error
       onSkipped(`${description} was not restored: ${error.message}`, command)
     }

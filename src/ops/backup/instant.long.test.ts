@@ -29,10 +29,13 @@ async function setUp(it: ClusterTest, spaces: readonly string[]) {
   for (const name of spaces) await client.spaces.create(name)
   let onStep = (_text: string): void => undefined
   const context = new BackupDirectory().open('operator', { world, step: (text) => onStep(text) })
-  const save = async (step = (_text: string): void => undefined): Promise<SaveReport> => {
+  const save = async (
+    step = (_text: string): void => undefined,
+    wrap = (own: Client): Client => own,
+  ): Promise<SaveReport> => {
     onStep = step
     const own = connectClient(world, { ...options, onCall: ({ method }) => onStep(method) })
-    return backUp({ world, client: own, options }, context).finally(() => own.close())
+    return backUp({ world, client: wrap(own), options }, context).finally(() => own.close())
   }
   /** The number of keys of a saved space. */
   const countIn = async ({ manifest }: SaveReport, name: string): Promise<number> => {
@@ -151,17 +154,20 @@ clusterTest(
   },
 )
 
-const OLDER = { ...OPTIONS, server: { ...OPTIONS.server, beginsAsOlder: true } } as const
+function withoutSessions(client: Client): Client {
+  const backupSession: Client['maintenance']['backupSession'] = () =>
+    Object.assign(client.maintenance.backupSession(), { read: async () => refuse('permission-denied', 'no session') })
+  return { ...client, maintenance: { ...client.maintenance, backupSession } }
+}
 
-clusterTest('without holds, a busy cluster is saved with its queues first, and keeps its level', OLDER, async (it) => {
+clusterTest('without an instant, a busy cluster is saved with its queues first', OPTIONS, async (it) => {
   const { client, save, countIn } = await setUp(it, ['data', 'jobs'])
   await client.space('jobs').queue('mails').push('waits')
-  const { level } = (await it.leader()).running?.status() ?? {}
   // So that a write falls between any two rounds.
   for (const { name } of it.cluster.servers) it.simulation.link('operator', name).impair({ addedMs: 30 })
   const order: string[] = []
   const stop = writeInTurn(it, [putInto(client, 'data'), putInto(client, 'jobs')])
-  const saved = await save((text) => void order.push(text))
+  const saved = await save((text) => void order.push(text), withoutSessions)
   await stop()
   assert.deepEqual([saved.manifest.instant?.isCommon, saved.manifest.staleSpaces], [false, undefined])
   const positionOf = (name: string): number => {
@@ -170,7 +176,6 @@ clusterTest('without holds, a busy cluster is saved with its queues first, and k
   }
   assert.ok(positionOf('jobs') >= 0 && positionOf('jobs') < Math.min(positionOf('data'), positionOf('default')))
   assert.ok((await countIn(saved, 'jobs')) > 1)
-  assert.equal((await it.leader()).running?.status().level, level)
   client.close()
 })
 

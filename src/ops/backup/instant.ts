@@ -97,7 +97,7 @@ async function queuesFirst(
   { clock }: Pick<World, 'clock'>,
   sources: ReadonlyMap<string, SpaceSource>,
 ): Promise<(readonly [string, SpaceSource])[]> {
-  // Older servers scan all keys for the answer.
+  // The order is not worth a long wait.
   const deadline = new AbortController()
   const timer = clock.setTimer(QUEUES_MS, () => deadline.abort())
   const rankOf = async ([name, { capture, hasQueues }]: readonly [string, SpaceSource]): Promise<number> => {

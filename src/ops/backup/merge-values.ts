@@ -49,7 +49,7 @@ export async function planMerge(backup: string, read: ReadRecords): Promise<Save
   return { backup, last, changes: end.dot.number }
 }
 
-/** Differs from the plain digest, so that versions before 0.6.0, which would write values again, refuse to resume. */
+/** Differs from the plain digest, which marks a restore by value. */
 const markerOf = ({ backup }: SavedValues, round: number): string => `${backup} merge ${round}`
 
 const actorOf = ({ world, generation, saved }: Merge, round: number): bigint =>
@@ -61,7 +61,7 @@ type MergeProgress =
   /** Another backup is being restored, or this one with ordinary writes. */
   | { readonly type: 'other' }
 
-/** Finds how far the restore has come, as far as the replicas that answer know. `unimplemented` before 0.5.0. */
+/** Finds how far the restore has come, as far as the replicas that answer know. */
 export async function findMerge(merge: Merge): Promise<MergeProgress> {
   const { space, saved } = merge
   const exchange = await space.exchange()

@@ -11,7 +11,7 @@ const MAX_NAMED = 5
 const unlessRefused = async <T>(listing: Promise<readonly T[]>): Promise<readonly T[] | undefined> =>
   listing.catch((error: unknown) => {
     if (!(error instanceof SkeinError)) throw error
-    // An etcd, or a cluster below the feature level, has none.
+    // An etcd has none.
     return error.code === 'unimplemented' ? [] : undefined
   })
 

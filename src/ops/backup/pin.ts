@@ -41,10 +41,7 @@ async function createPin(world: BackupContext['world'], calls: ObjectBackupCalls
   }
 }
 
-/**
- * Pins all blobs. Resolves with undefined if the cluster has no object storage yet; rejects with `unimplemented`
- * mid-upgrade.
- */
+/** Pins all blobs. Resolves with undefined if the cluster has no object storage yet. */
 export async function pinBlobs(
   { world }: Pick<BackupContext, 'world'>,
   calls: ObjectBackupCalls,

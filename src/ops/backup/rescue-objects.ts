@@ -44,7 +44,6 @@ function isSavedRecord({ key, value }: BackupPair): boolean {
   return record?.type === 'pair' && isSaved(latin1(record.pair.key))
 }
 
-const NO_BLOB: BlobRange = { group: 0, id: '0'.repeat(32), from: 0, to: 1 }
 const isLoss = (error: unknown): boolean => error instanceof SkeinError && isDataLoss(error)
 
 /**
@@ -64,20 +63,12 @@ export function rescueObjectCalls(survivors: Survivors, checksums: HashFunctions
         if (act !== 'begin' || !mayRetry('idempotent', error)) throw error
       }
       const metadata = await findObjectMetadata(survivors, checksums)
-      if (!metadata.isEmpty) await requireLocalReads(metadata.calls)
       unpinned = metadata
       return metadata.position
     },
     snapshot: (server) => (unpinned?.calls ?? first).snapshot(server),
     readBlob: async (range) => readFromAny(survivors, range),
   }
-}
-
-/** A server before 0.9.0 reads no blob without a quorum. That must leave out the objects, and not fail the backup later. */
-async function requireLocalReads(calls: ObjectBackupCalls): Promise<void> {
-  await calls.readBlob(NO_BLOB).catch((error: unknown) => {
-    if (!isLoss(error)) throw error
-  })
 }
 
 /** Content counts as lost only if every survivor says so. */

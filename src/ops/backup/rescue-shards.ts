@@ -56,9 +56,7 @@ async function indexesOf(
       if (!(error instanceof SkeinError)) throw error
       // A parent that stands in for its child lists its indexes only for the keys that it has kept, which precede these.
       if (error.code === 'part-moved') return preceding
-      // A server of 0.10.0 has no indexes in shards.
-      if (error.code !== 'unimplemented')
-        warn(`the backup of ${space} may lack indexes of the keys ${describeKeyRange(bounds)}: ${error.message}`)
+      warn(`the backup of ${space} may lack indexes of the keys ${describeKeyRange(bounds)}: ${error.message}`)
       return []
     })
     preceding = listed ?? preceding

@@ -4,7 +4,7 @@
  */
 import { retry } from '../../client/index.ts'
 import { decodeBlobList, decodeObjectHead, type StoredBlob } from '../../objects/metadata/index.ts'
-import { EMPTY, fromLatin1, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
 import type { BatchedObject, BatchResult } from '../../protocol/wire/index.ts'
 import { BATCH_LIMITS, BATCH_OUTCOME } from '../../protocol/wire/index.ts'
 import { chunksOf, getChunk } from './chunks.ts'
@@ -93,27 +93,18 @@ async function readContents(context: BackupContext, items: readonly Item[]): Pro
 
 export function createRestoreBatches(context: BackupContext, pin: Pin, options: BatchOptions): RestoreBatches {
   const { to, replaces = false, onResult } = options
-  /** False for servers before 0.8.0, and for content that needs a pack before the upgrade is finished. */
-  let isSupported = true
 
-  const send = async (needsPack: boolean, objects: readonly BatchedObject[]): Promise<readonly BatchResult[]> => {
-    try {
-      return await retry(async () => pin.calls.restoreBatch({ hold: pin.id, replaces, needsPack }, objects), {
-        policy: 'idempotent',
-        givesUp: (failures) => failures >= ATTEMPTS,
-        pause: async () => sleep(context.world, PAUSE_MS),
-      })
-    } catch (error) {
-      if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
-      isSupported = false
-      return []
-    }
-  }
+  const send = async (needsPack: boolean, objects: readonly BatchedObject[]): Promise<readonly BatchResult[]> =>
+    retry(async () => pin.calls.restoreBatch({ hold: pin.id, replaces, needsPack }, objects), {
+      policy: 'idempotent',
+      givesUp: (failures) => failures >= ATTEMPTS,
+      pause: async () => sleep(context.world, PAUSE_MS),
+    })
 
   const restoreWindow = async (items: readonly Item[]): Promise<readonly LoadedObject[]> => {
     const all = items.map(({ object }) => object)
     const small = items.filter(({ source }) => source !== undefined)
-    if (!isSupported || small.length < MIN_BATCH_OBJECTS) return all
+    if (small.length < MIN_BATCH_OBJECTS) return all
     const contents = await readContents(context, small)
     const sent = all.filter((object) => contents.has(object))
     if (sent.length === 0) return all

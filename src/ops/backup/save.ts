@@ -78,10 +78,8 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     const { files: objectCalls } = input
     let lacksObjects: Failure | undefined
     pin = await (objectCalls && pinBlobs(context, objectCalls))?.catch((error: unknown) => {
-      // Objects cannot be backed up during an unfinished upgrade, or while their metadata has no quorum. Either may
-      // last for days: back up the spaces anyway.
-      if (!(error instanceof SkeinError) || !(error.code === 'unimplemented' || mayRetry('idempotent', error)))
-        throw error
+      // Objects cannot be backed up while their metadata has no quorum. That may last for days: back up the spaces anyway.
+      if (!(error instanceof SkeinError) || !mayRetry('idempotent', error)) throw error
       lacksObjects = error
       return undefined
     })

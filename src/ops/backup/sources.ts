@@ -105,7 +105,7 @@ export const stateOf = (client: Client, { serializable, format, servers, warn }:
 
 async function warnOfIndexes(client: Client, warn: SourceOptions['warn']): Promise<void> {
   const indexes = await client.indexes().catch((error: unknown) => {
-    // Older servers have none, and the snapshot reports any other problem.
+    // An etcd has none, and the snapshot reports any other problem.
     if (!(error instanceof SkeinError)) throw error
     return []
   })

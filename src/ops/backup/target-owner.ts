@@ -18,7 +18,7 @@ const ADOPTION_FILE = 'adopted'
 export type TargetOwner = {
   /** The cluster id, in hexadecimal. */
   readonly cluster: string
-  /** The cluster's random identity. Undefined below the feature level `identity`. */
+  /** The cluster's random identity. Undefined for an etcd. */
   readonly identity?: string | undefined
 }
 

@@ -14,7 +14,7 @@ const STUCK_MS = 5_000
 type Server = { readonly address: string; readonly client: Client }
 export type Unapplied = { readonly space: string; readonly entries: number }
 
-/** Undefined if the server is too old to tell, or the user is root only in one space. */
+/** Undefined if the server is etcd, or the user is root only in one space. */
 async function tailsOf({ address, client }: Server): Promise<readonly LogTail[] | undefined> {
   try {
     return await client.maintenance.logTails(address)

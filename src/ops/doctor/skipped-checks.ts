@@ -5,7 +5,7 @@ import type { Finding } from '../health/index.ts'
 /** Returns a handler for `catch`. `subject` is what the request would have examined. */
 export type Skip = (subject: string) => (error: unknown) => undefined
 
-/** There is nothing to examine: the server is etcd or older, or the space or bucket was deleted meanwhile. */
+/** There is nothing to examine: the server is etcd, or the space or bucket was deleted meanwhile. */
 const ABSENT: ReadonlySet<string> = new Set(['unimplemented', 'space-unknown', 'not-found'])
 const DENIED: ReadonlySet<string> = new Set(['permission-denied', 'authentication-failed'])
 const MAX_EVIDENCE = 10

@@ -33,7 +33,7 @@ import { examineTasks } from './failing-tasks.ts'
 export type LiveState = Probes & {
   /** Each server's scraped Prometheus metrics, in the order of the servers in `cluster.probes`. */
   readonly scrapes: readonly (Scrape | undefined)[]
-  /** Each server's clock offset, in the order of `cluster.probes`. Undefined for servers before 0.3.0. */
+  /** Each server's clock offset, in the order of `cluster.probes`. Undefined for etcd. */
   readonly clocks?: readonly (ClockReading | undefined)[]
 }
 
@@ -225,7 +225,7 @@ function unfinishedUpgrade(live: LiveState): Finding[] {
     {
       code: 'upgrade-unfinished',
       severity: 'warning',
-      what: 'All servers run the new version, but the upgrade is not finished: new features, such as faster queues, are off.',
+      what: 'All servers run the new version, but the upgrade is not finished: its new features are off.',
       evidence: [
         `the cluster uses feature level ${levelIn(cluster)}, and all servers support ${commonLevelIn(cluster)}`,
       ],
@@ -252,9 +252,7 @@ function brokenLinks({ cluster, scrapes }: LiveState): Finding[] {
   )
 }
 
-/**
- * Reports servers that reject a peer's connections, from their metrics. Servers before 0.3.0 only log such rejections.
- */
+/** Reports servers that reject a peer's connections, from their metrics. */
 function peerRejections({ cluster, scrapes }: LiveState): Finding[] {
   return cluster.probes.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_peer_refused') ?? []).map(({ labels: { peer = '', code = '' } }) => {

@@ -73,21 +73,12 @@ function marginOfSpace(
   }
 }
 
-function marginOfMetadata(sources: MarginSources): readonly GroupMargin[] {
-  const { scrapes } = sources
+function marginOfMetadata({ scrapes }: MarginSources): readonly GroupMargin[] {
   const best = bestView(
     scrapes,
     ({ space, placement_group: placement }) => space === OBJECT_METADATA_SPACE && !placement,
   )
-  if (best !== undefined) return [{ group: OBJECT_METADATA_SPACE, servers: best.value }]
-  // Servers before 0.5.0 lack `skein_failure_margin`, so derive it from the voter count that each metadata replica
-  // reports.
-  const voters = ofMetadata(scrapes, 'skein_space_voters')
-  if (voters.length === 0 || !areAllScraped(sources)) return []
-  const replicas = Math.max(...voters)
-  return [
-    { group: OBJECT_METADATA_SPACE, servers: failureMargin('quorum', replicas, Math.min(replicas, voters.length)) },
-  ]
+  return best === undefined ? [] : [{ group: OBJECT_METADATA_SPACE, servers: best.value }]
 }
 
 function marginOfPlacement(scrapes: MarginSources['scrapes']): readonly GroupMargin[] {

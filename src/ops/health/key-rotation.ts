@@ -36,7 +36,7 @@ export function examineKeyRotation(
   if (namesByKeys.size > 1 || !areAllKnown) {
     const what = 'The cluster key is being rotated, and the next step is not safe yet.'
     const fix = areAllKnown
-      ? 'Finish this step: every member must answer, run 0.7.0 or newer, and have the same keys.'
+      ? 'Finish this step: every member must answer, and have the same keys.'
       : `Examine every member, as a user who may list them: ${line('doctor --all')}`
     return [{ code: 'key-rotation-waiting', severity: 'warning', what, evidence, fix }]
   }

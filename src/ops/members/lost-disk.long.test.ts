@@ -46,10 +46,10 @@ clusterTest('a refused replacement of a lost disk changes nothing', {}, async (i
   assert.deepEqual(await state(), before)
 })
 
-clusterTest('a replacement is undone if an older server refuses the lost disk only afterwards', {}, async (it) => {
+clusterTest('a replacement is undone if the lost disk is refused only afterwards', {}, async (it) => {
   const { id, client } = await begin(it, 3)
-  const older = { ...client, spaces: { ...client.spaces, checkDiskLost: async () => Promise.resolve() } }
-  await assert.rejects(replaceLostMember(older, id, NEW_URL, unexpected), /still reachable/)
+  const unchecked = { ...client, spaces: { ...client.spaces, checkDiskLost: async () => Promise.resolve() } }
+  await assert.rejects(replaceLostMember(unchecked, id, NEW_URL, unexpected), /still reachable/)
   assert.equal((await client.memberList({ linearizable: true })).members.length, 3)
 })
 

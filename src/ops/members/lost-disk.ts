@@ -55,7 +55,7 @@ export async function replaceLostMember(
     if (!(error instanceof SkeinError)) throw error
     // A replaced member that holds nothing leaves by itself.
     if (error.code === 'member-not-found') return added
-    // The server has returned since the check, or an older server has skipped it.
+    // The server has returned since the check.
     const isRefused = error.code === 'invalid-request'
     if (isRefused && earlier === undefined && added.member !== undefined) await client.memberRemove(added.member.id)
     throw error

@@ -42,7 +42,6 @@ test('a job keeps its jitter, and a backoff beyond a day', () => {
   const job = translate({ attempts: 30, backoff: { type: 'exponential', delay: 1_000, jitter: 0.5 } })
   assert.ok(job.type === 'job')
   assert.deepEqual([job.options.jitter, job.losses], [0.5, []])
-  assert.match(job.differences.join(), /workers before 0.7.0/)
   assert.ok((job.options.maxBackoffMs ?? 0) >= 1_000 * 2 ** 28)
 })
 

@@ -109,8 +109,6 @@ function differencesOf(job: BullmqJob, opts: JobOpts, retries: PushOptions): rea
     differences.push('lose removeOnFail: if they fail, they stay in the dead-letter queue until they are deleted')
   if (opts.lifo === true && attempts > 1 && backoffMs === 0)
     differences.push('keep their place, but lose lifo: a retry goes to the back of the queue')
-  if ((retries.jitter ?? retries.maxBackoffMs) !== undefined)
-    differences.push('keep their jitter or backoff beyond a day, but workers before 0.7.0 ignore it')
   if (opts.tm !== undefined) differences.push('lose their telemetry metadata')
   if (job.hasLogs) differences.push('lose their logs')
   for (const name of Object.keys(opts))

@@ -6,13 +6,7 @@ import type { RedisReply } from './types.ts'
 export const MAX_REQUEST_BYTES = 1_572_864
 const MAX_DISPLAYED_BYTES = 4_096
 
-/** `unimplemented`: the item needs a higher cluster feature level. */
-const ITEM_ERROR_CODES: ReadonlySet<string> = new Set([
-  'request-too-large',
-  'invalid-request',
-  'permission-denied',
-  'unimplemented',
-])
+const ITEM_ERROR_CODES: ReadonlySet<string> = new Set(['request-too-large', 'invalid-request', 'permission-denied'])
 
 /** Describes an error with which Skein rejected one key or job. Rethrows errors that would affect every item. */
 export function rejectionOf(error: unknown): string {

@@ -4,15 +4,7 @@
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import { ImportTarget } from '../../client/bullmq/index.ts'
-import {
-  codecs,
-  lacksAction,
-  MAX_NARROW_PRIORITY,
-  type Client,
-  type JobQueue,
-  type Operation,
-  type PushOptions,
-} from '../../client/index.ts'
+import { codecs, type Client, type JobQueue, type Operation, type PushOptions } from '../../client/index.ts'
 import { translateJob, type Translation } from './bullmq-job.ts'
 import { configureCallOf } from './bullmq-limits.ts'
 import { BullmqQueue, PENDING_STATES, type BullmqJob, type BullmqScheduler, type BullmqState } from './bullmq-queue.ts'
@@ -59,7 +51,7 @@ type State = BullmqImport & {
   readonly unmoved: Map<string, string>
   /** The ids of jobs that were pushed to Skein, but changed in Redis before they could be removed there. */
   readonly diverged: Set<string>
-  readonly counts: { moved: number; renamed: number; clamped: number }
+  readonly counts: { moved: number; renamed: number }
   /** The due time and id of the delayed job that was moved last, to keep delayed jobs in order in Skein. */
   previous: { readonly dueMs: number; readonly id: string }
 }
@@ -87,7 +79,7 @@ export async function importBullmq(options: BullmqImport): Promise<BullmqResult>
     differences: new Map(),
     unmoved: new Map(),
     diverged: new Set(),
-    counts: { moved: 0, renamed: 0, clamped: 0 },
+    counts: { moved: 0, renamed: 0 },
     previous: { dueMs: 0, id: '' },
   }
   const settings = await source.settings()
@@ -173,22 +165,10 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
   if (translation.type === 'unmovable') return translation.reason
   const losses = translation.losses.join(', and ')
   if (losses !== '' && !state.lossy) return `it would lose ${losses}; --lossy accepts that`
-  const problem = await push(state, job, translation).catch(async (error: unknown) => {
-    if (!lacksAction(error) || (translation.options.priority ?? 0) >= -MAX_NARROW_PRIORITY) throw error
-    return pushClamped(state, job, translation)
-  })
+  const problem = await push(state, job, translation)
   if (problem !== undefined) return problem
   if (losses !== '') state.reporter.notice(`job ${JSON.stringify(job.id)} loses ${losses}`)
   for (const difference of translation.differences) countDifference(state, difference)
-  return undefined
-}
-
-async function pushClamped(state: State, job: BullmqJob, translation: Movable): Promise<string | undefined> {
-  const options = { ...translation.options, priority: -MAX_NARROW_PRIORITY }
-  const problem = await push(state, job, { ...translation, options })
-  if (problem !== undefined) return problem
-  state.counts.clamped++
-  state.reporter.notice(`job ${JSON.stringify(job.id)} gets the priority -9`)
   return undefined
 }
 
@@ -279,10 +259,6 @@ async function reportRemainder(state: State, settings: ReadonlyMap<string, strin
   if (failed > 0)
     reporter.notice(`${failed} failed jobs stay in Redis: to move them, call queue.retryJobs() and import again`)
   if (counts.renamed > 0) reporter.notice(`${counts.renamed} jobs have another id in Skein`)
-  if (counts.clamped > 0)
-    reporter.notice(
-      `${counts.clamped} jobs with a priority above 9 share the priority -9, because the cluster is not upgraded to 0.7.0`,
-    )
   for (const [difference, count] of state.differences) reporter.notice(`${count} jobs ${difference}`)
   state.forecast?.warnIfTight(reporter)
   const call = configureCallOf(state.queue, settings)

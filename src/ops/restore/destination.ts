@@ -1,15 +1,13 @@
 /** Finds out what a cluster has where a backup is to go, for the planner (`plan.ts`). It changes nothing. */
 import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
-import { LEVELS, SkeinError, text, type Failure, type GatedFeature } from '../../platform/base/index.ts'
+import { SkeinError, text, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { isShardedKey, MARKER_KEY } from '../backup/formats/index.ts'
 import { findMerge, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { areAutoSettings } from './auto-settings.ts'
 import type { Intent } from './intents.ts'
-import type { ClusterLevel, Destination, OpenSpace } from './plan.ts'
-import { limitedQueueIn } from './queues.ts'
+import type { Destination, OpenSpace } from './plan.ts'
 import { probeRestore } from './revisions.ts'
 import { readPairs, type SpaceBackup } from './space-backup.ts'
 import { isAccessDenied, requiresAuth } from './users.ts'
@@ -34,58 +32,14 @@ type Wanted = {
   readonly intent: Intent | undefined
 }
 
-function throwFirst({ errors }: AggregateError): never {
-  throw errors[0]
-}
-
-/** The status of whichever server answers first. Its feature level may be out of date, but is never too high. */
-export const anyStatus = ({ client, addresses }: Cluster): Promise<StatusResponse> =>
-  Promise.any(addresses.map(async (address) => client.status(address))).catch(throwFirst)
-
-async function levelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLevel> {
-  const status = await anyStatus(cluster)
-  const level = await restoreLevelOf(cluster, file, status)
-  const isLimited = limitedQueueIn(file.queues) !== undefined
-  return {
-    ...level,
-    ...(isLimited && { lacksFlowControl: await isBelow(cluster, LEVELS.flowControl, await anyStatus(cluster)) }),
-    ...(file.orderedQueue !== undefined && { lacksJobOrder: await isBelow(cluster, LEVELS.jobOrder, status) }),
-    ...(file.packedQueue !== undefined && { lacksJobPacking: await isBelow(cluster, LEVELS.jobPacking, status) }),
-  }
-}
-
-export const supportsFeature = async (cluster: Cluster, feature: GatedFeature): Promise<boolean> =>
-  !(await isBelow(cluster, LEVELS[feature], await anyStatus(cluster)))
-
-/** Asks every server if the first says so, because it may lag. */
-async function isBelow(cluster: Cluster, needed: number, first: StatusResponse): Promise<boolean> {
-  const lacks = ({ level = 0 }: StatusResponse): boolean => level < needed
-  if (!lacks(first)) return false
-  const responses = await Promise.allSettled(cluster.addresses.map(async (address) => cluster.client.status(address)))
-  return responses.every((response) => response.status === 'rejected' || lacks(response.value))
-}
-
-async function restoreLevelOf(cluster: Cluster, file: SpaceBackup, status: StatusResponse): Promise<ClusterLevel> {
-  const { level = 0, knownLevel = 0 } = status
-  const supported = Math.max(level, knownLevel) || undefined
-  if (level >= LEVELS.restores) return { keepsRevisions: true, supported }
-  // That server may lag, or a new cluster may be about to reach its level. A restore by value cannot be taken back.
-  const probe = await probeRestore(cluster.client, file).catch((error: unknown) => {
-    if (!isAccessDenied(error)) throw error
-  })
-  const keepsRevisions = probe !== undefined && probe.type !== 'unsupported'
-  return { keepsRevisions, supported: keepsRevisions ? undefined : supported }
-}
-
 export async function observeSpace(cluster: Cluster, wanted: Wanted): Promise<Destination> {
   const { client } = cluster
   const { name, file, values } = wanted
-  // Servers of 0.1.0 have no list of spaces.
+  // The destination may be an etcd, which has no list of spaces.
   if (name === 'default')
-    return file.kind === 'strong' ? observeOpen(cluster, client, wanted) : { type: 'other-kind', kind: 'strong' }
+    return file.kind === 'strong' ? observeOpen(client, wanted) : { type: 'other-kind', kind: 'strong' }
   const info = (await client.spaces.list()).find((one) => (one.part?.of ?? one.name) === name)
-  if (info === undefined)
-    return { type: 'missing', level: await levelOf(cluster, file), denial: await denialOf(client) }
+  if (info === undefined) return { type: 'missing', denial: await denialOf(client) }
   if (info.kind !== file.kind) return { type: 'other-kind', kind: info.kind }
   // Anyone else could write the values, but would be rejected halfway, at the settings or the permissions.
   const denial = info.kind === 'strong' ? undefined : await denialOf(client)
@@ -105,8 +59,6 @@ export async function denialOf({ users }: Client): Promise<Failure | undefined> 
     return undefined
   } catch (error) {
     if (isAccessDenied(error)) return error
-    // Servers of 0.1.0 have no users.
-    if (error instanceof SkeinError && error.code === 'unimplemented') return undefined
     throw error
   }
 }
@@ -128,13 +80,12 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
   try {
     if (await isClosed(space)) {
       const { type } = await probeRestore(space, file)
-      const level = await levelOf(cluster, file)
-      if (type === 'begun') return { type: 'closed', backup: 'same', level }
+      if (type === 'begun') return { type: 'closed', backup: 'same' }
       if (type === 'other') return { type: 'closed', backup: 'other' }
-      // If it is restored, another command has just completed it, or a replica of 0.5.0 lags.
-      if (type !== 'restored') return { type: 'closed', backup: 'none', level }
+      // If it is restored, another command has just completed it.
+      if (type !== 'restored') return { type: 'closed', backup: 'none' }
     }
-    return await observeOpen(cluster, space, wanted)
+    return await observeOpen(space, wanted)
   } catch (error) {
     const isRejected = error instanceof SkeinError && error.code === 'authentication-failed'
     if (!isRejected || (await requiresAuth(client))) throw error
@@ -145,7 +96,7 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
 /** A count of millions of keys would outlast the request's timeout. */
 const MAX_COUNTED_KEYS = 1_000
 
-async function observeOpen(cluster: Cluster, space: Client, wanted: Wanted): Promise<Destination> {
+async function observeOpen(space: Client, wanted: Wanted): Promise<Destination> {
   const { file, bumpRevision, checksOrigin } = wanted
   const stored = await space.get(MARKER_KEY)
   const { kvs, more, header } = await space.range({
@@ -155,11 +106,11 @@ async function observeOpen(cluster: Cluster, space: Client, wanted: Wanted): Pro
     withoutCount: true,
   })
   const revision = header?.revision ?? 1
-  const level = await levelOf(cluster, file)
   const isRoot = (await denialOf(space)) === undefined
   const mayBeUntouched = file.keys === 0 && revision === file.summary.revision + bumpRevision
-  const probes = level.keepsRevisions && isRoot && revision > 1 && (mayBeUntouched || checksOrigin)
-  const wasRestored = probes ? (await probeRestore(space, file)).type === 'restored' : undefined
+  const probes = isRoot && revision > 1 && (mayBeUntouched || checksOrigin)
+  const probe = probes ? await probeRestore(space, file) : undefined
+  const wasRestored = probe === undefined || probe.type === 'unsupported' ? undefined : probe.type === 'restored'
   const isUnused = revision === 1 && isRoot && (await space.leases()).length === 0
   const isEmpty = !more && (await areAutoSettings(space, kvs))
   return {
@@ -167,7 +118,6 @@ async function observeOpen(cluster: Cluster, space: Client, wanted: Wanted): Pro
     marker: stored === undefined || stored.value.length === 0 ? undefined : text(stored.value),
     content: isEmpty ? undefined : `${more ? 'more than ' : ''}${count(kvs.length, 'key')}`,
     wasRestored,
-    level,
     isRoot,
     hasAuth: await requiresAuth(space),
     history: isUnused ? 'unused' : mayBeUntouched && wasRestored === true ? 'restored' : 'used',
@@ -213,11 +163,9 @@ async function observeAvailable(
   const space = client.space(name, { kind: 'available' })
   const silence = isOurs ? undefined : await catchUp(space)
   const isLinked = await hasLinks(space)
-  const progress = await findMerge({ world, space, generation, saved }).catch(unlessUnimplemented)
+  const progress = await findMerge({ world, space, generation, saved })
   const merge =
-    progress === undefined || progress.type === 'other'
-      ? undefined
-      : { isBegun: progress.type === 'begun', round: progress.round, generation }
+    progress.type === 'other' ? undefined : { isBegun: progress.type === 'begun', round: progress.round, generation }
   const open: OpenSpace = {
     marker: await space.register(MARKER_KEY).get(),
     content: isOurs || !(await hasValues(space)) ? undefined : 'values',
@@ -238,17 +186,12 @@ async function catchUp(space: AvailableSpace): Promise<string | undefined> {
 }
 
 async function hasLinks(space: AvailableSpace): Promise<boolean> {
-  // A server without the call cannot have linked the space.
-  const exchange = await space.exchange().catch(unlessUnimplemented)
-  exchange?.close()
-  return exchange !== undefined && exchange.markers.length > 0
+  const exchange = await space.exchange()
+  exchange.close()
+  return exchange.markers.length > 0
 }
 
 async function hasValues(space: AvailableSpace): Promise<boolean> {
   for await (const { type } of space.watch({ existing: true, once: true })) if (type !== 'reset') return true
   return false
-}
-
-function unlessUnimplemented(error: unknown): undefined {
-  if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
 }

@@ -1,10 +1,10 @@
-/** Every format of backup, into every kind of target, at the feature levels of three releases: plan and result agree. */
+/** Every format of backup, into every kind of target: plan and result agree. */
 import assert from 'node:assert/strict'
 import { codecs, connectClient, type Client } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { backUp, BackupDirectory, createSimCluster, openRestore, type CommandMachine } from '../../lab/index.ts'
 import { askS3 } from '../../objects/placement-groups/sim-s3.testkit.ts'
-import { LEVELS, NEWEST_FEATURE, SkeinError, utf8, type GatedFeature } from '../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { Restore, RestorePlan } from './index.ts'
 import type { WholeClusterRestore } from './whole-cluster.ts'
 import { previewAllSpaces, previewObjects, previewOneSpace, restoreAllSpaces } from './index.ts'
@@ -39,7 +39,7 @@ type Bench = {
   readonly new: Restore
 }
 
-async function prepare(it: ClusterTest, feature: GatedFeature): Promise<Bench> {
+async function prepare(it: ClusterTest): Promise<Bench> {
   const process = it.simulation.process('operator')
   const { world } = process
   const machineOf = ({ endpoints }: { readonly endpoints: readonly string[] }): CommandMachine => ({
@@ -47,10 +47,9 @@ async function prepare(it: ClusterTest, feature: GatedFeature): Promise<Bench> {
     options: { endpoints },
     client: connectClient(world, { endpoints }),
   })
-  const { running } = await it.leader()
-  await it.completed<void>((done) => running?.need(feature, Number.MAX_SAFE_INTEGER, done))
+  await it.leader()
   const origin = createSimCluster(it.simulation, 1, {}, [], 2)
-  await it.until('the origin is ready', () => origin.leader()?.running?.status().level === LEVELS[NEWEST_FEATURE])
+  await it.until('the origin is ready', () => origin.leader()?.running?.status().level === MAX_SUPPORTED_LEVEL)
   const [source, destination] = [machineOf(origin), machineOf(it.cluster)]
   for (const format of FORMATS) await create(source.client, format, format)
   await source.client.buckets.create('photos')
@@ -102,11 +101,11 @@ async function arrange(bench: Bench, name: string, format: Format, target: Targe
   if (target === 'emptied') await valueIn(client, name, format).delete()
 }
 
-function expectedOf(format: Format, target: Target, level: number): string {
+function expectedOf(format: Format, target: Target): string {
   if (target === 'filled') return 'in-use: already-exists'
   if (target === 'other-kind') return 'refused: space-kind'
   if (target === 'other-backup') return 'refused: already-exists'
-  const keepsRevisions = level >= LEVELS.restores && target !== 'emptied'
+  const keepsRevisions = target !== 'emptied'
   const path = { strong: keepsRevisions ? 'revisions' : 'values', available: 'merge', sharded: 'values' }[format]
   return `${path}${target === 'missing' ? ', creates' : ''}${target === 'interrupted' ? ', resumes' : ''}`
 }
@@ -126,7 +125,7 @@ const codeOf = async (work: Promise<unknown>): Promise<string | undefined> =>
 const namesIn = async ({ spaces }: Client): Promise<readonly string[]> =>
   (await spaces.drain()).spaces.map(({ name }) => name)
 
-async function checkCell(bench: Bench, format: Format, target: Target, level: number): Promise<void> {
+async function checkCell(bench: Bench, format: Format, target: Target): Promise<void> {
   const { client } = bench
   const name = `${format}-${target}`
   const restore = from(bench.new, format)
@@ -139,7 +138,7 @@ async function checkCell(bench: Bench, format: Format, target: Target, level: nu
   ]
   const before = await state()
   const plan = await previewOneSpace(restore, name)
-  assert.equal(summaryOf(plan), expectedOf(format, target, level), name)
+  assert.equal(summaryOf(plan), expectedOf(format, target), name)
   assert.deepEqual(await state(), before, `the dry run of ${name}`)
   assert.equal(await codeOf(restoreOneSpace(restore, name)), plan.refusal?.code, name)
   if (plan.refusal !== undefined) assert.deepEqual(await state(), before, `the refusal of ${name}`)
@@ -148,7 +147,7 @@ async function checkCell(bench: Bench, format: Format, target: Target, level: nu
   await client.spaces.delete(name)
 }
 
-async function checkObjects({ client, old, new: newer }: Bench, level: number): Promise<void> {
+async function checkObjects({ old, new: newer }: Bench): Promise<void> {
   const options = { start: 'photos/' }
   for (const [restore, files, kept] of [
     [old, 1, []],
@@ -156,11 +155,6 @@ async function checkObjects({ client, old, new: newer }: Bench, level: number): 
   ] as const) {
     const objects = restore.objects ?? assert.fail('the snapshot has no objects')
     const plan = await previewObjects(restore, objects, options)
-    if (level < LEVELS.backupPins) {
-      assert.equal(plan.refusal?.code, 'unimplemented')
-      await assert.rejects(restoreBucket(restore, objects, options), { code: 'unimplemented' })
-      return assert.deepEqual(await namesIn(client), ['default'])
-    }
     const { report } = await restoreBucket(restore, objects, options)
     for (const counted of [plan, report]) assert.deepEqual([counted.files, counted.kept], [files, kept])
   }
@@ -177,20 +171,14 @@ async function checkAllSpaces({ client, new: restore }: Bench): Promise<void> {
   assert.deepEqual(await namesIn(client), before)
 }
 
-async function checkLevel(it: ClusterTest, feature: GatedFeature): Promise<void> {
-  const bench = await prepare(it, feature)
-  for (const format of FORMATS) for (const target of TARGETS) await checkCell(bench, format, target, LEVELS[feature])
-  await checkObjects(bench, LEVELS[feature])
+const ONE_SERVER = { servers: 1 }
+
+clusterTest('a restore follows its plan', ONE_SERVER, async (it) => {
+  const bench = await prepare(it)
+  for (const format of FORMATS) for (const target of TARGETS) await checkCell(bench, format, target)
+  await checkObjects(bench)
   await checkAllSpaces(bench)
-}
-
-const ONE_SERVER = { servers: 1, server: { beginsAsOlder: true } }
-
-clusterTest('a restore follows its plan at the level of 0.3.0', ONE_SERVER, async (it) => checkLevel(it, 'checksums'))
-clusterTest('a restore follows its plan at the level of 0.4.0', ONE_SERVER, async (it) =>
-  checkLevel(it, 'leaderLeases'),
-)
-clusterTest('a restore follows its plan at the newest level', ONE_SERVER, async (it) => checkLevel(it, NEWEST_FEATURE))
+})
 
 const wholeOf = async (restore: Restore): Promise<WholeClusterRestore> => ({
   ...restore,
@@ -205,7 +193,7 @@ clusterTest(
   'a resumed cluster restore reports each space that only an application has filled',
   ONE_SERVER,
   async (it) => {
-    const { client, new: restore } = await prepare(it, NEWEST_FEATURE)
+    const { client, new: restore } = await prepare(it)
     for (const format of FORMATS.toSorted()) {
       const onStep: WholeClusterRestore['onStep'] = (_step, _steps, what) => {
         if (what === `space ${format}`) throw new Interrupted()
@@ -223,7 +211,7 @@ clusterTest(
 )
 
 clusterTest('a resumed cluster restore recognises the spaces that it has filled itself', ONE_SERVER, async (it) => {
-  const { client, new: restore } = await prepare(it, NEWEST_FEATURE)
+  const { client, new: restore } = await prepare(it)
   for (const [at, format] of FORMATS.toSorted().entries()) {
     const send: Client['maintenance']['restore'] = async (entry) =>
       entry.type === 'step' && entry.step === at + 1
@@ -238,7 +226,7 @@ clusterTest('a resumed cluster restore recognises the spaces that it has filled 
 })
 
 clusterTest('dry runs between the calls of a running restore do not disturb it', ONE_SERVER, async (it) => {
-  const { client, old, new: restore } = await prepare(it, NEWEST_FEATURE)
+  const { client, old, new: restore } = await prepare(it)
   const calls: string[] = []
   const watched = (space: Client): Client => {
     const send: Client['maintenance']['restore'] = async (entry) => {
@@ -261,26 +249,10 @@ clusterTest('dry runs between the calls of a running restore do not disturb it',
   assert.equal((await client.space('strong').get(KEY))?.version, 2)
 })
 
-clusterTest(
-  'a cluster with a server that cannot finish the upgrade is refused before any plan',
-  ONE_SERVER,
-  async (it) => {
-    const { client, new: restore } = await prepare(it, NEWEST_FEATURE)
-    const status: Client['status'] = async (address) => ({
-      ...(await client.status(address)),
-      knownLevel: LEVELS.restores - 1,
-    })
-    await assert.rejects(inspectCluster({ ...restore, client: { ...client, status } }), {
-      code: 'unimplemented',
-      message: /has 1 older server$/,
-    })
-  },
-)
-
-const FAST_LOGINS = { servers: 1, server: { ...ONE_SERVER.server, bcryptCost: 4 } }
+const FAST_LOGINS = { servers: 1, server: { bcryptCost: 4 } }
 
 clusterTest('only root restores an available or a sharded space, even one that exists', FAST_LOGINS, async (it) => {
-  const { client, new: restore } = await prepare(it, NEWEST_FEATURE)
+  const { client, new: restore } = await prepare(it)
   const formats = ['available', 'sharded'] as const
   const logIn = (username: string): Client =>
     connectClient(restore.world, { endpoints: restore.addresses, auth: { username, password: 'secret' } })

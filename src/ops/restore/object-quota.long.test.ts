@@ -4,7 +4,7 @@ import { connectClient } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { backUp, BackupDirectory, openRestore, type SimServer } from '../../lab/index.ts'
 import { askS3, type SimS3Request } from '../../objects/placement-groups/sim-s3.testkit.ts'
-import { equalBytes, LEVELS, NEWEST_FEATURE } from '../../platform/base/index.ts'
+import { equalBytes, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'
 import { metadataBytesOf } from '../backup/index.ts'
 import { previewObjects, restoreBucket } from './index.ts'
 
@@ -18,7 +18,7 @@ const KEPT_HISTORY_MS = 60_000
 const contentOf = (n: number, sizeBytes: number = OBJECT_BYTES): Uint8Array => new Uint8Array(sizeBytes).fill(n)
 
 async function connect(it: ClusterTest) {
-  await it.until('it is ready', () => it.cluster.leader()?.running?.status().level === LEVELS[NEWEST_FEATURE])
+  await it.until('it is ready', () => it.cluster.leader()?.running?.status().level === MAX_SUPPORTED_LEVEL)
   const operator = it.simulation.process('operator')
   const { world } = operator
   const options = { endpoints: it.cluster.endpoints }

@@ -3,25 +3,13 @@
  * would otherwise fail hours later, with its buckets closed.
  */
 import type { Client } from '../../client/index.ts'
-import { SkeinError, type Failure } from '../../platform/base/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
 import { metadataBytesOf, type BackupContext, type RestoreOptions, type SavedObjects } from '../backup/index.ts'
 import { formatSize } from '../health/index.ts'
 import { refusal } from './plan.ts'
 
 /** The rest of the quota is reserved for deletes. */
 const USABLE_FRACTION = 15 / 16
-
-/** Resolves with undefined if the server is too old to tell. */
-export async function objectQuotaOf({
-  buckets,
-}: Pick<Client, 'buckets'>): Promise<Awaited<ReturnType<Client['buckets']['quota']>> | undefined> {
-  try {
-    return await buckets.quota()
-  } catch (error) {
-    if (error instanceof SkeinError && error.code === 'unimplemented') return undefined
-    throw error
-  }
-}
 
 /**
  * Ignores what the cluster holds now: that may be history that compaction frees, or these very objects, from an
@@ -33,7 +21,7 @@ export async function checkObjectQuota(
   options: RestoreOptions,
 ): Promise<Failure | undefined> {
   if (saved.listings.length === 0) return undefined
-  const { quotaBytes, hasPacks = false } = (await objectQuotaOf(client)) ?? {}
+  const { quotaBytes, hasPacks = false } = await client.buckets.quota()
   if (quotaBytes === undefined) return undefined
   const neededBytes = await metadataBytesOf(context, saved, options, hasPacks)
   const usableBytes = quotaBytes * USABLE_FRACTION

@@ -1,11 +1,11 @@
 /** Plans and restores the objects of a snapshot: some of one bucket, or all with their settings and access keys. */
 import type { ObjectBackupCalls } from '../../client/index.ts'
-import { LEVELS, SkeinError, type Failure } from '../../platform/base/index.ts'
+import { SkeinError, type Failure } from '../../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { BackupContext, ObjectCounts, RestoreOptions, RestoreReport, SavedObjects } from '../backup/index.ts'
 import { bucketsToRestore, countObjects, findPublished, mayRestoreAccessKeys, restoreObjects } from '../backup/index.ts'
 import { count } from '../health/index.ts'
-import { anyStatus, denialOf, type Cluster } from './destination.ts'
+import { denialOf, type Cluster } from './destination.ts'
 import { intentOf, type Intent } from './intents.ts'
 import { checkObjectQuota } from './object-quota.ts'
 import { refusal } from './plan.ts'
@@ -35,9 +35,6 @@ export type ObjectsOperator = Cluster & {
   /** `--allow-public`: objects that were private in the backup may go under the public prefixes of existing buckets. */
   readonly allowsPublic?: boolean
 }
-
-/** No pin has this id, so releasing it has no effect. */
-const NO_PIN = '0'.repeat(32)
 
 /** Resolves with why the cluster cannot take the objects, if so. Rejects if the backup lacks those that are named. */
 export async function checkObjects(
@@ -82,7 +79,7 @@ async function restoreUnlessPublishing(
 
 async function checkDestination(
   operator: ObjectsOperator,
-  { context, calls, saved }: ObjectsSource,
+  { context, saved }: ObjectsSource,
   options: RestoreOptions,
 ): Promise<Failure | undefined> {
   const { client, commandLine } = operator
@@ -94,36 +91,23 @@ async function checkDestination(
       `there is no bucket ${JSON.stringify(to)}`,
       `See all buckets: ${commandLine('bucket list')}`,
     )
-  const buckets = await bucketsToRestore(context, saved, options)
-  const overQuota = await checkObjectQuota(client, { context, saved }, options)
-  if (overQuota !== undefined) return overQuota
-  const { level = 0, knownLevel = 0 } = await anyStatus(operator)
-  const createsVersioned = to === undefined && buckets.some(({ isVersioned }) => isVersioned)
-  // Creating a versioned bucket raises the cluster above the feature level of pins.
-  const canPin = level >= LEVELS.backupPins || (createsVersioned && knownLevel >= LEVELS.bucketVersioning)
-  if (canPin || saved.listings.length === 0) return undefined
-  // Without a pin the restore would stop after it has created its buckets, closed. The server knows the remedy.
-  return calls.hold(NO_PIN, 'end').then(
-    () => undefined,
-    (error: unknown) => {
-      if (error instanceof SkeinError && error.code === 'unimplemented') return error
-      throw error
-    },
-  )
+  // Rejects if the backup lacks the bucket.
+  await bucketsToRestore(context, saved, options)
+  return checkObjectQuota(client, { context, saved }, options)
 }
 
 /**
  * Counts what a restore would write and keep. It reads the backup's listing, but not the content of its objects.
- * `raisesLevel` is for a restore of the whole cluster, which finishes the upgrade first.
+ * `isEmptyCluster` skips the checks of existing buckets.
  */
 export async function previewObjects(
   operator: ObjectsOperator,
   source: ObjectsSource,
   options: RestoreOptions,
-  raisesLevel = false,
+  isEmptyCluster = false,
 ): Promise<ObjectsPlan> {
   const { context, calls, saved } = source
-  const refusal = await (raisesLevel
+  const refusal = await (isEmptyCluster
     ? checkObjectQuota(operator.client, source, options)
     : checkObjects(operator, source, options))
   const savedBuckets = await bucketsToRestore(context, saved, options)

@@ -1,5 +1,5 @@
 /** The restore planner for a whole cluster: pure functions that say why it cannot take a backup, if there is a reason. */
-import { LEVELS, type Failure } from '../../platform/base/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
 import type { ClusterRestoreStatus, StatusResponse } from '../../protocol/etcd/index.ts'
 import { count } from '../health/index.ts'
 import { refusal } from './plan.ts'
@@ -9,31 +9,16 @@ import type { CommandLine } from './settings.ts'
 /** What a cluster has in which no restore has begun. */
 export type ClusterContents = {
   readonly status: StatusResponse
-  readonly hasScalingPolicy: boolean
   /** The number of spaces, buckets and so on, by their noun. */
   readonly counts: Readonly<Record<string, number>>
 }
 
-export function refusalOfContents({ status, hasScalingPolicy, counts }: ClusterContents): Failure | undefined {
+export function refusalOfContents({ status, counts }: ClusterContents): Failure | undefined {
   if (status.following !== undefined) return notEmpty('it follows an etcd')
   const revision = status.header?.revision ?? 1
-  if (revision > 1) {
-    const suspect = hasScalingPolicy ? '. A scaling hook older than 0.6.0 does that: stop or upgrade it first' : ''
-    return notEmpty(`the space default has been written to, and is at revision ${revision}${suspect}`)
-  }
+  if (revision > 1) return notEmpty(`the space default has been written to, and is at revision ${revision}`)
   const found = Object.entries(counts).flatMap(([what, number]) => (number === 0 ? [] : [count(number, what)]))
   return found.length === 0 ? undefined : notEmpty(`it has ${found.join(', ')}`)
-}
-
-/** A restore first raises the feature level, which every server must support. `statuses` are of those that answer. */
-export function refusalOfVersions(statuses: readonly StatusResponse[]): Failure | undefined {
-  const older = statuses.filter(({ knownLevel = 0 }) => knownLevel < LEVELS.restores).length
-  if (older === 0) return undefined
-  return refusal(
-    'unimplemented',
-    `a whole cluster can be restored only into servers of 0.5.0 or newer, and this one has ${count(older, 'older server')}`,
-    'Nothing was changed. Start the new cluster with the current version.',
-  )
 }
 
 export const notEmpty = (reason: string): Failure =>

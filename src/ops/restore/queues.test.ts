@@ -1,7 +1,6 @@
 /** Restores of queues that have limits, groups or delayed jobs. */
 import assert from 'node:assert/strict'
-import { connectClient, type JobQueue } from '../../client/index.ts'
-import { createSimCluster } from '../../lab/index.ts'
+import type { JobQueue } from '../../client/index.ts'
 import { previewOneSpace, restoreOneSpace } from './index.ts'
 import { operatorTest } from './operator.testkit.ts'
 
@@ -50,79 +49,6 @@ operatorTest('the settings that a worker’s first take has caused give way to t
   assert.equal((await client.queue('keyed').settings()).batched, false)
   await client.deleteRange({ prefix: 'q/jobs/' })
   await assert.rejects(restoreOneSpace(restore, 'default'), { code: 'already-exists' })
-})
-
-for (const feature of ['leaderLeases', 'restores'] as const)
-  operatorTest(
-    `a cluster at the level ${feature} refuses a limited queue until its upgrade is finished`,
-    async ({ it, client, save, open }) => {
-      await client.spaces.create('app')
-      await client.space('app').queue('q').configure({ concurrency: 1 })
-      const saved = await open(await save())
-      const older = createSimCluster(it.simulation, 1, { beginsAsOlder: true }, [], 2)
-      await it.until('it has a leader', () => older.leader() !== undefined)
-      await it.completed<void>((done) => older.leader()?.running?.need(feature, Number.MAX_SAFE_INTEGER, done))
-      const restore = {
-        ...saved,
-        addresses: older.endpoints,
-        client: connectClient(saved.world, { endpoints: older.endpoints }),
-      }
-      await assert.rejects(restoreOneSpace(restore, 'app'), { code: 'unimplemented', message: /cannot enforce/ })
-      assert.equal((await restore.client.spaces.list()).length, 1)
-      await restore.client.maintenance.finishUpgrade()
-      await restoreOneSpace(restore, 'app')
-      assert.equal((await restore.client.space('app').queue('q').settings()).concurrency, 1)
-    },
-  )
-
-operatorTest('a cluster below the level jobOrder refuses each option that it would ignore', async (operator) => {
-  const { it, client, save, open } = operator
-  const uses: Readonly<Record<string, (queue: JobQueue<unknown>) => Promise<unknown>>> = {
-    wide: async (queue) => queue.push(1, { priority: -10 }),
-    front: async (queue) => queue.push(1, { front: true }),
-    expiry: async (queue) => queue.configure({ keepDead: '1d' }),
-    schedule: async (queue) => queue.schedules.set('a', '@daily', 1, { priority: 10 }),
-    narrow: async (queue) => queue.push(1, { id: 'a', priority: 9 }),
-  }
-  for (const [name, use] of Object.entries(uses)) {
-    await client.spaces.create(name)
-    await use(client.space(name).queue('q'))
-  }
-  const saved = await open(await save())
-  const older = createSimCluster(it.simulation, 1, { beginsAsOlder: true }, [], 2)
-  await it.until('it has a leader', () => older.leader() !== undefined)
-  await it.completed<void>((done) => older.leader()?.running?.need('restores', Number.MAX_SAFE_INTEGER, done))
-  const { endpoints } = older
-  const restore = { ...saved, addresses: endpoints, client: connectClient(saved.world, { endpoints }) }
-  for (const name of ['wide', 'front', 'expiry', 'schedule'])
-    await assert.rejects(restoreOneSpace(restore, name), { code: 'unimplemented', message: /"q" .* beyond ±9/ })
-  assert.equal((await restore.client.spaces.list()).length, 1)
-  await restoreOneSpace(restore, 'narrow')
-  await restore.client.maintenance.finishUpgrade()
-  await restoreOneSpace(restore, 'wide')
-})
-
-operatorTest('a cluster below the level jobPacking refuses packed jobs with options', async (operator) => {
-  const { it, client, save, open } = operator
-  for (const [name, options] of Object.entries({ plain: {}, retried: { attempts: 2 } })) {
-    await client.spaces.create(name)
-    const queue = client.space(name).queue('q')
-    await queue.configure({ batched: true })
-    await queue.pushMany([1, 2], options)
-  }
-  const saved = await open(await save())
-  const older = createSimCluster(it.simulation, 1, { beginsAsOlder: true }, [], 2)
-  await it.until('it has a leader', () => older.leader() !== undefined)
-  await it.completed<void>((done) => older.leader()?.running?.need('jobOrder', Number.MAX_SAFE_INTEGER, done))
-  const { endpoints } = older
-  const restore = { ...saved, addresses: endpoints, client: connectClient(saved.world, { endpoints }) }
-  await assert.rejects(restoreOneSpace(restore, 'retried'), {
-    code: 'unimplemented',
-    message: /"q" .* segments of jobs/,
-  })
-  await restoreOneSpace(restore, 'plain')
-  await restore.client.maintenance.finishUpgrade()
-  await restoreOneSpace(restore, 'retried')
 })
 
 for (const path of ['with revisions', 'by value'])

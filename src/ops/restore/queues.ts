@@ -3,20 +3,10 @@ import { createGroupOrder, groupMemberOf, hasOrderedGroups, queueRulesIn } from 
 import type { GroupMember, QueueRules, ReorderedGroup } from '../../client/index.ts'
 import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import {
-  decodeBatch,
-  decodeScheduleRecord,
-  decodeSegment,
-  isJobMetadata,
-  jsonObjectIn,
-} from '../../protocol/wire/index.ts'
-import { keepSecondsOf, MAX_NARROW_PRIORITY } from '../../protocol/wire/index.ts'
 
 const SETTINGS = '/settings'
 const DUE_KEY = /\/(?:due|timetable)\/\d{15}-/
 const HEADER_KEY = /\/workflows\/[0-9a-f]{32}$/
-const OPTIONS_KEY = /^(.*?)\/(?:(about|why|schedules)\/.|settings$)/s
-const PACKED_KEY = /^(.*?)\/(segments|held)\/./s
 const JOB_SECTION = /\/(?=(about|jobs|later)\/)/g
 
 /** A queue that is paused, or has limits or defaults. `name` is Latin-1 text. */
@@ -31,32 +21,6 @@ export function restrictedQueueOf({ key, value }: KeyValue): RestrictedQueue | u
 }
 
 const shownName = ({ name }: Pick<RestrictedQueue, 'name'>): string => text(fromLatin1(name))
-
-/** The name of a queue that needs the servers' flow control, if there is one. */
-export const limitedQueueIn = (queues: readonly RestrictedQueue[]): string | undefined =>
-  queues.filter(({ flow }) => flow !== undefined).map(shownName)[0]
-
-/** The name of the key's queue, if the key has an option that servers below the feature level `jobOrder` ignore. */
-export function queueNeedingOrder({ key, value }: KeyValue): string | undefined {
-  const [, name, section] = OPTIONS_KEY.exec(latin1(key)) ?? []
-  if (name === undefined) return undefined
-  const fields = section === 'schedules' ? decodeScheduleRecord(value)?.options : jsonObjectIn(value)
-  if (section === undefined) return keepSecondsOf(fields?.['keepDead']) === undefined ? undefined : shownName({ name })
-  if (section !== 'schedules' && !isJobMetadata(fields)) return undefined
-  const isWide = fields?.['front'] === true || Math.abs(Number(fields?.['priority'])) > MAX_NARROW_PRIORITY
-  return isWide ? shownName({ name }) : undefined
-}
-
-/** The name of the key's queue, if the key packs jobs with options, which servers below `jobPacking` would drop. */
-export function queueNeedingPacking({ key, value }: KeyValue): string | undefined {
-  const [, name, section] = PACKED_KEY.exec(latin1(key)) ?? []
-  if (name === undefined) return undefined
-  const hasOptions =
-    section === 'segments'
-      ? decodeSegment(value)?.records !== undefined
-      : decodeBatch(value)?.jobs.some(({ record }) => record !== undefined)
-  return hasOptions === true ? shownName({ name }) : undefined
-}
 
 /** Whether a key indexes a delayed job or a schedule. A worker drops one that is due before its target is there. */
 export const isDueKey = ({ key }: KeyValue): boolean => DUE_KEY.test(latin1(key))

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { connectClient, type Client } from '../../client/index.ts'
 import { backUp, BackupDirectory, createSimCluster, createSimulation, openRestore } from '../../lab/index.ts'
 import type { SimCluster, SimServer, Simulation } from '../../lab/index.ts'
-import { LEVELS, NEWEST_FEATURE, utf8 } from '../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, utf8 } from '../../platform/base/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { describeMissingPart, MISSING_PARTS_KEY } from '../../protocol/wire/index.ts'
 import { rescueSource, saveCluster, withSurvivors, type BackupContext, type SaveReport } from '../backup/index.ts'
@@ -21,7 +21,7 @@ type Saved = SaveReport & { readonly context: BackupContext }
 
 async function start(simulation: Simulation, servers: number, first: number): Promise<Stage> {
   const cluster = createSimCluster(simulation, servers, { bcryptCost: 4, tuning: { files: FILES } }, [], first)
-  while (cluster.leader()?.running?.status().level !== LEVELS[NEWEST_FEATURE]) await simulation.sleep(100)
+  while (cluster.leader()?.running?.status().level !== MAX_SUPPORTED_LEVEL) await simulation.sleep(100)
   const { world } = simulation.process('operator')
   const options = { endpoints: cluster.endpoints, auth: ROOT, timeoutMs: 10_000 }
   return { simulation, cluster, world, options, client: connectClient(world, options) }

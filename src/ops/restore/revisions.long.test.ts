@@ -294,22 +294,6 @@ clusterTest('a restore refuses a large space without counting its keys', {}, asy
   await assert.rejects(restore(it, file), /has more than 1000 keys already/)
 })
 
-clusterTest(
-  'below its feature level a restore is by value, warns, and does not raise the level to it',
-  { server: { beginsAsOlder: true } },
-  async (it) => {
-    const shop = await createShop(it)
-    await shop.put('a', '1')
-    const file = await backUp(it, shop)
-    const { level } = (await it.leader()).running?.status() ?? {}
-    await assert.rejects(restore(it, file, { bumpRevision: 5 }), /upgrade finish/)
-    assert.equal((await clientOf(it).spaces.list()).length, 2)
-    assert.match(await restore(it, file), /restored by value.*fencing tokens.*upgrade finish/)
-    assert.equal(text((await clientOf(it).space('copy').get('a'))?.value ?? EMPTY), '1')
-    assert.equal((await it.leader()).running?.status().level, level)
-  },
-)
-
 clusterTest('malformed records, gaps and other backups are rejected without effect', {}, async (it) => {
   const shop = await createShop(it)
   const lease = await shop.grantLease(600, { keepAlive: false })

@@ -1,7 +1,7 @@
 /** Restores a strong space by sending it the raw records of a backup, which preserves revisions and history. */
-import { compareBytes, SkeinError, spaceId, type GatedFeature } from '../../platform/base/index.ts'
+import { compareBytes, SkeinError, spaceId } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { indexFeatureOf, recordToRestore, withLastTimestamp } from '../../replication/replica/index.ts'
+import { recordToRestore, withLastTimestamp } from '../../replication/replica/index.ts'
 import {
   MAX_RESTORE_RECORDS,
   RESTORE_GAP_MESSAGE,
@@ -24,7 +24,10 @@ export function beginRestore(space: Client, { summary }: SpaceBackup): Promise<R
 
 /** How a space relates to a backup. */
 export type RestoreProbe =
-  /** `none`: no restore is under way, and this backup has not been restored. `other`: that of another backup is. */
+  /**
+   * `unsupported`: the server is etcd. `none`: no restore is under way, and this backup has not been restored. `other`:
+   * that of another backup is.
+   */
   | { readonly type: 'unsupported' | 'none' | 'other' | 'begun' }
   | { readonly type: 'restored'; readonly progress: RestoreProgress }
 
@@ -33,7 +36,7 @@ export const BEYOND_ALL_RECORDS: Uint8Array = Uint8Array.of(0xff, 0xff)
 
 /**
  * Asks a space about a backup without beginning a restore: it sends an entry that cannot take effect, since it claims
- * to follow a record that no backup has. Servers of 0.5.0 have no other call for this.
+ * to follow a record that no backup has.
  */
 export async function probeRestore(space: Client, { summary }: SpaceBackup): Promise<RestoreProbe> {
   const entry = { backup: summary.sha256, after: BEYOND_ALL_RECORDS, compactedRevision: undefined }
@@ -49,8 +52,6 @@ export async function probeRestore(space: Client, { summary }: SpaceBackup): Pro
 }
 
 type Completion = {
-  /** Older servers reject the definition of an index. Without it, the first query creates the index. */
-  readonly hasFeature: (feature: GatedFeature) => Promise<boolean>
   readonly begun: RestoreProgress
   readonly bumpRevision: number
   readonly onProgress: OnProgress | undefined
@@ -64,7 +65,7 @@ export async function completeRestore(
   world: World,
   space: Client,
   file: SpaceBackup,
-  { begun, bumpRevision, onProgress, hasFeature }: Completion,
+  { begun, bumpRevision, onProgress }: Completion,
 ): Promise<number> {
   const { summary } = file
   const backup = summary.sha256
@@ -79,14 +80,11 @@ export async function completeRestore(
     records = []
     sizeBytes = 0
   }
-  const features: Partial<Record<GatedFeature, boolean>> = {}
   const dated = withLastTimestamp(spaceId(summary.space), summary.revision)
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
     for (const pair of pairs.flatMap(dated)) {
       const record = recordToRestore(spaceId(summary.space), pair, begun.cluster !== undefined)
       if (record === undefined || compareBytes(record.key, begun.last) <= 0) continue
-      const feature = indexFeatureOf(record)
-      if (feature !== undefined && !(features[feature] ??= await hasFeature(feature))) continue
       const recordBytes = record.key.length + record.value.length
       if (records.length === MAX_RESTORE_RECORDS || sizeBytes + recordBytes > BATCH_BYTES) await flush()
       records.push(record)

@@ -28,7 +28,7 @@ import {
 } from '../backup/formats/index.ts'
 import { hasMarkerAfter } from '../backup/index.ts'
 import { createQueueCensus, type FoundQueue } from './queue-census.ts'
-import { queueNeedingOrder, queueNeedingPacking, restrictedQueueOf, type RestrictedQueue } from './queues.ts'
+import { restrictedQueueOf, type RestrictedQueue } from './queues.ts'
 
 /** The replication factor and leader zone of each space's shards, by space name. */
 export type Catalogue = ReadonlyMap<string, readonly SpaceSettings[]>
@@ -53,10 +53,6 @@ export type SpaceBackup = {
   readonly queues: readonly RestrictedQueue[]
   /** All queues, with the work that is due now. */
   readonly backlog: readonly FoundQueue[]
-  /** A queue that needs the feature level `jobOrder`. */
-  readonly orderedQueue: string | undefined
-  /** A queue that needs the feature level `jobPacking`. */
-  readonly packedQueue: string | undefined
   /**
    * The space's replication factor and leader zone. Undefined for the space `default`, and in backups from before
    * 0.5.0.
@@ -82,8 +78,6 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   const catalogue = new Map<string, SpaceSettings[]>()
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
-  let orderedQueue: string | undefined
-  let packedQueue: string | undefined
   let keys = 0
   let isPartial = false
   let tear: string | undefined
@@ -104,8 +98,6 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
       if (live?.type === 'pair') census.add(live.pair.key, live.pair.value)
       const queue = live?.type === 'pair' ? restrictedQueueOf(live.pair) : undefined
       if (queue !== undefined) queues.push(queue)
-      if (live?.type === 'pair') orderedQueue ??= queueNeedingOrder(live.pair)
-      if (live?.type === 'pair') packedQueue ??= queueNeedingPacking(live.pair)
       size = withSizeIn(size, pair)
       const user = userOrRoleOf(pair.key, pair.value)
       if (user !== undefined) users.push(user)
@@ -127,8 +119,6 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     users,
     queues,
     backlog: census.finish(),
-    orderedQueue,
-    packedQueue,
     settings,
     catalogue,
     size,

@@ -1,27 +1,21 @@
 /** Restores one space into a running cluster: observes the destination, asks the planner, and carries out its plan. */
-import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
+import { codecs, type Client, type SpaceInfo } from '../../client/index.ts'
 import { EMPTY, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
-import {
-  isValuesRecord,
-  missingValuesOf,
-  putMissing,
-  restoreSavedPermissions,
-  restoreShardedPairs,
-} from '../backup/formats/index.ts'
+import { isValuesRecord, putMissing, restoreSavedPermissions, restoreShardedPairs } from '../backup/formats/index.ts'
 import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { replaceAutoSettings } from './auto-settings.ts'
-import { observeSpace, type Cluster, supportsFeature } from './destination.ts'
+import { observeSpace, type Cluster } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
 import { backlogOf, type FoundQueue } from './queue-census.ts'
 import { pauseQueue } from './queue-pause.ts'
 import { backlogField, printBacklog } from './queue-report.ts'
-import { findReordered, isDueKey, isRunHeader, limitedQueueIn, restrictedQueueOf } from './queues.ts'
+import { findReordered, isDueKey, isRunHeader, restrictedQueueOf } from './queues.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
 import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
@@ -61,9 +55,6 @@ export function requestOf({ source, file, bumpRevision, commandLine, isOneOfSeve
     kind: file.kind,
     digest: digestOf(file),
     hasAuth: hasAuthEnabled(file.users),
-    limitedQueue: limitedQueueIn(file.queues),
-    orderedQueue: file.orderedQueue,
-    packedQueue: file.packedQueue,
     bumpRevision,
     isOneOfSeveral: isOneOfSeveral === true,
     commandLine,
@@ -84,7 +75,6 @@ export async function restoreSpace(restore: SpaceRestore): Promise<PlanOf<'in-us
   let isUsed = false
   for (let plans = 0; plans < MAX_PLANS; plans++) {
     const found = await observe(restore, values, created)
-    if (found.type === 'missing' && (await reserveDespiteLevel(restore, found))) continue
     // Only the server knows all traces of use, such as an empty queue.
     const destination: Destination = isUsed && found.type === 'strong' ? { ...found, history: 'used' } : found
     const plan = planSpace(requestOf(restore), destination)
@@ -95,7 +85,7 @@ export async function restoreSpace(restore: SpaceRestore): Promise<PlanOf<'in-us
       isUsed = true
     } else if (plan.creates) created = (await createWithIntent(restore))?.clusterId
     else {
-      if (values !== undefined) await restoreAvailable(restore, plan, values)
+      if (plan.type === 'merge' && values !== undefined) await restoreAvailable(restore, plan, values)
       else if (plan.type === 'values') await restoreKeys(restore, plan)
       return undefined
     }
@@ -105,24 +95,6 @@ export async function restoreSpace(restore: SpaceRestore): Promise<PlanOf<'in-us
     `another client keeps changing the space ${restore.source.name}`,
     'Choose another name.',
   )
-}
-
-/** A new cluster that is still raising its feature level completes that for a reservation. Any other rejects it. */
-async function reserveDespiteLevel(
-  restore: SpaceRestore,
-  { level, denial }: Extract<Destination, { readonly type: 'missing' }>,
-): Promise<boolean> {
-  const { client, source, file } = restore
-  if (file.kind !== 'strong' || level.keepsRevisions || denial !== undefined) return false
-  // The plan refuses this, and must find nothing written.
-  if (level.lacksFlowControl === true || level.lacksJobOrder === true || level.lacksJobPacking === true) return false
-  try {
-    await client.spaces.reserve(source.name, creationOptions(restore)).catch(ignoreExisting)
-    return true
-  } catch (error) {
-    if (error instanceof SkeinError && error.code === 'unimplemented') return false
-    throw error
-  }
 }
 
 function observe(
@@ -200,7 +172,6 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
       begun,
       bumpRevision,
       onProgress,
-      hasFeature: async (feature) => supportsFeature(restore, feature),
     })
   }
   await reportStrong(restore, revision)
@@ -285,9 +256,7 @@ export async function warnOf(restore: SpaceRestore, plan: SpacePlan): Promise<vo
   if (plan.type !== 'values' || plan.obstacle === undefined) return
   const { why: reason, hint } = plan.obstacle
   output.progress(
-    file.kind === 'available'
-      ? `warning: ${name} cannot be merged with its backup, because ${reason}. ${hint}`
-      : `warning: ${name} is restored by value, because ${reason}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
+    `warning: ${name} is restored by value, because ${reason}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
   )
   const reordered = await findReordered(file.queues, async (take) =>
     readPairs(world, file.path, (pairs) => take(keysIn(pairs))),
@@ -402,11 +371,7 @@ async function grant(space: Client, { id, ttl, remaining }: Lease): Promise<void
   }
 }
 
-async function restoreAvailable(
-  restore: SpaceRestore,
-  plan: PlanOf<'merge' | 'values'>,
-  saved: SavedValues,
-): Promise<void> {
+async function restoreAvailable(restore: SpaceRestore, plan: PlanOf<'merge'>, saved: SavedValues): Promise<void> {
   const { world, client, output, source, file } = restore
   const { name } = source
   const missingUsers = new Set<string>()
@@ -418,27 +383,14 @@ async function restoreAvailable(
     rejectIfReplaced(file, read)
   }
   const space = client.space(name, { kind: 'available' })
-  if (plan.type === 'values') await writeMissingValues(space, await beginByValue(restore, plan), load)
-  else {
-    if (plan.resumes && !output.json) output.print(`${name} was restored in part: resuming`)
-    await warnOf(restore, plan)
-    await applySettings(restore)
-    const onMarked = async (): Promise<void> => restore.intent?.release()
-    await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load, onMarked)
-  }
+  if (plan.resumes && !output.json) output.print(`${name} was restored in part: resuming`)
+  await warnOf(restore, plan)
+  await applySettings(restore)
+  const onMarked = async (): Promise<void> => restore.intent?.release()
+  await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load, onMarked)
   if (output.json) output.object({ space: name, file: source.file, missingUsers: [...missingUsers] })
   else output.print(`${name} has ${file.isPartial ? 'the' : 'all'} values from ${source.file}`)
   reportMissingUsers([...missingUsers], output)
-}
-
-/** Nothing identifies ordinary writes as those of a restore, so every value is first looked up on all replicas. */
-async function writeMissingValues(space: AvailableSpace, marker: RestoreMarker, load: ReadRecords): Promise<void> {
-  const missing = missingValuesOf(space)
-  await load(async (saved) => {
-    const record = await missing(saved)
-    if (record !== undefined) await space.backup.load(record)
-  })
-  await marker.delete()
 }
 
 function reportMissingUsers(missingUsers: readonly string[], output: Reporter): void {

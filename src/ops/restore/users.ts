@@ -74,7 +74,7 @@ export async function requiresAuth({ users }: Client): Promise<boolean> {
     return (await users.status()).enabled
   } catch (error) {
     if (isAccessDenied(error)) return true
-    // Servers of 0.1.0 have no users.
+    // etcd 3.4 lacks this call.
     if (error instanceof SkeinError && error.code === 'unimplemented') return false
     throw error
   }

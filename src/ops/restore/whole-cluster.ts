@@ -6,7 +6,7 @@
  * The cluster records the finished steps, and each step is idempotent. So the command can be killed at any point and
  * repeated from any machine.
  */
-import { LEVELS, refuse, SkeinError } from '../../platform/base/index.ts'
+import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import type { ClusterRestore, MissingPart, RestoreEntry, RestoreProgress } from '../../protocol/wire/index.ts'
 import { restoreSize, sleep, type RestoreOptions } from '../backup/index.ts'
@@ -22,20 +22,17 @@ import {
   refusalOfCluster,
   refusalOfContents,
   refusalOfOtherBump,
-  refusalOfVersions,
   RESTORED_BEFORE,
 } from './plan-cluster.ts'
-import { planSpace, refusalOfLimits, type SpacePlan } from './plan.ts'
+import { planSpace, type SpacePlan } from './plan.ts'
 import { backlogOf } from './queue-census.ts'
 import { backlogField } from './queue-report.ts'
-import { limitedQueueIn } from './queues.ts'
 import { completeRestore, probeRestore } from './revisions.ts'
 import { describeBackup, type SpaceBackup } from './space-backup.ts'
 import { previewSpace, reportQueues, requestOf, type SpaceRestore } from './space.ts'
 import type { PlannedSpace, Restore, RestorePlan, SpacesRestore } from './spaces.ts'
 import { firstRefusal, planSpaces, tryRestoreSpace, withSpace } from './spaces.ts'
 import { hasAuthEnabled } from './users.ts'
-import { supportsFeature } from './destination.ts'
 
 /** Returns the status of the most up-to-date server. Rejects unless the cluster is empty or a restore has begun in it. */
 export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world'>): Promise<StatusResponse> {
@@ -62,11 +59,8 @@ export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world
     role: notRoot(await client.users.roles.list()),
   })
   const isWritten = status.following !== undefined || (status.header?.revision ?? 1) > 1
-  const scaling = isWritten ? await client.scaling.status().catch(() => undefined) : undefined
   const counts = isWritten ? {} : await countAll()
-  const refusal =
-    refusalOfContents({ status, hasScalingPolicy: scaling?.policy !== undefined, counts }) ??
-    refusalOfVersions(statuses)
+  const refusal = refusalOfContents({ status, counts })
   if (refusal !== undefined) throw new SkeinError(refusal)
   return status
 }
@@ -117,32 +111,13 @@ async function planSteps(
   const { isOfDefault, summary, keys } = home
   const earlier = status.restore && { ...status.restore, probe: await probeRestore(client, home) }
   const backup = { isOfDefault, hasAuth: hasAuthEnabled(home.users), revision: summary.revision }
-  // Until `default` is restored there is no other space, and its restore raises the feature level.
-  const level = {
-    keepsRevisions: true,
-    supported: undefined,
-    lacksFlowControl: (status.knownLevel ?? 0) < LEVELS.flowControl,
-    lacksJobOrder: (status.knownLevel ?? 0) < LEVELS.jobOrder,
-    lacksJobPacking: (status.knownLevel ?? 0) < LEVELS.jobPacking,
-  }
-  const refusal =
-    refusalOfCluster({ ...whole, steps: steps.length, home: backup }, earlier) ??
-    refusalOfLimits(
-      {
-        ...whole,
-        name: 'default',
-        limitedQueue: limitedQueueIn(home.queues),
-        orderedQueue: home.orderedQueue,
-        packedQueue: home.packedQueue,
-      },
-      level,
-    )
+  const refusal = refusalOfCluster({ ...whole, steps: steps.length, home: backup }, earlier)
   if (refusal !== undefined) return { spaces: [], objects: undefined, refusal, lacksSpaces: false }
   const done = earlier?.done ?? 0
   const begun = earlier?.probe.type === 'restored' ? earlier.probe.progress.cluster : undefined
   const restore = spacesRestoreOf(whole, home, begun?.bumpRevision ?? whole.bumpRevision)
   const planNew = async (one: SpaceRestore): Promise<SpacePlan> =>
-    Promise.resolve(planSpace(requestOf(one), { type: 'missing', level, denial: undefined }))
+    Promise.resolve(planSpace(requestOf(one), { type: 'missing', denial: undefined }))
   const planOf = begun === undefined ? planNew : previewSpace
   const others = await planSpaces(restore, spaces.slice(Math.max(0, done - 1)), { warns: false, planOf })
   const isLeftOut = ({ name, plan }: PlannedSpace): boolean =>
@@ -278,9 +253,6 @@ async function beginBesideHook({ world, client }: WholeClusterRestore, entry: Re
 async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, steps: number): Promise<ClusterRestore> {
   const { world, client, output, status, snapshot, bumpRevision, onProgress } = whole
   const { summary } = file
-  // An empty cluster has nothing to roll back. It lacks the level if it was restarted before all servers had joined.
-  const neededLevel = (status.knownLevel ?? 0) >= LEVELS.flowControl ? LEVELS.flowControl : LEVELS.restores
-  if ((status.level ?? 0) < neededLevel) await client.maintenance.finishUpgrade()
   const entry = { backup: summary.sha256, revision: summary.revision, snapshot, steps, bumpRevision }
   const begun = await beginBesideHook(whole, { type: 'beginCluster', ...entry }).catch((error: unknown) => {
     if (!(error instanceof SkeinError) || error.code !== 'already-exists') throw error
@@ -301,7 +273,6 @@ async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, ste
     begun,
     bumpRevision: cluster.bumpRevision,
     onProgress,
-    hasFeature: async (feature) => supportsFeature(whole, feature),
   })
   const users = file.users.filter(({ type }) => type === 'user').length
   if (output.json)

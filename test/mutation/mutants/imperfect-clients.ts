@@ -85,8 +85,8 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/backup/formats/sharded-space.ts',
-        text: "cause.code !== 'unimplemented'",
-        replacement: "cause.code === 'unimplemented'",
+        text: 'tear = cause.message',
+        replacement: 'tear = undefined',
       },
     ],
     scenario: 'cross-shard',

@@ -102,7 +102,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/ops/restore/matrix.long.test.ts',
-      name: 'a restore follows its plan at the level of 0.4.0',
+      name: 'a restore follows its plan',
     },
   },
   {

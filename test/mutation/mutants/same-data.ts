@@ -31,7 +31,7 @@ export const SAME_DATA_MUTANTS: readonly Mutant[] = [
         replacement: 'snapshot.spaces.slice(0, 0)',
       },
     ],
-    test: { file: TARGETS, name: 'clusters without an identity are told apart although default is empty' },
+    test: { file: TARGETS, name: 'a target without an identity tells clusters apart although default is empty' },
   },
   {
     name: 'prune-trusts-fallen-revision',

@@ -3,7 +3,7 @@
  * `AvailableSpace.backup` keyed by sequence number, then the space's settings, then any non-root users.
  */
 import type { Result } from '../../../platform/base/index.ts'
-import { concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, startsWith, utf8 } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, equalBytes, SkeinError, startsWith, utf8 } from '../../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../../client/index.ts'
 import type { BackupPair, HashFunctions, SpaceSettings, SpaceUserView } from '../../../protocol/wire/index.ts'
 import {
@@ -14,6 +14,9 @@ import {
   permissionFromNumber,
   permissionToNumber,
 } from '../../../protocol/wire/index.ts'
+
+/** The feature level in the header: this format has not changed since. */
+const LEVEL = 4
 
 /** The space id that marks a backup of an available space. No strong space has this id. */
 const SPACE = 0xffff
@@ -44,11 +47,8 @@ export async function* saveAvailableSpace(
   const { name, clusterId } = space
   const encoder = createBackupEncoder(checksums)
   const users = await usersOf(client, name)
-  // A backup with users declares a higher feature level, so that older versions reject it instead of dropping the
-  // users.
-  const level = users.length === 0 ? LEVELS.available : LEVELS.spacePermissions
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1 }
-  yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level })
+  yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level: LEVEL })
   let number = 0
   for await (const value of client.space(name, { kind: 'available' }).backup.save()) {
     const key = new Uint8Array(8)
@@ -61,15 +61,9 @@ export async function* saveAvailableSpace(
 }
 
 export async function usersOf(client: Client, name: string): Promise<readonly SpaceUserView[]> {
-  try {
-    // The server has made a linearizable read to authorize this call, so a second one would add nothing.
-    const users = await client.spaces.users(name, { serializable: true })
-    return users.map((user) => ({ name: user.name, right: permissionToNumber(user.right) }))
-  } catch (error) {
-    // Older servers have no per-space users.
-    if (error instanceof SkeinError && error.code === 'unimplemented') return []
-    throw error
-  }
+  // The server has made a linearizable read to authorize this call, so a second one would add nothing.
+  const users = await client.spaces.users(name, { serializable: true })
+  return users.map((user) => ({ name: user.name, right: permissionToNumber(user.right) }))
 }
 
 /** Whether a pair of the backup is one of the records of `AvailableSpace.backup`. */

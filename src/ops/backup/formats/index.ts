@@ -12,7 +12,6 @@ export {
 } from './available-space.ts'
 export { RESTORE_MARKER_KEY as MARKER_KEY } from '../../../protocol/wire/index.ts'
 export { putMissing } from './missing-keys.ts'
-export { missingValuesOf } from './missing-values.ts'
 export {
   encodeShardedSpace,
   gapIn,

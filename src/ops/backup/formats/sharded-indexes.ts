@@ -6,21 +6,12 @@ import { fromLatin1, latin1, SkeinError, text, utf8 } from '../../../platform/ba
 /** `prefix` is in Latin-1, because it may be any bytes. */
 type SavedIndex = Pick<IndexStatus, 'prefix' | 'fields'> & { readonly isDropped: boolean }
 
-/** An older cluster, a limit or a full quota: an index never stops a restore, and its first query says what is wrong. */
-const SKIPPED: ReadonlySet<string> = new Set([
-  'unimplemented',
-  'invalid-request',
-  'index-unavailable',
-  'quota-exceeded',
-])
+/** A limit or a full quota: an index never stops a restore, and its first query says what is wrong. */
+const SKIPPED: ReadonlySet<string> = new Set(['invalid-request', 'index-unavailable', 'quota-exceeded'])
 
 /** Undefined if the space has none. */
 export async function saveIndexes(space: ShardedSpace<Uint8Array>): Promise<Uint8Array | undefined> {
-  const listed = await space.indexes().catch((error: unknown) => {
-    if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
-    return []
-  })
-  return encodeIndexes(listed)
+  return encodeIndexes(await space.indexes())
 }
 
 export function encodeIndexes(listed: readonly IndexStatus[]): Uint8Array | undefined {

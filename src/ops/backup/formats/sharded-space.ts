@@ -3,16 +3,7 @@
  * split moves. The first record holds the split keys. The first byte of each record's key is its type (`RECORD`).
  */
 import type { Result } from '../../../platform/base/index.ts'
-import {
-  compareBytes,
-  concatBytes,
-  EMPTY,
-  equalBytes,
-  LEVELS,
-  SkeinError,
-  text,
-  utf8,
-} from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, equalBytes, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 import { codecs, type Client, type Entry, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import type { CallOptions, InstantSource, ShardedSnapshot } from '../../../client/index.ts'
 import type {
@@ -39,6 +30,8 @@ import { restoreIndexes, saveIndexes } from './sharded-indexes.ts'
 /** The space and group ids that mark a backup of a sharded space. No Raft group has both. */
 const SPACE = 0xffff
 const GROUP = 1
+/** The feature level in the header, which came with sharded spaces. */
+const LEVEL = 10
 
 const MARKER = utf8(RESTORE_MARKER_KEY)
 const RECORD = { parts: 0, key: 1, users: 2, settings: 3, tear: 4, gap: 5, indexes: 6 } as const
@@ -63,7 +56,7 @@ export function tearIn(header: BackupHeader, pairs: readonly BackupPair[]): stri
   return found && text(found.value)
 }
 
-/** A key range that a rescue backup lacks. Such a backup also has a tear, of which versions before 0.9.0 warn. */
+/** A key range that a rescue backup lacks. Such a backup also has a tear. */
 export function gapIn({ key, value }: BackupPair): ShardBounds | undefined {
   return key[0] === RECORD.gap ? { start: key.slice(1), end: value.slice() } : undefined
 }
@@ -140,8 +133,7 @@ function save(
 ): AsyncGenerator<Uint8Array> {
   let tear: string | undefined
   const onNoSnapshot = (cause: SkeinError): void => {
-    // A cluster without snapshots has no transactions across shards either.
-    if (cause.code !== 'unimplemented') tear = cause.message
+    tear = cause.message
     reportNoSnapshot(cause)
   }
   const space = bytesOf(client, info.name)
@@ -195,7 +187,7 @@ export async function* encodeShardedSpace(
     key: concatBytes([Uint8Array.of(kind), key]),
     value,
   })
-  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.sharding }
+  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVEL }
   yield encoder.header({ clusterId: shards[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
   const splitKeys = shards.flatMap(({ part }) => part?.from ?? [])
   const createRequest = CREATE_SHARDED_REQUEST.encode({ name, copies: shards[0]?.wanted ?? 0, cuts: splitKeys })

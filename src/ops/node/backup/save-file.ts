@@ -82,8 +82,7 @@ export function rejectExisting(file: string, { replaces }: SaveFileOptions): voi
   refuse('already-exists', `${file} exists already`, 'Choose another name, or replace it with --force.')
 }
 
-const ETCD_FORMAT_LIMITS =
-  'Available and sharded spaces have no revisions: save them without --as. Older servers must be upgraded first: skein upgrade finish'
+const ETCD_FORMAT_LIMITS = 'Available and sharded spaces have no revisions: save them without --as.'
 
 export async function saveFile(source: SpaceSource, file: string, options: SaveFileOptions): Promise<VerifiedFile> {
   const minRevision = await source.minRevision()
