@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- indexes [RECORDS]`: records of 200 bytes with three indexes, on one Skein server and in PostgreSQL's
  * jsonb with expression indexes and prepared statements. Both fsync. It reports CPU time, the server's plus the client's.
- * Further tables compare the writes with those that have a unique field, and with those of 0.10.0, and edits beside a live count.
+ * Further tables compare the writes with those that have a unique field, and with those of the previous release, and edits beside a live count.
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import pg from 'pg'
 import { Skein, type Client, type Query } from '../src/index.ts'
-import { buildOlder, missing, RELEASES } from '../test/compatibility/releases/older.testkit.ts'
+import { buildOlder, missing, PREVIOUS } from '../test/compatibility/releases/older.testkit.ts'
 import { startPostgres } from '../test/support/postgres.testkit.ts'
 import { cpuMs, startSkein, type Cluster } from './cluster.ts'
 import { spentMs } from './cpu-usage.ts'
@@ -57,7 +57,7 @@ export async function benchIndexes(records: number, isSmoke: boolean): Promise<v
 
 /** Each side has its own release's server and client. The aim is a ratio of at most 1.1. */
 async function benchAgainstRelease(records: number, isSmoke: boolean): Promise<void> {
-  const { version, commit } = RELEASES.find((release) => release.version === '0.10.0') ?? assert.fail()
+  const { version, commit } = PREVIOUS
   const reason = missing(commit)
   if (reason !== false) return console.log(`No comparison with ${version}: ${reason}`)
   const program = buildOlder(commit)

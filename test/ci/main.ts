@@ -72,7 +72,7 @@ const number = parseSlice(positionals[0] ?? listed('slice').join()) ?? usage()
 const slice = slices[number] ?? usage()
 
 function plan(): readonly Step[] {
-  const releases = { name: 'older releases', run: () => node(['dist/test/compatibility/releases/build-older.js']) }
+  const releases = { name: 'previous release', run: () => node(['dist/test/compatibility/releases/build-older.js']) }
   if (mode === 'slice') return [releases, ...sliceSteps(number, slice)]
   const seeds = { name: 'seeds', run: () => node(['--single-threaded-gc', 'dist/test/simulation/fixed-seeds.js']) }
   if (mode === 'ci') return [seeds, releases, ...sliceSteps(number, slice, core)]

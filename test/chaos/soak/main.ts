@@ -19,7 +19,7 @@ import { isIsolated, runIsolated, whyNoHosts } from '../../../src/lab/real/isola
 import { createTimeline } from '../../../src/lab/real/recorder.ts'
 import type { InjectedFault } from '../../../src/lab/real/report.ts'
 import { ROOT } from '../../../src/lab/scenarios/mixed/users.ts'
-import { buildOlder, missing, type Release, RELEASES } from '../../compatibility/releases/older.testkit.ts'
+import { buildOlder, missing, PREVIOUS } from '../../compatibility/releases/older.testkit.ts'
 import { createTestCa } from '../../support/certificates.testkit.ts'
 import { fillSessions } from './client-churn.ts'
 import { applicationLogOf, type ClusterPlan, createCluster, type Site, type SoakCluster } from './cluster.ts'
@@ -33,7 +33,6 @@ import { renderSoak, type SoakReport } from './report.ts'
 import { checkGrowth, describeWal, sample, type Sample, WARM_UP_MS, withoutFreePages } from './resources.ts'
 import { runWindows, type Soak } from './windows.ts'
 
-const PREVIOUS = RELEASES.at(-1) as Release
 const SAMPLE_INTERVAL_MS = 10_000
 const REPORT_INTERVAL_MS = 60_000
 /** How long the last procedures, the last checks and the restore may take, after which the run fails as hung. */

@@ -1,26 +1,22 @@
-/** Workers of the releases with server-side dispatch share a batched queue with current ones, as real processes. */
+/** Workers of the previous release share a batched queue with current ones, as real processes. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
-import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { codecs, Skein } from '../../../src/index.ts'
 import { assertCompletedOnce, retryRead, untilDrained } from '../../docs/fleet.testkit.ts'
 import { pause, serverProcesses } from '../../support/processes.testkit.ts'
-import { buildOlder, missing, RELEASES } from './older.testkit.ts'
+import { missing, olderModule, PREVIOUS } from './older.testkit.ts'
 
-const OLDER = RELEASES.slice(2)
 const WORKER = fileURLToPath(new URL('queue-worker.js', import.meta.url))
 const BACKLOG = 300
 
 test(
-  'workers of 0.3.0 up to this version complete each batched job once, while servers and workers are killed',
-  { skip: OLDER.map(({ commit }) => missing(commit)).find(Boolean) ?? false },
+  'workers of the previous release and this version complete each batched job once, while servers and workers are killed',
+  { skip: missing(PREVIOUS.commit) },
   async (t) => {
     const libraries = new Map([
-      ...OLDER.map(({ version, commit }) => {
-        return [version, pathToFileURL(join(dirname(buildOlder(commit)), '..', 'index.js')).href] as const
-      }),
+      [PREVIOUS.version, olderModule(PREVIOUS.commit)],
       ['current', new URL('../../../src/index.js', import.meta.url).href],
     ])
     const servers = await serverProcesses(3)

@@ -1,4 +1,4 @@
-/** Builds every release ahead of the long tests, which would otherwise build the same one several times at once. */
-import { buildOlder, RELEASES } from './older.testkit.ts'
+/** Builds the previous release ahead of the long tests, which would otherwise build it several times at once. */
+import { buildOlder, PREVIOUS } from './older.testkit.ts'
 
-for (const { commit } of RELEASES) buildOlder(commit)
+buildOlder(PREVIOUS.commit)

@@ -1,17 +1,15 @@
-/** Workers of the releases with server-side dispatch share a queue with groups and limits, as real processes. */
+/** Workers of the previous release share a queue with groups and limits with current ones, as real processes. */
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
-import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { codecs, Skein, type Client } from '../../../src/index.ts'
 import { checkQueueFlow, type FlowHistory, type ObservedClaim } from '../../../src/lab/checkers/index.ts'
 import { text } from '../../../src/platform/base/index.ts'
 import { assertCompletedOnce, retryRead, untilDrained } from '../../docs/fleet.testkit.ts'
 import { pause, serverProcesses } from '../../support/processes.testkit.ts'
-import { buildOlder, missing, RELEASES } from './older.testkit.ts'
+import { missing, olderModule, PREVIOUS } from './older.testkit.ts'
 
-const OLDER = RELEASES.slice(2)
 const WORKER = fileURLToPath(new URL('queue-worker.js', import.meta.url))
 const GROUPS = ['a', 'b', 'c', 'd', 'e', 'f'] as const
 const LIMITS = {
@@ -43,13 +41,11 @@ async function readClaims(client: Client): Promise<Pick<FlowHistory, 'claims' | 
 }
 
 test(
-  'workers of 0.3.0 up to this version keep a queue’s order and limits, while servers and workers are killed',
-  { skip: OLDER.map(({ commit }) => missing(commit)).find(Boolean) ?? false },
+  'workers of the previous release and this version keep a queue’s order and limits, while servers and workers are killed',
+  { skip: missing(PREVIOUS.commit) },
   async (t) => {
     const libraries = new Map([
-      ...OLDER.map(({ version, commit }) => {
-        return [version, pathToFileURL(join(dirname(buildOlder(commit)), '..', 'index.js')).href] as const
-      }),
+      [PREVIOUS.version, olderModule(PREVIOUS.commit)],
       ['current', new URL('../../../src/index.js', import.meta.url).href],
     ])
     const servers = await serverProcesses(3)

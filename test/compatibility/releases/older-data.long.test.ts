@@ -422,7 +422,7 @@ async function open(options: StartOptions): Promise<EmbeddedServer> {
   return server
 }
 
-for (const release of RELEASES) {
+for (const release of RELEASES.slice(0, -1)) {
   const { version, knowsSpaces, knowsFiles, knowsVersions } = release
   test(`a data directory of ${version} is opened, and every entry of its log is understood`, async (t) => {
     const { directory, options } = await unpack(t, release)

@@ -15,9 +15,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { EXTENDED_ONLY } from '../../support/extended-checks.testkit.ts'
+import { dirname, join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const PROGRAM = join('dist', 'src', 'cli', 'main.js')
@@ -31,7 +30,7 @@ export type Release = {
   readonly knowsVersions: boolean
 }
 
-/** Every later version must be compatible with the data, servers and clients of these releases. */
+/** Every later version must open the data of these releases. */
 export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: 'f240efe', knowsSpaces: false, knowsFiles: false, knowsVersions: false },
   { version: '0.2.0', commit: '429339d', knowsSpaces: true, knowsFiles: false, knowsVersions: false },
@@ -46,6 +45,9 @@ export const RELEASES: readonly Release[] = [
   { version: '0.11.0', commit: '31339bb9a', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
 ]
 
+/** The only release whose servers, clients and commands must work beside the current ones. */
+export const PREVIOUS = RELEASES.at(-1) as Release
+
 /** Returns why the version cannot be built here, or false if it can. */
 export function missing(commit: string): string | false {
   try {
@@ -54,13 +56,6 @@ export function missing(commit: string): string | false {
   } catch {
     return `the history of this checkout does not reach back to ${commit}: git fetch --unshallow`
   }
-}
-
-const OLDEST_AND_NEWEST = [...RELEASES.slice(0, 1), ...RELEASES.slice(-1)]
-
-/** For tests that take a minute with each release: without SKEIN_CHECKS they try only the `usual` ones. */
-export function skipReason(release: Release, usual: readonly Release[] = OLDEST_AND_NEWEST): string | false {
-  return (!usual.includes(release) && EXTENDED_ONLY) || missing(release.commit)
 }
 
 /** The paths that a build needs. Older releases may lack some. */
@@ -100,6 +95,11 @@ export function buildOlder(commit: string): string {
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
+}
+
+/** Returns the URL of a module in the release's `src/`, by default its library. */
+export function olderModule(commit: string, path = 'index.js'): string {
+  return pathToFileURL(join(dirname(buildOlder(commit)), '..', path)).href
 }
 
 function build(commit: string, directory: string): void {

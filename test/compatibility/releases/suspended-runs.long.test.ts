@@ -1,23 +1,13 @@
-/** A run that a worker of 0.9.0 or 0.10.0 has suspended resumes on a current one, and the other way round. */
+/** A run that a worker of the previous release has suspended resumes on a current one, and the other way round. */
 import assert from 'node:assert/strict'
-import { dirname, join } from 'node:path'
 import { describe } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import type { Client, connectClient, Tx } from '../../../src/client/index.ts'
 import { recordsOf } from '../../../src/client/queue/key-layout.ts'
 import { stepsTest, type Handler, type StepsScene } from '../../../src/client/queue/steps/steps.testkit.ts'
 import { asyncContext } from '../../../src/platform/world/node/index.ts'
-import { buildOlder, missing, RELEASES } from './older.testkit.ts'
+import { missing, olderModule, PREVIOUS } from './older.testkit.ts'
 
 type Library = { readonly connectClient: typeof connectClient }
-
-function describeWorkers(version: string, define: (library: Library) => void): void {
-  const { commit } = RELEASES.find((release) => release.version === version) ?? assert.fail()
-  void describe(`workers of ${version}`, { skip: missing(commit) }, async () => {
-    const url = pathToFileURL(join(dirname(buildOlder(commit)), '..', 'client', 'index.js')).href
-    define((await import(url)) as Library)
-  })
-}
 
 const connect = (library: Library, { simulation, cluster }: StepsScene): Client =>
   library.connectClient({ ...simulation.process('older').world, asyncContext }, { endpoints: cluster.endpoints })
@@ -98,33 +88,10 @@ function resumeLate(library: Library): void {
   })
 }
 
-describeWorkers('0.9.0', (library) => {
+void describe(`workers of ${PREVIOUS.version}`, { skip: missing(PREVIOUS.commit) }, async () => {
+  const library = (await import(olderModule(PREVIOUS.commit, 'client/index.js'))) as Library
   alternate(library)
   resumeLate(library)
-})
-
-describeWorkers('0.10.0', (library) => {
-  alternate(library)
-  resumeLate(library)
-
-  stepsTest('leave steps without branches, which a retry resets by their order', async (scene) => {
-    const { queue, simulation, work, push, reaches } = scene
-    const older = connect(library, scene)
-    const handle: Handler = async (job) => {
-      const pay = (seller: string, ms: number) => async () => {
-        await job.step(`price ${seller}`, async () => simulation.sleep(ms))
-        await job.step(`pay ${seller}`, () => undefined)
-      }
-      await job.all('sellers', [pay('a', 50), pay('b', 100)])
-      await job.fail('broken', { final: true })
-    }
-    work(handle, {}, older)
-    await push()
-    await reaches('dead')
-    const plan = await queue.dead.retry('a', { from: 'price a', dryRun: true })
-    assert.deepEqual(plan, { reset: ['price a', 'pay a', 'pay b'], kept: ['price b'] })
-    older.close()
-  })
 
   stepsTest('give each round of a job new keys, whichever worker has continued it', async (scene) => {
     const { queue, clients, ran, until } = scene

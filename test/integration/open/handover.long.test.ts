@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { Skein } from '../../../src/index.ts'
-import { buildOlder, missing } from '../../compatibility/releases/older.testkit.ts'
+import { missing, olderModule, PREVIOUS } from '../../compatibility/releases/older.testkit.ts'
 import { Application, isListening } from '../../docs/recipes.testkit.ts'
 import { createSite, linesOf } from './processes.testkit.ts'
 
@@ -202,25 +202,29 @@ test('a takeover that fails is reported, and retried', async (t) => {
   await next.until('it serves', async () => isListening(site.port))
 })
 
-test('0.9.0 is not joined, and opens a directory that was shared', { skip: missing('8623394c2') }, async (t) => {
-  const site = await createSite(t)
-  const first = site.open({ beginsAsOlder: true })
-  await first.client.put('key', 'x')
-  await assert.rejects(Skein.start({ ...site.options, thread: false }), { code: 'data-in-use', hint: /Skein\.open/ })
-  await first.stop()
-  const library = join(buildOlder('8623394c2'), '../../index.js')
-  const code = `const { Skein } = await import('${library}')
+test(
+  'the previous release’s Skein.start is not joined, and opens a directory that was shared',
+  { skip: missing(PREVIOUS.commit) },
+  async (t) => {
+    const site = await createSite(t)
+    const first = site.open({ beginsAsOlder: true })
+    await first.client.put('key', 'x')
+    await assert.rejects(Skein.start({ ...site.options, thread: false }), { code: 'data-in-use', hint: /Skein\.open/ })
+    await first.stop()
+    const library = olderModule(PREVIOUS.commit)
+    const code = `const { Skein } = await import('${library}')
     const { client } = await Skein.start(${JSON.stringify({ ...site.options, thread: false, beginsAsOlder: true })})
     console.log('version', (await client.get('key')).version)`
-  const older = new Application(site.root, ['--input-type=module', '-e', code])
-  t.after(async () => older.kill())
-  await older.prints('version 1')
-  const skein = site.open()
-  await assert.rejects(skein.start(), { code: 'data-in-use', message: /stop that first/ })
-  await assert.rejects(skein.client.get('key'), { code: 'data-in-use' })
-  await older.kill()
-  await untilTrue('the start resumes', async () => (await skein.readiness()).isReady)
-})
+    const older = new Application(site.root, ['--input-type=module', '-e', code])
+    t.after(async () => older.kill())
+    await older.prints('version 1')
+    const skein = site.open()
+    await assert.rejects(skein.start(), { code: 'data-in-use', message: /stop that first/ })
+    await assert.rejects(skein.client.get('key'), { code: 'data-in-use' })
+    await older.kill()
+    await untilTrue('the start resumes', async () => (await skein.readiness()).isReady)
+  },
+)
 
 /** Reports a failure of the server's thread, whose exit then never arrives, as in a deadlock. */
 const HANGS = `

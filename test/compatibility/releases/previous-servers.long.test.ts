@@ -1,11 +1,11 @@
-/** The current commands against servers of earlier releases, as an operator runs them before an upgrade. */
+/** The current commands against servers of the previous release, as an operator runs them before an upgrade. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { skein } from '../../../src/cli/cli.testkit.ts'
 import { type Client, codecs, Skein } from '../../../src/index.ts'
 import { serverProcesses } from '../../support/processes.testkit.ts'
-import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
+import { buildOlder, missing, PREVIOUS, type Release } from './older.testkit.ts'
 
 const usersOf = (client: Client) =>
   client.space('users', { kind: 'sharded' }).with({ codec: codecs.json<{ plan: string }>() })
@@ -49,39 +49,15 @@ async function assertFilled(client: Client): Promise<void> {
   )
 }
 
-// Before 0.4.0, which brought versions, a server cannot pin objects, and `--all` reports a partial backup.
-for (const release of RELEASES.filter(({ knowsVersions }) => knowsVersions))
-  test(`every kind of space is backed up from ${release.version}`, { skip: missing(release.commit) }, async (t) => {
-    const [older, current] = await Promise.all([serve(t, release), serve(t)])
-    await fill(older.client)
-    const target = join(older.directory, 'target')
-    await older.run('backup', 'create', target, '--all')
-    await current.run('restore', target, '--whole-cluster')
-    await assertFilled(current.client)
+test(`every kind of space is backed up from ${PREVIOUS.version}`, { skip: missing(PREVIOUS.commit) }, async (t) => {
+  const [older, current] = await Promise.all([serve(t, PREVIOUS), serve(t)])
+  await fill(older.client)
+  const target = join(older.directory, 'target')
+  await older.run('backup', 'create', target, '--all')
+  await current.run('restore', target, '--whole-cluster')
+  await assertFilled(current.client)
 
-    const rescued = await older.run(
-      'backup',
-      'create',
-      join(older.directory, 'rescue'),
-      '--all-spaces',
-      '--serializable',
-    )
-    assert.doesNotMatch(rescued, /may lack indexes/)
-    for (const words of [['status'], ['space', 'list'], ['queue', 'list', '--space', 'orders']])
-      await older.run(...words)
-  })
-
-const WITHOUT_SHARDED_INDEXES = RELEASES.filter(({ version }) => ['0.9.0', '0.10.0'].includes(version))
-
-for (const release of WITHOUT_SHARDED_INDEXES)
-  test(`a shard of ${release.version} rejects indexes as too new`, { skip: missing(release.commit) }, async (t) => {
-    const { client } = await serve(t, release)
-    await fill(client)
-    const users = usersOf(client)
-    const byPlan = users.index(['plan'])
-    const tooNew = { code: 'unimplemented', message: /0\.11\.0 in a sharded space/ }
-    await assert.rejects(users.indexes(), tooNew)
-    await assert.rejects(byPlan.where({ plan: 'free' }).page(), tooNew)
-    await assert.rejects(byPlan.build(), tooNew)
-    await assert.rejects(byPlan.drop(), tooNew)
-  })
+  const rescued = await older.run('backup', 'create', join(older.directory, 'rescue'), '--all-spaces', '--serializable')
+  assert.doesNotMatch(rescued, /may lack indexes/)
+  for (const words of [['status'], ['space', 'list'], ['queue', 'list', '--space', 'orders']]) await older.run(...words)
+})

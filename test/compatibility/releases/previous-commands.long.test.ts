@@ -1,16 +1,12 @@
-/**
- * Runs each release's CLI against current servers, which have features that it does not know. Its backups are then
- * restored by both it and the current CLI.
- */
+/** Runs the previous release's CLI against current servers. Its backups are then restored by both it and the current CLI. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { text } from '../../../src/platform/base/index.ts'
 import { type Client, codecs, Skein } from '../../../src/index.ts'
-import { buildOlder, type Release, RELEASES, skipReason } from './older.testkit.ts'
+import { buildOlder, missing, PREVIOUS } from './older.testkit.ts'
 import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
 
 const CURRENT_CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
@@ -82,16 +78,12 @@ async function fill(client: Client): Promise<void> {
 }
 
 /** Makes a server of a new cluster from the backup, and returns what it has. */
-async function restored(
-  t: TestContext,
-  file: string,
-  programs: { readonly restore: string; readonly server: string },
-): Promise<readonly string[]> {
+async function restored(t: TestContext, file: string, program: string): Promise<readonly string[]> {
   const servers = await serverProcesses(1)
   t.after(() => servers.close())
   const where = ['--data', join(servers.directory, 'S1'), '--name', 'S1', '--cluster', `S1=${servers.endpoints[0]}`]
-  await works(programs.restore, 'restore', file, ...where)
-  servers.start(0, { program: programs.server })
+  await works(program, 'restore', file, ...where)
+  servers.start(0)
   await servers.healthy(0)
   const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })
   t.after(() => client.close())
@@ -103,7 +95,7 @@ async function restored(
   return found
 }
 
-/** Each of these commands of 0.1.0 must do its work, in this order. */
+/** Each of these commands must do its work, in this order. */
 const COMMANDS: readonly (readonly string[])[] = [
   ['status'],
   ['status', '--json'],
@@ -129,69 +121,52 @@ const WITH_SPACES: readonly (readonly string[])[] = [
   ['queue', 'mails'],
 ]
 
-/**
- * Backs up everything with a CLI that predates sharded spaces. It must save the other spaces, then report the omission.
- */
-async function backUpWithoutSharded(older: string, all: string, to: readonly string[], client: Client): Promise<void> {
-  const partly = await run(older, 'backup', all, '--all-spaces', ...to)
-  assert.notEqual(partly.code, 0)
-  assert.match(partly.said, /the space users is sharded/)
-  assert.deepEqual(readdirSync(all).sort(), ['carts.skein', 'default.skein', 'orders.skein'])
-  await client.spaces.delete('users')
-  await works(older, 'backup', all, '--all-spaces', '--force', ...to)
-}
+/** One is stored inline, and one as a blob. */
+const OBJECTS = { small: Buffer.from('a small object'), large: Buffer.alloc(3_000_000, 'a large object, ') }
 
-async function usesSpaces(
-  t: TestContext,
-  { older, knowsWide }: { readonly older: string; readonly knowsWide: boolean },
-  servers: ServerProcesses,
-  client: Client,
-): Promise<void> {
+async function usesSpaces(t: TestContext, older: string, servers: ServerProcesses, client: Client): Promise<void> {
   const to = ['--endpoints', servers.endpoints.join()]
   await client.spaces.create('orders')
   await client.spaces.create('carts', { kind: 'available' })
-  await client.spaces.createWide('users', { cuts: ['m/'] })
-  await client.space('users', { kind: 'wide' }).put('z/ann', 'a user')
+  await client.spaces.createSharded('users', { splits: ['m/'] })
+  await client.space('users', { kind: 'sharded' }).put('z/ann', 'a user')
   await client.buckets.create('photos')
+  for (const [key, body] of Object.entries(OBJECTS)) await client.bucket('photos').put(key, body)
   for (const words of WITH_SPACES) await works(older, ...words, ...to)
 
   const all = join(servers.directory, 'all')
-  if (knowsWide) await works(older, 'backup', all, '--all-spaces', ...to)
-  else await backUpWithoutSharded(older, all, to, client)
+  await works(older, 'backup', 'create', all, '--all', ...to)
+  await works(CURRENT_CLI, 'backup', 'verify', all)
 
   for (const program of [older, CURRENT_CLI]) {
     const other = await startToday(t, 1)
-    const into = ['--all-spaces', '--copies', '1', '--endpoints', other.servers.endpoints.join()]
+    const into = ['--all-spaces', '--replicas', '1', '--endpoints', other.servers.endpoints.join()]
     await works(program, 'restore', all, ...into)
     assert.equal((await other.client.space('orders').get('order'))?.version, 1)
     assert.equal(await other.client.space('carts', { kind: 'available' }).counter('visits').get(), 1)
-    if (!knowsWide) continue
-    assert.equal((await other.client.space('users', { kind: 'wide' }).get('z/ann'))?.value, 'a user')
+    for (const [key, body] of Object.entries(OBJECTS))
+      assert.ok(body.equals((await (await other.client.bucket('photos').get(key))?.bytes()) ?? Buffer.of()), key)
+    assert.equal((await other.client.space('users', { kind: 'sharded' }).get('z/ann'))?.value, 'a user')
   }
 }
 
-for (const release of RELEASES) {
-  const { version, commit, knowsSpaces, knowsFiles: knowsWide }: Release = release
-  test(`the commands of ${version} work with servers of today`, { skip: skipReason(release) }, async (t) => {
-    const older = buildOlder(commit)
-    const { servers, client } = await startToday(t, 3)
-    const to = ['--endpoints', servers.endpoints.join()]
-    await fill(client)
-    for (const words of COMMANDS) {
-      const at = words.indexOf('--')
-      await works(older, ...words.toSpliced(at < 0 ? words.length : at, 0, ...to))
-    }
-    await findsNoError(older, ...to)
-    const file = join(servers.directory, 'backup')
-    const before = await contentsOf(client)
-    await works(older, 'backup', file, ...to)
-    await works(older, 'backup', 'status', file)
-    for (const programs of [
-      { restore: older, server: older },
-      { restore: older, server: CURRENT_CLI },
-      { restore: CURRENT_CLI, server: CURRENT_CLI },
-    ])
-      assert.deepEqual(await restored(t, file, programs), before)
-    if (knowsSpaces) await usesSpaces(t, { older, knowsWide }, servers, client)
-  })
-}
+const { version, commit } = PREVIOUS
+
+test(`the commands of ${version} work with servers of today`, { skip: missing(commit) }, async (t) => {
+  const older = buildOlder(commit)
+  const { servers, client } = await startToday(t, 3)
+  const to = ['--endpoints', servers.endpoints.join()]
+  await fill(client)
+  for (const words of COMMANDS) {
+    const at = words.indexOf('--')
+    await works(older, ...words.toSpliced(at < 0 ? words.length : at, 0, ...to))
+  }
+  await findsNoError(older, ...to)
+  const file = join(servers.directory, 'backup')
+  const before = await contentsOf(client)
+  await works(older, 'backup', file, ...to)
+  await works(older, 'backup', 'status', file)
+  // The previous release's server refuses data of the current feature level.
+  for (const restore of [older, CURRENT_CLI]) assert.deepEqual(await restored(t, file, restore), before)
+  await usesSpaces(t, older, servers, client)
+})
