@@ -10,13 +10,14 @@ import {
   SERIALIZABLE_METADATA,
   SPACE_METADATA,
 } from '../protocol/wire/index.ts'
-import { failure } from '../platform/base/index.ts'
+import { failure, type Failure } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { SpaceServices } from './space-lookup.ts'
-import { unpackedSnapshot, type UnpackContext } from './unpacked-snapshot.ts'
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
 const NO_OBJECTS = failure('not-found', 'this server knows of no object metadata')
+/** Such a command would save the pointers of packed objects without their packs, and report success. */
+const KNOWS_NO_PACKS = failure('invalid-request', 'this backup command is too old to save packed objects: upgrade it')
 
 /**
  * Builds the object backup RPCs. Only servers may access the object metadata space, so its snapshot is requested with a
@@ -27,12 +28,17 @@ export function backupStreams(
   { requests, spaces }: Server,
   routes: Pick<SpaceServices, 'streaming'>,
   handlers: ReadonlyMap<string, StreamHandler>,
-  objects: Omit<UnpackContext, 'world'>,
 ): ReadonlyMap<string, StreamHandler> {
-  const storedSnapshot: StreamHandler = (call) => {
+  const refusalOf = (metadata: ReadonlyMap<string, unknown>): Failure | undefined => {
+    if (!metadata.has(PACKS_METADATA)) return KNOWS_NO_PACKS
     // The route would ask a quorum whether the space is new.
-    if (call.metadata.has(SERIALIZABLE_METADATA) && spaces.locate(OBJECT_METADATA_SPACE).type === 'unknown') {
-      world.endOfTurn(() => call.finish(toStatus(NO_OBJECTS)))
+    const isMissing = metadata.has(SERIALIZABLE_METADATA) && spaces.locate(OBJECT_METADATA_SPACE).type === 'unknown'
+    return isMissing ? NO_OBJECTS : undefined
+  }
+  const snapshot: StreamHandler = (call) => {
+    const refusal = refusalOf(call.metadata)
+    if (refusal !== undefined) {
+      world.endOfTurn(() => call.finish(toStatus(refusal)))
       return { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
     }
     const metadata = new Map([
@@ -43,10 +49,6 @@ export function backupStreams(
     const handler = routes.streaming.get(SNAPSHOT_PATH) as StreamHandler
     return handler(overrideStream(call, metadata))
   }
-  const snapshot: StreamHandler = (call) =>
-    call.metadata.has(PACKS_METADATA)
-      ? storedSnapshot(call)
-      : unpackedSnapshot({ world, ...objects }, call, storedSnapshot)
   return new Map(
     Array.from([...handlers, [OBJECT_BACKUP_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
       path,

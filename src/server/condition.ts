@@ -64,7 +64,8 @@ export function startGuards(
 export function conditionOf(server: Server, guards: Guards): ServerCondition {
   const { requests, levels } = server
   const restore = requests.clusterRestore()
-  const awaitsLevel = levels.awaitsInitialLevel() || levels.staleLevelError(NEWEST_FEATURE) !== undefined
+  const awaitsLevel =
+    !levels.hasFloor() || levels.awaitsInitialLevel() || levels.staleLevelError(NEWEST_FEATURE) !== undefined
   const risks = guards.risks.withoutSelf()
   return {
     status: server.status(),

@@ -6,7 +6,7 @@ clusterTest('a pooled connection closes when idle, but not while it is borrowed'
   const { simulation } = it
   const { address } = await it.leader()
   const process = simulation.process('forwarder')
-  const pool = createPool(process.world, {}, new Uint8Array(32), () => false)
+  const pool = createPool(process.world, {}, new Uint8Array(32))
   const { connection, release } = pool.borrow(address)
   await simulation.call((done) => connection.ensureHandshake(process.world.clock.monotonicMs() + 1_000, done))
   await simulation.sleep(125_000)

@@ -2,7 +2,7 @@
  * A pool of gRPC connections to other servers. Concurrent calls per connection are limited and streams are long-lived,
  * so a connection is added when all are busy. Idle ones close, or a server would end up connected to all others.
  *
- * Without TLS, connections use checksums once every server supports them. Older connections close when idle.
+ * Without TLS, connections use checksums.
  */
 import { createServerConnection, type ServerConnection } from '../client/rpc/index.ts'
 import { withChecksummedDials } from '../api/listener/index.ts'
@@ -32,7 +32,6 @@ export interface Pool {
 
 type PooledConnection = {
   readonly connection: ServerConnection
-  readonly hasChecksums: boolean
   calls: number
   isUsed: boolean
 }
@@ -59,17 +58,11 @@ export function createPool(
   world: World,
   options: Pick<ServerOptions, 'tls' | 'peerTls' | 'listeners'>,
   clusterKey: Uint8Array,
-  supportsChecksums: () => boolean,
 ): Pool {
   const tls = peerTlsOf(options)
   const servers = new Map<Address, PooledConnection[]>()
-  const checksummedWorld = withChecksummedDials(world)
-  let areChecksumsSupported = false
+  const dialer = tls === undefined ? withChecksummedDials(world) : world
   let isClosed = false
-  /**
-   * Whether new connections should use checksums. Support is cached, because the cluster feature level never decreases.
-   */
-  const shouldUseChecksums = (): boolean => tls === undefined && (areChecksumsSupported ||= supportsChecksums())
 
   let idleTimer: Timer | undefined
   const closeIdle = (): void => {
@@ -86,26 +79,18 @@ export function createPool(
   }
 
   const connect = (address: Address, siblings: PooledConnection[]): PooledConnection => {
-    const hasChecksums = shouldUseChecksums()
-    const plain = createServerConnection(hasChecksums ? checksummedWorld : world, address, tls, DIAL_MS)
+    const plain = createServerConnection(dialer, address, tls, DIAL_MS)
     const connection = options.listeners?.peers === undefined ? plain : asMember(plain, clusterKey)
-    const added = { connection, hasChecksums: hasChecksums, calls: 0, isUsed: true }
+    const added = { connection, calls: 0, isUsed: true }
     siblings.push(added)
     return added
   }
 
   return {
     borrow(address) {
-      const hasChecksums = shouldUseChecksums()
-      const connections = (servers.get(address) ?? []).filter((entry) => {
-        const isOutdated = entry.hasChecksums !== hasChecksums && entry.calls === 0
-        if (isOutdated) entry.connection.close()
-        return !isOutdated
-      })
+      const connections = servers.get(address) ?? []
       servers.set(address, connections)
-      const pooled =
-        connections.find((entry) => entry.hasChecksums === hasChecksums && entry.calls < MAX_CALLS) ??
-        connect(address, connections)
+      const pooled = connections.find(({ calls }) => calls < MAX_CALLS) ?? connect(address, connections)
       pooled.calls++
       pooled.isUsed = true
       if (!isClosed) idleTimer ??= world.clock.setTimer(IDLE_MS, closeIdle)

@@ -22,7 +22,7 @@ type PackingParts = {
 export function createObjectPacking(
   world: World,
   options: ServerOptions,
-  { spaces, requests, tasks, clock, objectUptime }: Server,
+  { spaces, tasks, clock, objectUptime }: Server,
   { store, leads, blobs }: PackingParts,
 ): { readonly packing: Packing; readonly quota: ObjectQuota } {
   const tuning = options.tuning?.files
@@ -30,7 +30,6 @@ export function createObjectPacking(
     quotaBytes: quotaOf(quotaOptionOf(options, OBJECT_METADATA_SPACE)),
     tuning,
     readings: () => spaces.sizeReadings(OBJECT_METADATA_SPACE),
-    hasPacks: () => requests.hasFeature('packs'),
     packing: () => packing.state(),
   })
   const packing: Packing = createPacking(() => ({

@@ -34,8 +34,6 @@ export type ObjectQuotaHost = {
   readonly quotaBytes: number
   readonly tuning?: NonNullable<ServerOptions['tuning']>['files'] | undefined
   readonly readings: () => SizeReadings
-  /** Whether the cluster feature level allows packs. */
-  readonly hasPacks: () => boolean
   readonly packing: () => PackingState
 }
 
@@ -43,7 +41,7 @@ export type ServerObjectQuota = ObjectQuota & { readonly packBytes: number; read
 
 export function createObjectQuota(
   clock: Pick<Clock, 'monotonicMs'>,
-  { quotaBytes, tuning = {}, readings, hasPacks, packing }: ObjectQuotaHost,
+  { quotaBytes, tuning = {}, readings, packing }: ObjectQuotaHost,
 ): ServerObjectQuota {
   // Without a quota, a large group still makes every snapshot and backup slow.
   const limitBytes = Number.isFinite(quotaBytes) ? quotaBytes : DEFAULT_QUOTA_BYTES
@@ -65,8 +63,7 @@ export function createObjectQuota(
 
   const spills = (): boolean => {
     if (packing() !== 'off') return packing() === 'spilling'
-    const defaultBytes = hasPacks() ? inlineLimitBytes * SPILL_MARGIN_FACTOR : inlineLimitBytes
-    return estimateBytes() >= (tuning.spillBytes ?? defaultBytes)
+    return estimateBytes() >= (tuning.spillBytes ?? inlineLimitBytes * SPILL_MARGIN_FACTOR)
   }
 
   return {
@@ -76,7 +73,6 @@ export function createObjectQuota(
     maxBacklogBytes: Math.min(MAX_BACKLOG_PACKS * packBytes, inlineLimitBytes),
     sizeBytes: () => readings().reportedBytes,
     inlineBytes: () => (spills() ? Math.min(maxInlineBytes, MAX_INLINE_BYTES_SPILLING) : maxInlineBytes),
-    hasPacks,
-    wantsPacks: (addedBytes) => hasPacks() && (packing() !== 'off' || estimateBytes() + addedBytes >= packFromBytes),
+    wantsPacks: (addedBytes) => packing() !== 'off' || estimateBytes() + addedBytes >= packFromBytes,
   }
 }

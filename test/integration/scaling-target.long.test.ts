@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import { allListed, startCluster } from '../support/cluster.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { runHere } from '../../src/cli/cli.testkit.ts'
-import type { Result } from '../../src/platform/base/index.ts'
 
 test('a target is checked, stored, and kept when the bounds change', async (t) => {
   const cluster = await startCluster(3)
@@ -24,20 +23,4 @@ test('a target is checked, stored, and kept when the bounds change', async (t) =
   }
   const { policy } = await client.scaling.status()
   assert.deepEqual([policy?.max, policy?.targetUtilizationPercent], [6, 70])
-})
-
-test('below its feature level a target is refused, and the policy stays', async (t) => {
-  const cluster = await startCluster(3, { beginsAsOlder: true })
-  const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
-  t.after(() => client.close())
-  t.after(() => cluster.close())
-  await allListed(cluster.endpoints)
-  const raised = await new Promise<Result<unknown>>((done) =>
-    cluster.servers[0]?.running.need('lineage', Infinity, done),
-  )
-  assert.ok(raised.ok)
-  const { policy } = await client.scaling.setPolicy({ min: 3, max: 5 })
-  const withTarget = client.scaling.setPolicy({ min: 3, max: 6, targetUtilizationPercent: 70 })
-  await assert.rejects(withTarget, { code: 'unimplemented', message: /upgrade finish/ })
-  assert.deepEqual((await client.scaling.status()).policy, policy)
 })

@@ -1,15 +1,5 @@
 /** Helpers for all etcd handlers: session parsing, response headers and errors. */
-import {
-  EMPTY,
-  err,
-  failure,
-  memoizeRecent,
-  ok,
-  utf8,
-  type Failure,
-  type Result,
-  type GatedFeature,
-} from '../../platform/base/index.ts'
+import { EMPTY, err, failure, memoizeRecent, ok, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type { Call } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import type { ClientSession } from '../../protocol/wire/index.ts'
@@ -71,11 +61,4 @@ export function header(requests: Requests, revision: number): Uint8Array {
 
 export function rejectCall(call: Call, error: Failure): void {
   call.fail(toStatus(error))
-}
-
-/** Serves a call if the cluster uses the feature, and rejects it otherwise. */
-export function withFeature(requests: Requests, name: GatedFeature, call: Call, serve: () => void): void {
-  requests.confirmFeature(name, call.deadlineMs, (confirmed) =>
-    confirmed.ok ? serve() : rejectCall(call, confirmed.error),
-  )
 }

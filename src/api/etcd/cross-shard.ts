@@ -3,7 +3,7 @@ import { failure, type Failure } from '../../platform/base/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { SHARD_PATHS, SHARD_QUERY, SHARD_STEP, type ShardStep } from '../../protocol/wire/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
-import { rejectCall, sessionOf, withFeature } from './call.ts'
+import { rejectCall, sessionOf } from './call.ts'
 import { costOfTxn } from './quota-cost.ts'
 import { checkRequestSize } from './request-size.ts'
 
@@ -16,11 +16,9 @@ export type CrossShardAccess = {
 const SERVERS_ONLY: Failure = failure('permission-denied', 'only the servers of the cluster resolve transactions')
 const NO_SHARD: Failure = failure('space-kind', 'this space is not a shard')
 
-/** Clients of every release send `prepare`. */
-function asLogged(requests: Requests, step: ShardStep): ShardStep {
-  return step.type === 'prepare' && requests.hasFeature('partitionLocks')
-    ? { ...step, type: 'preparePartitions' }
-    : step
+/** Clients send `prepare`, which in the log locks only single keys. */
+function asLogged(step: ShardStep): ShardStep {
+  return step.type === 'prepare' ? { ...step, type: 'preparePartitions' } : step
 }
 
 export function crossShardHandlers(
@@ -37,7 +35,7 @@ export function crossShardHandlers(
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
-    const request = asLogged(requests, decoded.value)
+    const request = asLogged(decoded.value)
     // Charged when the keys are locked, because a committed transaction must complete even in a full shard.
     const costBytes = 'request' in request ? costOfTxn(request.request, requests) : 0
     const write = {
@@ -52,10 +50,9 @@ export function crossShardHandlers(
       requests.write(write, (result) =>
         result.ok ? call.respond([result.value.body]) : rejectCall(call, result.error),
       )
-    // A server's step follows from an intent, so the cluster has the feature level even if this server does not know yet.
     if (request.type === 'resolve') return asServer(call, propose)
     if (request.type === 'forget' || decoded.value.type === 'preparePartitions') return rejectCall(call, SERVERS_ONLY)
-    return asUser(['read', 'write'], call, () => withFeature(requests, 'crossShard', call, propose))
+    return asUser(['read', 'write'], call, propose)
   }
 
   const query: UnaryHandler = (bytes, call) => {

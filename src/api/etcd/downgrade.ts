@@ -1,19 +1,14 @@
 /**
- * etcdserverpb.Maintenance/Downgrade: reports whether the cluster can return to the previous version. That depends only
- * on the feature level and needs no preparation, so `enable` acts like `validate` and `cancel` never finds a downgrade
- * in progress. Source: etcd 3.5 `server/etcdserver/v3_server.go`.
+ * etcdserverpb.Maintenance/Downgrade. Every version that a cluster can roll back to speaks etcd 3.5, so no target is valid
+ * and no downgrade is ever in progress. Source: etcd 3.5 `server/etcdserver/v3_server.go`.
  */
-import { describeLevel, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
-import type { Requests } from '../../cluster/member/index.ts'
-import { DOWNGRADE_REQUEST, DOWNGRADE_ACTION, DOWNGRADE_RESPONSE } from '../../protocol/etcd/index.ts'
-import { respondWith, rejectCall } from './call.ts'
-import { clusterVersion } from './version.ts'
+import { DOWNGRADE_REQUEST, DOWNGRADE_ACTION } from '../../protocol/etcd/index.ts'
+import { rejectCall } from './call.ts'
+import { CLUSTER_VERSION } from './version.ts'
 
-/** The etcd API version of the previous Skein release. */
-const PREVIOUS_VERSION = '3.4'
-
-export function downgradeHandler(requests: Requests): UnaryHandler {
+export function downgradeHandler(): UnaryHandler {
   return (bytes, call) => {
     const request = DOWNGRADE_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
@@ -27,29 +22,10 @@ export function downgradeHandler(requests: Requests): UnaryHandler {
         call,
         named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is not a version like 3.4`),
       )
-    // The feature level is stored in the membership, so read the membership linearizably.
-    return requests.members(true, call.deadlineMs, (confirmed) => {
-      if (!confirmed.ok) return rejectCall(call, confirmed.error)
-      const validated = isCancel ? err(NO_DOWNGRADE) : validateDowngrade(requests, target)
-      return respondWith(
-        requests,
-        call,
-        validated.ok ? ok({ body: validated.value, revision: requests.status().revision }) : validated,
-      )
-    })
+    if (isCancel) return rejectCall(call, NO_DOWNGRADE)
+    const message = `the cluster cannot go back to ${target}: it speaks only ${CLUSTER_VERSION}`
+    return rejectCall(call, named('ErrInvalidDowngradeTargetVersion', message))
   }
-}
-
-function validateDowngrade(requests: Requests, target: string | undefined): Result<Uint8Array> {
-  const now = clusterVersion(requests)
-  const { level } = requests.status()
-  if (now !== PREVIOUS_VERSION && target === PREVIOUS_VERSION && level === 0)
-    return ok(DOWNGRADE_RESPONSE.encode({ version: `${now}.0` }))
-  const reason =
-    level > 0
-      ? `the cluster uses ${describeLevel(level)}`
-      : `it speaks ${now}, and nothing is older than ${PREVIOUS_VERSION}`
-  return err(named('ErrInvalidDowngradeTargetVersion', `the cluster cannot go back to ${target}: ${reason}`))
 }
 
 function named(etcd: string, message: string): Failure {

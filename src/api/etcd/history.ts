@@ -5,7 +5,7 @@ import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { HISTORY_LIMIT, HISTORY_REQUEST, QUOTA_FORECAST, HISTORY_PATH } from '../../protocol/wire/index.ts'
-import { respondWith, rejectCall, withFeature } from './call.ts'
+import { respondWith, rejectCall } from './call.ts'
 
 export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const history: UnaryHandler = (bytes, call) => {
@@ -14,8 +14,6 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0, keepsJobOptions, compacts = false } = request.value
     const valid = validateRange({ ...RANGE_DEFAULTS, key, rangeEnd })
     if (!valid.ok) return rejectCall(call, valid.error)
-    if (!requests.hasFeature('revisionTimes'))
-      return withFeature(requests, 'revisionTimes', call, () => history(bytes, call))
     const now = requests.timeOfChanges()
     if (!now.ok) return rejectCall(call, now.error)
     return requests.read(
@@ -45,10 +43,7 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
           keepsJobOptions === true ? undefined : requests.queueWithPackedOptions({ key, rangeEnd }, pinnedRevision)
         if (queue !== undefined) {
           const cause = `this client would return the jobs of the queue ${text(queue)} without their retry options`
-          return rejectCall(
-            call,
-            failure('invalid-request', `nothing was reverted: ${cause}. Undo with Skein 0.8.0 or newer`),
-          )
+          return rejectCall(call, failure('invalid-request', `nothing was reverted: ${cause}. Upgrade it`))
         }
         return requests.forecastQuota({ addedBytes, pinnedRevision, compacts }, (forecast) =>
           respondWith(requests, call, ok({ body: concatBytes([body, QUOTA_FORECAST.encode(forecast)]), revision })),

@@ -4,7 +4,7 @@ import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { exposition } from './prometheus.ts'
 import { createProbes, type Backfill } from './probes.ts'
-import { clusterVersion, ETCD_VERSION } from './version.ts'
+import { CLUSTER_VERSION, ETCD_VERSION } from './version.ts'
 
 /** The probes that `mc ready` and health checks written for MinIO use. */
 const MINIO_PROBES: ReadonlyMap<string, string> = new Map([
@@ -37,7 +37,7 @@ export function httpResponses(
       return json(501, { error: 'maintenance is not supported: see the failure margin in skein status' })
     switch (path) {
       case '/version':
-        return json(200, { etcdserver: ETCD_VERSION, etcdcluster: `${clusterVersion(requests)}.0`, skein: version })
+        return json(200, { etcdserver: ETCD_VERSION, etcdcluster: `${CLUSTER_VERSION}.0`, skein: version })
       case '/metrics': {
         const body = utf8(exposition([...metrics(), ...probes.metrics()]))
         return { status: 200, contentType: 'text/plain; version=0.0.4', body }

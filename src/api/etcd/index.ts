@@ -34,7 +34,7 @@ import { skeinHandlers } from './skein-server.ts'
 import { createSnapshotService, type OpenBackups } from './snapshot.ts'
 import { createWatchService, type WatchOptions } from './watch.ts'
 
-export { clusterVersion, ETCD_VERSION } from './version.ts'
+export { CLUSTER_VERSION, ETCD_VERSION } from './version.ts'
 export { toStatus } from './errors.ts'
 export { rejectCall } from './call.ts'
 export { createInnerCalls, type InnerCalls, type CallContext } from './inner-calls.ts'

@@ -8,13 +8,6 @@ import type { WaitingService } from './blocking-call.ts'
 
 export function jobStreams(requests: Requests, waiting: WaitingService): ReadonlyMap<string, StreamHandler> {
   const awaitJob = waiting.handler(AWAIT_JOB_REQUEST.decode, ({ request: { queue, spare }, call, respond, fail }) => {
-    if (!requests.hasFeature('commands')) {
-      // If this server has only lagged, a spurious wake-up makes the worker look for jobs and wait again.
-      requests.confirmFeature('commands', call.deadlineMs, (confirmed) =>
-        confirmed.ok ? respond(EMPTY) : fail(toStatus(confirmed.error)),
-      )
-      return () => undefined
-    }
     const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
     const refusal = requests.users.refusalOfRead(call, keys)
     if (refusal !== undefined) {

@@ -1,5 +1,5 @@
 /** etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact. */
-import { failure, NEWEST_FEATURE, type Failure, type GatedFeature, type Result } from '../../platform/base/index.ts'
+import { failure, type Failure, type Result } from '../../platform/base/index.ts'
 import {
   validateCompact,
   validateDeleteRange,
@@ -21,15 +21,9 @@ import {
   isLargeTxn,
   isSerializable,
   isReadOnlyTxn,
-  usesBatches,
-  usesCounts,
-  usesFlowControl,
-  usesJobOrder,
-  usesJobPacking,
-  usesParkedClaims,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH, LARGE_TXN_METADATA } from '../../protocol/wire/index.ts'
-import { respondWith, rejectCall, sessionOf, withFeature } from './call.ts'
+import { respondWith, rejectCall, sessionOf } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
 import { checkRequestSize } from './request-size.ts'
 import { readOf, serveRange } from './range.ts'
@@ -104,47 +98,20 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     else writeTxn(request, bytes, call, codec)
   }
 
-  const writeDo = writing('do', costOfTxn)
-  const writeDoBatched = writing('doBatched', costOfTxn)
-  const writeDoControlled = writing('doControlled', costOfTxn)
-  const writeDoOrdered = writing('doOrdered', costOfTxn)
-  const writeDoPacked = writing('doPacked', costOfTxn)
-  const writeDoCounted = writing('doCounted', costOfTxn)
-  const writeDoNonces = writing('doNonces', costOfTxn)
-  /** A `do` is logged as the newest kind of command that the cluster knows. */
-  const writerOf = (request: TxnRequest): Use<TxnRequest> => {
-    if (requests.hasFeature('search')) return writeDoNonces
-    if (requests.hasFeature('jobPacking')) return usesCounts(request) ? writeDoCounted : writeDoPacked
-    if (requests.hasFeature('jobOrder')) return writeDoOrdered
-    if (requests.hasFeature('flowControl')) return writeDoControlled
-    return requests.hasFeature('batches') ? writeDoBatched : writeDo
-  }
-  const missingFeature = (request: TxnRequest): GatedFeature | undefined => {
-    if (requests.hasFeature(NEWEST_FEATURE)) return undefined
-    const older = usesBatches(request) ? 'batches' : 'commands'
-    const newer = usesFlowControl(request) ? 'flowControl' : older
-    const needed = usesParkedClaims(request) ? 'parkedClaims' : newer
-    const ordered = usesJobOrder(request) ? 'jobOrder' : needed
-    // Clients can do without packing, so a new cluster refuses it at once, as it does `commands`.
-    const packing = requests.hasFeature('commands') ? 'jobPacking' : 'commands'
-    const packed = usesJobPacking(request) ? packing : ordered
-    const feature = usesCounts(request) ? 'indexes' : packed
-    return requests.hasFeature(feature) ? undefined : feature
-  }
+  // The earlier kinds of `do` are only replayed.
+  const writeDo = writing('doNonces', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call, codec) => {
-    const missing = missingFeature(request)
-    if (missing !== undefined) withFeature(requests, missing, call, () => doAll(request, bytes, call, codec))
-    else if (isReadOnlyTxn(request) && requests.hasFeature('batches'))
+    if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
-    else writerOf(request)(request, bytes, call, codec)
+    else writeDo(request, bytes, call, codec)
   }
 
   return new Map<string, UnaryHandler>([
-    [DO_PATH, checkedTxn(requests, DO_REQUEST, doAll)],
+    [DO_PATH, checkedTxn(DO_REQUEST, doAll)],
     ['/etcdserverpb.KV/Range', checked(RANGE_REQUEST, validateRange, range)],
     ['/etcdserverpb.KV/Put', checked(PUT_REQUEST, validatePut, writing('put', costOfPut))],
     ['/etcdserverpb.KV/DeleteRange', checked(DELETE_RANGE_REQUEST, validateDeleteRange, writing('deleteRange'))],
-    ['/etcdserverpb.KV/Txn', checkedTxn(requests, TXN_REQUEST, txn)],
+    ['/etcdserverpb.KV/Txn', checkedTxn(TXN_REQUEST, txn)],
     [
       '/etcdserverpb.KV/Compact',
       checked(COMPACTION_REQUEST, validateCompact, writing('compact', costsNothing, removed)),
@@ -152,7 +119,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   ])
 }
 
-/** Earlier releases accepted any number of index entries in a transaction within etcd's limits. */
+/** A transaction within etcd's limits may have any number of index entries. */
 function checkEntries(request: object, costBytes: number): Failure | undefined {
   if (!('success' in request) || !isLargeTxn(request as TxnRequest)) return undefined
   const what = `the transaction and its index entries take ${costBytes} bytes`
@@ -172,14 +139,8 @@ function checked<T>(codec: MessageCodec<T>, validate: (request: T) => Result<voi
   }
 }
 
-/** A client that asks for it may exceed etcd's limit of operations. An older cluster refuses that as an older server does. */
-function checkedTxn(requests: Requests, codec: MessageCodec<TxnRequest>, use: Use<TxnRequest>): UnaryHandler {
+/** A client that asks for it may exceed etcd's limit of operations. */
+function checkedTxn(codec: MessageCodec<TxnRequest>, use: Use<TxnRequest>): UnaryHandler {
   const [ordinary, large] = [checked(codec, validateTxn, use), checked(codec, validateLargeTxn, use)]
-  return (bytes, call) => {
-    if (!call.metadata.has(LARGE_TXN_METADATA)) return ordinary(bytes, call)
-    return requests.confirmFeature('largeTransactions', call.deadlineMs, (confirmed) => {
-      if (confirmed.ok) return large(bytes, call)
-      return confirmed.error.code === 'unimplemented' ? ordinary(bytes, call) : rejectCall(call, confirmed.error)
-    })
-  }
+  return (bytes, call) => (call.metadata.has(LARGE_TXN_METADATA) ? large : ordinary)(bytes, call)
 }

@@ -66,11 +66,6 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
           `the lease cannot be granted: the client name is longer than ${MAX_NAME_LENGTH} characters`,
         ),
       )
-    const stale = name === '' ? undefined : requests.staleLevelError('revisionTimes')
-    if (stale !== undefined) return rejectCall(call, stale)
-    // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
-    // diverge.
-    const named = requests.hasFeature('revisionTimes') ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
     const ttl = request.ttl < least ? least : request.ttl
     // The quota check may start a compaction, which would remove the very revision that a pin is for.
@@ -81,7 +76,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
         {
           kind: 'leaseGrant',
           caller: call,
-          bytes: LEASE_GRANT_REQUEST.encode({ id, ttl, ...named }),
+          bytes: LEASE_GRANT_REQUEST.encode({ id, ttl, name }),
           costBytes,
           session: session.value,
           deadlineMs: call.deadlineMs,

@@ -119,16 +119,8 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   const hashKv: UnaryHandler = (bytes, call) => {
     const request = HASH_KV_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    return requests.whenLevelKnown('snapshots', call.deadlineMs, (stale) =>
-      stale === undefined ? hashAt(request.value.revision, call) : rejectCall(call, stale),
-    )
-  }
-
-  const hashAt = (revision: number, call: Parameters<UnaryHandler>[1]): void => {
-    // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
-    // must be comparable.
-    const kind = requests.hasFeature('snapshots') ? 'etcd' : 'own'
-    requests.hashKeys(kind, Math.max(0, revision), (result) => {
+    const { revision } = request.value
+    return requests.hashKeys('etcd', Math.max(0, revision), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { hash, compactedRevision } = result.value
       // As in etcd, HashKV also rejects a revision equal to the compacted revision.
@@ -161,7 +153,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
 
   return new Map([
     ['/etcdserverpb.Maintenance/Defragment', defragment],
-    ['/etcdserverpb.Maintenance/Downgrade', downgradeHandler(requests)],
+    ['/etcdserverpb.Maintenance/Downgrade', downgradeHandler()],
     ['/etcdserverpb.Maintenance/Hash', hash],
     ['/etcdserverpb.Maintenance/HashKV', hashKv],
     ['/etcdserverpb.Maintenance/Status', status],

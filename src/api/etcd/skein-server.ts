@@ -27,8 +27,7 @@ import {
   SPACE_METADATA,
   type DescribeResponse,
 } from '../../protocol/wire/index.ts'
-import { indexFeatureOf } from '../../cluster/member/index.ts'
-import { rejectCall, withFeature } from './call.ts'
+import { rejectCall } from './call.ts'
 
 /** A client may know only this server, so it gets the time on which the voters agree. */
 function timesOf(requests: Requests, clockMs: () => number): Partial<DescribeResponse> {
@@ -39,8 +38,7 @@ function timesOf(requests: Requests, clockMs: () => number): Partial<DescribeRes
   return {
     wallMs: Math.max(0, Math.floor(agreedMs ?? clockMs())),
     isMedian: agreedMs !== undefined,
-    // A new cluster is still at level 0. One that an upgrade has left at a low level exchanges no clocks.
-    lacksMedian: agreedMs === undefined && (requests.hasFeature('commands') || !requests.hasFeature('spaces')),
+    lacksMedian: agreedMs === undefined,
     ...(cluster.ok && { clusterMs: cluster.value.nowMs }),
   }
 }
@@ -107,7 +105,6 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
-    if (!requests.hasFeature('follow')) return withFeature(requests, 'follow', call, () => follow(bytes, call))
     const { deadlineMs } = call
     return requests.write({ kind: 'follow', caller: call, bytes, session: undefined, deadlineMs }, (result) => {
       if (result.ok) call.respond([result.value.body])
@@ -123,11 +120,6 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
         call,
         failure('invalid-request', 'a restore cannot reserve an existing space: only a new space can be reserved'),
       )
-    if (!requests.hasFeature('restores')) return withFeature(requests, 'restores', call, () => restore(bytes, call))
-    const features =
-      entry.value.type === 'records' ? entry.value.records.flatMap((one) => indexFeatureOf(one) ?? []) : []
-    const missing = features.find((feature) => !requests.hasFeature(feature))
-    if (missing !== undefined) return withFeature(requests, missing, call, () => restore(bytes, call))
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
     return requests.write(

@@ -1,22 +1,14 @@
 /** Tests which clients get a snapshot in etcd's format, and which in Skein's. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure } from '../../platform/base/index.ts'
 import { gatewayRoute } from './gateway.ts'
 import { createSnapshotService } from './snapshot.ts'
-import type { Requests } from '../../cluster/member/index.ts'
-
-const OLDER = failure('unimplemented', 'not every server knows it')
 
 /** Returns the chosen snapshot format, or the error message. */
-function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = true } = {}): string {
+function formatFor(metadata: Readonly<Record<string, string>>): string {
   let response = ''
   const requests = {
     storage: () => ({ inUseBytes: 1 }),
-    whenLevelKnown: ((_name, _deadlineMs, done) => done(undefined)) satisfies Requests['whenLevelKnown'],
-    hasFeature: () => isUpgraded,
-    confirmFeature: ((_name, _deadlineMs, done) =>
-      done({ ok: false, error: OLDER })) satisfies Requests['confirmFeature'],
     backup: (format: string) => (response = format),
   }
   const { handler } = createSnapshotService({} as never, requests as never, new Set())
@@ -33,13 +25,7 @@ test("etcd's clients get etcd's format, and Skein's get what they ask for", () =
   assert.equal(formatFor({ 'skein-backup': 'etcd' }), 'etcd')
 })
 
-test('all clients get Skein’s format until the upgrade is finished', () => {
-  assert.equal(formatFor({ 'user-agent': 'grpc-go/1.26.0' }, { isUpgraded: false }), 'skein')
-  assert.match(formatFor({ 'skein-backup': 'etcd' }, { isUpgraded: false }), /not every server knows it/)
-})
-
 test('the JSON gateway gets what etcd’s gRPC clients get', () => {
   const metadata = Object.fromEntries(gatewayRoute('/v3/maintenance/snapshot')?.metadata ?? [])
   assert.equal(formatFor(metadata), 'etcd')
-  assert.equal(formatFor(metadata, { isUpgraded: false }), 'skein')
 })

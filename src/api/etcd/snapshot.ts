@@ -132,8 +132,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     return {
       onMessage(message) {
         if (isClosed) return
-        // A reader that transforms the backup shows by further messages that it has not stalled.
-        if (hasRequest) return backup === undefined ? undefined : wait()
+        if (hasRequest) return
         if (isStopped) return abort()
         const request = BACKUP_SESSION_REQUEST.decode(message)
         const step = request.ok ? request.value.step : BACKUP_STEP.none
@@ -143,17 +142,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         hasRequest = true
         open.add(abort)
         all.add(abort)
-        if (format === 'skein') return begin(format)
-        return requests.whenLevelKnown('snapshots', call.deadlineMs, (stale) => {
-          if (isClosed) return undefined
-          if (stale !== undefined) return refuse(stale)
-          if (requests.hasFeature('snapshots')) return begin(format)
-          if (!call.metadata.has(FORMAT_METADATA)) return begin('skein')
-          return requests.confirmFeature('snapshots', call.deadlineMs, (confirmed) => {
-            if (isClosed) return undefined
-            return confirmed.ok ? begin(format) : refuse(confirmed.error)
-          })
-        })
+        return begin(format)
       },
       onHalfClose() {
         // The client sends a single request and may half-close at once.

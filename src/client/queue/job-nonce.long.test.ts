@@ -1,6 +1,5 @@
 /** Idempotency keys: the same for a job that comes back unbegun, and different for all others. */
 import assert from 'node:assert/strict'
-import { LEVELS } from '../../platform/base/index.ts'
 import { connectClient, type Job } from '../index.ts'
 import { stepsTest, type StepsScene } from './steps/steps.testkit.ts'
 
@@ -150,36 +149,6 @@ stepsTest('the children of a map that a retry resets have new keys', async (scen
   await reaches('dead')
   assert.equal(new Set(ran.filter((one) => one !== 'price')).size, 2)
 })
-
-stepsTest(
-  'at the feature level of 0.10.0, keys stay random, and jobs with a nonce are not prefetched',
-  async (scene) => {
-    const { cluster, queue, simulation, work, until } = scene
-    await until(() => {
-      const { running, process } = cluster.leader() ?? {}
-      const deadlineMs = (process?.world.clock.monotonicMs() ?? 0) + 1_000
-      process?.world.endOfTurn(() => running?.need('indexes', deadlineMs, () => undefined))
-      return cluster.servers.every((server) => server.running?.status().level === LEVELS.indexes)
-    })
-    await queue.push('old', { id: 'a' })
-    const restore = await backUp(scene)
-    const first = await chargeAll(scene)
-    await restore()
-    assert.equal(countOf(first, await chargeAll(scene)), 2)
-
-    // A replica of 0.10.0 would claim other jobs, and diverge.
-    const revision = async (): Promise<number> => (await scene.client.range({ key: 'x' })).header?.revision ?? 0
-    await queue.pushMany(
-      Array.from({ length: 100 }, () => 1),
-      { each: (_, i) => ({ id: `job ${i}` }) },
-    )
-    const before = await revision()
-    work(async () => undefined)
-    await simulation.sleep(5_000)
-    assert.ok((await queue.size()) === 0 && (await revision()) - before >= 100)
-  },
-  { beginsAsOlder: true },
-)
 
 stepsTest('a job of another space derives its keys, too', async ({ client, ran, until }) => {
   await client.spaces.create('other')

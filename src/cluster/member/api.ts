@@ -1,5 +1,5 @@
 /** Assembles one space's `Requests` interface, which the client APIs call, from the modules in `requests/`. */
-import { EMPTY, err, failure, latin1, LEVELS, type ClusterId, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, latin1, type ClusterId, type Failure } from '../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import {
@@ -162,18 +162,16 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
 }
 
 export function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
-  const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
+  const { world, options, settings, passwords, jwt, identity, clocks } = member
   const clock = { ...clocks.agreed.clock, readings: clocks.readings }
   const issuer = {
     identity: () => member.metadata()?.clusterIdentity()?.id,
-    isBinding: () => levels.current >= LEVELS.boundTokens,
   }
   const ownSize = createTokens(clock, member.keys, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS, issuer)
   const space = generation === identity.current.cluster ? undefined : generation
   return createUsers({
     replica,
     passwords,
-    levels,
     tokens: jwt === undefined ? ownSize : createJwtTokens(clock, jwt, space, ownSize, issuer),
     limit: (deadlineMs) => Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs),
   })
@@ -293,7 +291,7 @@ function createAdmissionHost(
     read: (read, done) => keys.read(read, done),
     grows: (write) => makesLarger(replica.store, write),
     isMisplaced: (write) => isMisplacedWrite(replica, write),
-    propose: (write, isExempt, done) => keys.write(write, done, isExempt && member.levels.current >= LEVELS.fullStores),
+    propose: (write, isExempt, done) => keys.write(write, done, isExempt),
   }
 }
 

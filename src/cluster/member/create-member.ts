@@ -1,6 +1,6 @@
 /** Constructs and closes the components of a member. */
 import { addressOfUrl } from '../../platform/world/index.ts'
-import { LEVELS, toHex, type MemberId } from '../../platform/base/index.ts'
+import { FLOOR_LEVEL, toHex, type MemberId } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { Traffic } from './requests/traffic.ts'
@@ -10,7 +10,8 @@ import { HOME_GROUP } from './groups/home-group.ts'
 import type { Identity } from './members/identity.ts'
 import { createIdentityStore } from './members/identity-store.ts'
 import { createLeaderless } from './groups/leaderless.ts'
-import { startInitialRaise } from './members/initial-feature-level.ts'
+import { startAutomaticRaise } from './members/automatic-raise.ts'
+import { UpgradeNotices } from './members/upgrade-notices.ts'
 import { createLevels, protocols } from './members/feature-levels.ts'
 import { createLevelAnnouncements } from './members/level-announcements.ts'
 import { LIMITS } from './limits.ts'
@@ -32,7 +33,6 @@ import { publishAttributes, type MemberAttributes } from './members/publish-addr
 import { createGracefulShutdown } from './groups/graceful-shutdown.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
-import { createEtcdGuard } from './storage/etcd-guard.ts'
 import { StorageGuard } from './storage/storage-guard.ts'
 import type { OnSaved } from './history/rows-file.ts'
 
@@ -56,14 +56,20 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
   const home = (): Metadata | undefined => metadataOf(member)
   const nowMs = (): number => world.clock.monotonicMs()
   const peers = { self, links, identity, directory, electionTimeoutMs }
-  const levels = createLevels({ ...peers, home, requestTimeoutMs, nowMs })
-  const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
+  const levels = createLevels({
+    ...peers,
+    home,
+    floorLevel: options.floorLevel ?? FLOOR_LEVEL,
+    requestTimeoutMs,
+    nowMs,
+  })
+  const clocks = createMemberClocks({ world, tasks, self, home, directory, transport })
   const histories = openHistory(context, initialIdentity, { tasks, links, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.votersClocks(),
-    distanceTo: (server) => distanceTo(context, identity.current.level, server),
-    ...leaderFeatures(levels),
+    distanceTo: (server) => distanceTo(context, server),
+    floorRefusal: levels.floorRefusal,
     ...historyCallbacks(histories),
     onOutdated: (evidence) => member.lineage.stopOutdated(evidence),
   })
@@ -97,7 +103,8 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
       requestTimeoutMs,
       onAddressPublished: () => identity.change({ hasMoved: false }, () => undefined),
     }),
-    initialRaise: startInitialRaise({ world, levels, settings, tasks, metadata: home }),
+    automaticRaise: startAutomaticRaise({ ...context, levels, tasks, metadata: home }),
+    upgradeNotices: new UpgradeNotices({ transport, directory, levels, identity }),
     gracefulShutdown: createGracefulShutdown(
       world,
       transport,
@@ -133,8 +140,8 @@ type InitialState = Pick<
   | 'rejectedPeers'
   | 'disconnectedPeers'
   | 'isLeaving'
+  | 'isGuest'
   | 'isClosed'
-  | 'guardAgainstEtcd'
 >
 
 const initialState = (
@@ -142,7 +149,6 @@ const initialState = (
   { perMember }: MemberState['directory'],
   tasks: MemberState['tasks'],
 ): InitialState => ({
-  guardAgainstEtcd: options.listeners && createEtcdGuard(world, tasks, options.dataDirectory),
   startedMs: world.clock.monotonicMs(),
   traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
   storageGuard: new StorageGuard({ world, storage, onEvent }, tasks),
@@ -151,6 +157,7 @@ const initialState = (
   rejectedPeers: perMember(new Map()),
   disconnectedPeers: perMember(new Set()),
   isLeaving: false,
+  isGuest: options.isGuest === true,
   isClosed: false,
 })
 
@@ -161,9 +168,7 @@ const metadataOf = ({ dataServer, groups, isClosed }: MemberState): Metadata | u
  * Network distance to a server: 0 for the same machine, 1 for the same zone, otherwise 2. Undefined disables lazy
  * replication to it.
  */
-function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
-  // Servers below this feature level would fail over more slowly from a leader that replicates lazily.
-  if (level < LEVELS.leaderLeases) return undefined
+function distanceTo(context: MemberContext, server: MemberId): number | undefined {
   const ownSite = context.settings.site
   const peerSite = context.listener().siteOf(server)
   if (peerSite === undefined) return undefined
@@ -185,14 +190,6 @@ const dialOptions = ({ options, settings }: MemberContext) => ({
   overrides: options.dialOverrides ?? {},
   configuredMembers: options.cluster ?? [],
   fullMeshServers: options.tuning?.fullMeshServers,
-})
-
-/** Leader features that need a minimum cluster feature level: timestamps of changes, uptime, index hashes and leader leases. */
-const leaderFeatures = (levels: MemberState['levels']) => ({
-  mayLogTime: () => levels.current >= LEVELS.revisionTimes,
-  mayLogUptime: () => levels.current >= LEVELS.uptime,
-  mayHashIndexes: () => levels.current >= LEVELS.indexes,
-  mayRequestLeases: () => levels.current >= LEVELS.leaderLeases,
 })
 
 /** Callbacks by which the groups that this server leads feed its event and job history. */

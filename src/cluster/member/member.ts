@@ -9,6 +9,7 @@ import type { Groups } from './groups/groups.ts'
 import type { IdentityStore } from './members/identity-store.ts'
 import type { JwtSigner } from './users/jwt.ts'
 import type { Leaderless } from './groups/leaderless.ts'
+import type { UpgradeNotices } from './members/upgrade-notices.ts'
 import type { Levels } from './members/feature-levels.ts'
 import type { LevelAnnouncements } from './members/level-announcements.ts'
 import type { MemberListener } from './member-listener.ts'
@@ -86,7 +87,8 @@ export type MemberState = MemberContext & {
   /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task
   /** The task that raises a new cluster's feature level. */
-  readonly initialRaise: Task
+  readonly automaticRaise: Task
+  readonly upgradeNotices: UpgradeNotices
   readonly gracefulShutdown: GracefulShutdown
   readonly leaderless: Leaderless
   /** Number of peer handshakes that this server or the peer rejected. */
@@ -95,12 +97,12 @@ export type MemberState = MemberContext & {
   readonly startedMs: number
   /** Peers that are disconnected after a rejected handshake, with the reason. */
   readonly rejectedPeers: Map<MemberId, Failure>
-  /** Call with each applied feature level. Undefined unless the server runs as `skein etcd`. */
-  readonly guardAgainstEtcd: ((level: number) => void) | undefined
   /** Peers whose disconnect is the last event about them. */
   readonly disconnectedPeers: Set<MemberId>
   /** Set once this server is removed from the cluster and must stop. */
   isLeaving: boolean
+  /** Under `Skein.open`: whether this server's process has yet to call `start`. */
+  isGuest: boolean
   /** Set once the data directory must no longer be written. */
   isClosed: boolean
 }

@@ -8,6 +8,9 @@ import { openIdentity, type BootstrapInfo } from './members/identity.ts'
 import { openJwtSigner, type JwtSigner } from './users/jwt.ts'
 import { openLineage } from './members/lineage-file.ts'
 import { discardIfAbandoned } from './storage/blank-directory.ts'
+import { confirmFounders } from './members/lost-disk.ts'
+import { startAutomaticFinish } from './members/automatic-finish.ts'
+import { placeEtcdGuard } from './storage/etcd-guard.ts'
 import { stopPermanently } from './members/removal.ts'
 import { openHostedReplicas, type HostedReplicas } from './storage/hosted-replicas.ts'
 import type { MemberListener } from './member-listener.ts'
@@ -243,8 +246,10 @@ function begin<Listener extends MemberListener>(
     const home = opened.value
     onFirstMembership(member, home)
     removeLeftovers(member)
+    if (options.listeners !== undefined) placeEtcdGuard(world, member.tasks, options.dataDirectory)
+    startAutomaticFinish(member)
     // A single-member cluster elects its leader before it serves.
-    if (home.status().role === 'leader') world.endOfTurn(member.initialRaise.wake)
+    if (home.status().role === 'leader') world.endOfTurn(member.automaticRaise.wake)
     return done(ok({ member, home, listener }))
   }
   const { dataServer } = member
@@ -282,7 +287,7 @@ function removeLeftovers({ storage, tasks }: MemberState): void {
 function onFirstMembership(member: MemberState, home: Metadata): void {
   const { membership } = home.status()
   member.levelAnnouncements.onMembers(membership)
-  member.guardAgainstEtcd?.(membership.level)
+  confirmFounders(member, membership)
   member.directory.changed(membership)
   forgetFormerPeers(member.identity, membership)
   pinPublishedInstances(member.identity, membership)

@@ -110,7 +110,7 @@ export function clientTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerT
 }
 
 function bootstrapInfoOf(options: ServerOptions): BootstrapInfo | undefined {
-  const { cluster, clusterToken: token = '', name, beginsAsOlder } = options
+  const { cluster, clusterToken: token = '', name, beginsAsOlder, floorLevel } = options
   if (cluster === undefined) return undefined
   const id = clusterIdOf(token, cluster)
   const members = cluster.map((member) => ({
@@ -118,7 +118,7 @@ function bootstrapInfoOf(options: ServerOptions): BootstrapInfo | undefined {
     address: member.address,
     id: memberIdOf(id, member.name),
   }))
-  const foundedLevel = beginsAsOlder === true ? undefined : MAX_SUPPORTED_LEVEL
+  const foundedLevel = beginsAsOlder === true || floorLevel !== undefined ? undefined : MAX_SUPPORTED_LEVEL
   return { cluster: id, member: memberIdOf(id, name), token, joined: false, foundedLevel, members }
 }
 

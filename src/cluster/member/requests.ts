@@ -212,22 +212,13 @@ export interface Requests {
   moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
   problem(condition?: ReadyCondition): string | undefined
-  /**
-   * The highest feature level that every member supports. A member that has not reported one counts as being at the
-   * cluster's current level.
-   */
-  commonLevel(): number
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   /** Whether this server knows that the cluster uses a feature. It may lag, so only `confirmFeature` may refuse a call. */
   hasFeature(name: GatedFeature): boolean
   readonly confirmFeature: Levels['confirm']
-  /** Returns a retryable error if only this server may lack the feature. Check it before falling back to an older one. */
-  staleLevelError(name: GatedFeature): Failure | undefined
-  /** Waits briefly for that error to pass. For calls to one server, which no client retries. */
-  whenLevelKnown(name: GatedFeature, deadlineMs: number, done: (stale: Failure | undefined) => void): void
   /**
-   * The cluster's current time for the timestamps of key changes, which need the feature `revisionTimes`.
+   * The cluster's current time for the timestamps of key changes.
    * `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.
    */
   timeOfChanges(): Result<{ readonly nowMs: number; readonly undatedMs: () => number }>

@@ -1,5 +1,5 @@
 /** The cluster's load as the home leader sees it. The unit is one fully busy thread. */
-import { LEVELS, type GroupId, type MemberId } from '../../platform/base/index.ts'
+import { FLOOR_LEVEL, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { checkShardLimit } from '../../replication/replica/index.ts'
 import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { PlacementServer } from './server-selection.ts'
@@ -32,7 +32,7 @@ export function mayAddShard(
 ): boolean {
   const shards = spaces.filter(({ part }) => part !== undefined).length + planned
   return (
-    shards < MAX_SHARDS_PER_SERVER * sites.length && checkShardLimit(spaces, planned + 1, LEVELS.loads) === undefined
+    shards < MAX_SHARDS_PER_SERVER * sites.length && checkShardLimit(spaces, planned + 1, FLOOR_LEVEL) === undefined
   )
 }
 

@@ -1,5 +1,5 @@
 /** Gives continuous backup its view of a member. */
-import { LEVELS, ok, whenAll, type Done, type Result } from '../../platform/base/index.ts'
+import { ok, whenAll, type Done, type Result } from '../../platform/base/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
 import { HOME_GROUP, type ArchiveSource, type HostedReplicas, type SourceReplica } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
@@ -16,10 +16,7 @@ export function archiveSourceOf(context: Context, hosted: Pick<HostedReplicas, '
     identity: () => identity.current,
     setArchived: (isArchived, done) => identity.change({ isArchived }, done),
     storeId: () => home.clusterIdentity()?.id.toString(16),
-    level() {
-      if (home.status().membership.level >= LEVELS.archive) return 'reached'
-      return levels.awaitsInitialLevel() ? 'rising' : levels.missingFeatureError('archive')
-    },
+    isFounded: () => levels.hasFloor() && identity.current.awaitsFounders !== true,
     replicas() {
       const replicas: SourceReplica[] = [{ group: HOME_GROUP, replica: member.self }]
       for (const { space, copy, isLeaving } of hosted.list)

@@ -21,7 +21,6 @@ import { createWarnings, generationIdOf, LIMITS, quotaOf, Traffic, warnIfQuotaFi
 import { createDeviceTokens, type DeviceTokens } from './offline-tokens.ts'
 import { createValueReads, type ValueReads } from './available-reads.ts'
 import type { RefusalOfValues } from './available-auth.ts'
-import { mayUnlistedHandOver } from './lost-replicas.ts'
 
 /** The interface of a local replica of an available space. */
 export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices' | 'attach'> &
@@ -94,6 +93,8 @@ export interface AvailableReplicas {
 export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'keys' | 'storage' | 'onEvent'> & {
   readonly storageGuard: MemberState['storageGuard']
   readonly traffic: MemberState['traffic']
+  readonly levels: Pick<MemberState['levels'], 'floorRefusal'>
+  readonly upgradeNotices: Pick<MemberState['upgradeNotices'], 'of'>
   readonly self: MemberId
   readonly cluster: ClusterId
   readonly groups: Pick<Groups, 'recovered'>
@@ -165,7 +166,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         ...(beforeStart && { beforeStart }),
         ...(options.archiveHooks && { beforeMerge: options.archiveHooks.beforeMerge }),
         peers: () => peersOf(number),
-        acceptsDataFrom: (peer: MemberId) => acceptsDataFrom(home(), peersOf(number), peer),
+        acceptsDataFrom: (peer: MemberId) => acceptsDataFrom(context, peersOf(number), peer),
         onStall: (sinceMs: number | undefined) => recordStall(eventHistory, number, copies.get(number), sinceMs),
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
@@ -184,7 +185,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
             if (metadata === undefined) return failure('stopping', `space ${name}: this server is shutting down`)
             return authorizeValues(metadata.auth, caller, { name, permissions: metadata.permissionsIn(number) }, access)
           },
-          write: crdt.write,
+          ...withFloorGate(crdt, context.levels.floorRefusal),
           ...withTrafficCounting(readsOf(crdt), traffic),
           watch: crdt.watch,
           confirm: crdt.confirm,
@@ -196,9 +197,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           // Until the space's size has been scanned, check the quota against its growth since opening, which is exact
           // for a new replica.
           ...sizeChecks(context, name, () => sizeOf(number) ?? Math.max(0, crdt.grownBytes)),
-          devices: crdt.devices,
           deviceTokens,
-          attach: crdt.attach,
           isServing: () => replicas.get(number) === api,
           siteMarkers: (done) => readSiteMarkers(crdt, done),
           hasReplicaOn: (server) => listed(number).some((replica) => replica.server === server),
@@ -274,9 +273,37 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   return replicas
 }
 
-/** The receiver decides, because a lost replica returns with a catalogue that still lists it. */
-const acceptsDataFrom = (home: Metadata | undefined, peers: readonly MemberId[], sender: MemberId): boolean =>
-  isExternal(sender) || peers.includes(sender) || (home !== undefined && mayUnlistedHandOver(home))
+/**
+ * The receiver decides, because a lost replica returns with a catalogue that still lists it, and would add to what the
+ * operator has restored.
+ */
+const acceptsDataFrom = (
+  { upgradeNotices }: AvailableReplicasContext,
+  peers: readonly MemberId[],
+  sender: MemberId,
+): boolean => isExternal(sender) || peers.includes(sender) || upgradeNotices.of(sender).handsOverUnlisted
+
+/** The ways in which clients, devices and other sites write. They retry after the error. */
+const withFloorGate = (
+  crdt: CrdtReplica,
+  floorRefusal: () => Failure | undefined,
+): Pick<AvailableReplica, 'write' | 'devices' | 'attach'> => ({
+  write(operations, done) {
+    const refusal = floorRefusal()
+    return refusal === undefined ? crdt.write(operations, done) : done(err(refusal))
+  },
+  devices: {
+    ...crdt.devices,
+    push(batch, deadlineMs, done) {
+      const refusal = floorRefusal()
+      return refusal === undefined ? crdt.devices.push(batch, deadlineMs, done) : done(err(refusal))
+    },
+  },
+  attach(sink) {
+    const refusal = floorRefusal()
+    return refusal === undefined ? crdt.attach(sink) : err(refusal)
+  },
+})
 
 function readSiteMarkers(crdt: CrdtReplica, done: (markers: Result<readonly Dot[]>) => void): void {
   crdt.read(SITE_MARKER_KEY, (values) => done(values.ok ? ok(values.value.map(({ dot }) => dot)) : values))

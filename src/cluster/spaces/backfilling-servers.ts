@@ -2,8 +2,8 @@
  * The servers that have joined and are not ready yet, as they announce it. A platform may still discard one, so no space
  * with one or two replicas may be rebalanced to it, or be created there.
  */
-import { LEVELS, type MemberId } from '../../platform/base/index.ts'
-import { HOME_GROUP, type MemberState } from '../member/index.ts'
+import { type MemberId } from '../../platform/base/index.ts'
+import { type MemberState } from '../member/index.ts'
 
 /** An announcement expires, because the one that ends it may be lost. */
 const VALID_MS = 60_000
@@ -16,13 +16,10 @@ export interface BackfillingServers {
   onUp(peer: MemberId): void
 }
 
-export function trackBackfills({ world, self, directory, levels, transport }: MemberState): BackfillingServers {
+export function trackBackfills({ world, self, directory, transport }: MemberState): BackfillingServers {
   const untilMs = directory.perMember(new Map<MemberId, number>())
   let isOwnRunning = false
-  const send = (peer: MemberId): void => {
-    const isSupported = (levels.ofGroup(HOME_GROUP).of(peer) ?? 0) >= LEVELS.newcomers
-    if (isSupported) transport.send(peer, { type: 'backfill', isRunning: isOwnRunning })
-  }
+  const send = (peer: MemberId): void => void transport.send(peer, { type: 'backfill', isRunning: isOwnRunning })
   return {
     has: (server) => (server === self ? isOwnRunning : world.clock.monotonicMs() < (untilMs.get(server) ?? -Infinity)),
     announce(isRunning) {

@@ -45,7 +45,7 @@ export function spaceGroupOptions(
     isOnNewcomer(replica) {
       const server = spaceNumbered(home.spaces(), number)?.copies.find(({ id }) => id === replica)?.server
       // A new leader's catalogue may not list the replica yet.
-      return server === undefined || newcomersOf({ member, home }).has(server)
+      return server === undefined || newcomersOf({ home }).has(server)
     },
     ...(part && { bounds: part, isChild: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },

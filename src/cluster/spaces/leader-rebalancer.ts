@@ -1,19 +1,18 @@
 /**
  * The leader rebalancer. It transfers leadership, one space at a time, to the preferred zone or to servers that lead
- * fewer spaces (rule: placement/leader-balancing.ts). Below the feature level `loads`, every server evaluates the rule
- * on peers' announcements, and acts only on spaces it leads. From that level on, see load/preferred-leaders.ts.
+ * fewer spaces (rule: placement/leader-balancing.ts). The home leader chooses, in load/preferred-leaders.ts.
  *
  * To prevent flapping, a target must have been reachable for a while, and is not given the same space again until a
  * cooldown has passed.
  */
-import { LEVELS, type GroupId, type MemberId } from '../../platform/base/index.ts'
+import { type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { hasPartialView, isConnected } from '../member/index.ts'
 import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { SpacesContext } from './context.ts'
 import type { DueTransfer } from './load/preferred-leaders.ts'
-import { createDueTransfers, createLeaderChoice, serversInLeaderZone } from './load/preferred-leaders.ts'
-import { planLeaderTransfer, type CountGate, type LedSpace } from '../placement/index.ts'
+import { createDueTransfers, createLeaderChoice } from './load/preferred-leaders.ts'
+import { type CountGate } from '../placement/index.ts'
 
 /** How long a server must have been reachable before leadership is transferred to it, in election timeouts. */
 const STEADY_TIMEOUTS = 5
@@ -29,15 +28,13 @@ type Transfer = { readonly space: GroupId; readonly to: MemberId; readonly atMs:
 
 /** Starts the periodic leader rebalancing task. */
 export function rebalanceLeaders(context: SpacesContext, currentGate: () => CountGate | undefined): void {
-  const { member, home, served } = context
-  const { world, self, settings, directory, groups, levels, tasks } = member
+  const { member, home } = context
+  const { world, self, settings, directory, groups, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
   const longestPauseMs = electionTimeoutMs * PAUSE_TIMEOUTS
   /** Recent transfers, oldest first. They outlast the longest cooldown, so that the backoff does not start again. */
   const recentTransfers: Transfer[] = []
-  /** The inputs of the last plan, if it gave this server nothing to do. Planning reads every space. */
-  let lastIdleInputs: readonly unknown[] = []
 
   const dueTransfers = createDueTransfers(context, electionTimeoutMs * STEADY_TIMEOUTS)
   const choose = createLeaderChoice(context, currentGate)
@@ -57,24 +54,6 @@ export function rebalanceLeaders(context: SpacesContext, currentGate: () => Coun
     for (const id of up) if (!upSinceMs.has(id)) upSinceMs.set(id, nowMs)
     return [...up].filter((id) => nowMs - (upSinceMs.get(id) ?? nowMs) >= electionTimeoutMs * STEADY_TIMEOUTS)
   }
-
-  const ledSpaces = (): readonly LedSpace[] =>
-    home.spaces().flatMap((space) => {
-      const leader = served.leaderOf(space)
-      if (leader === undefined) return []
-      const isAtRest = space.copies.every(({ state }) => state === 'stays')
-      const others = space.copies
-        .map(({ server }) => server)
-        .filter((server) => server !== leader && !isCoolingDown(space.number, server))
-      return [
-        {
-          space: space.number,
-          leader,
-          others: isAtRest ? others : [],
-          inLeaderZone: serversInLeaderZone(context, space),
-        },
-      ]
-    })
 
   const handOver = ({ space, to, why }: DueTransfer, ended: StepDone): void => {
     const record = spaceNumbered(home.spaces(), space)
@@ -98,17 +77,9 @@ export function rebalanceLeaders(context: SpacesContext, currentGate: () => Coun
     while (recentTransfers[0] !== undefined && nowMs - recentTransfers[0].atMs >= 2 * longestPauseMs)
       recentTransfers.shift()
     const servers = steadyServers(nowMs)
-    if (levels.current >= LEVELS.loads) {
-      const due = dueTransfers(servers).find(({ space, to }) => !isCoolingDown(space, to))
-      if (due !== undefined) return handOver(due, ended)
-      return home.status().role === 'leader' ? choose(servers, ended) : ended()
-    }
-    const inputs = [home.spaces(), served.version(), recentTransfers.filter(isInCooldown).length, ...servers]
-    if (inputs.length === lastIdleInputs.length && inputs.every((input, index) => input === lastIdleInputs[index]))
-      return ended()
-    const next = planLeaderTransfer(servers, ledSpaces())
-    lastIdleInputs = next?.from === self ? [] : inputs
-    return next?.from === self ? handOver(next, ended) : ended()
+    const due = dueTransfers(servers).find(({ space, to }) => !isCoolingDown(space, to))
+    if (due !== undefined) return handOver(due, ended)
+    return home.status().role === 'leader' ? choose(servers, ended) : ended()
   }
   tasks.begin({ name: 'spread-leaders', everyMs: electionTimeoutMs, step })
 }

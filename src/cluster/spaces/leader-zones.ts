@@ -1,7 +1,7 @@
 /** Sets a strong space's preferred leader zone. The catalogue stores it, and leader-rebalancer.ts moves the leader. */
 import { err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { ClientSession, LeadSpaceRequest, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
-import type { Levels, Metadata } from '../member/index.ts'
+import type { Metadata } from '../member/index.ts'
 import { shardRequiredError, type ChangeCatalogue } from './placement-requests.ts'
 import type { ReplicaLocations } from './replica-locations.ts'
 
@@ -21,13 +21,12 @@ export interface SpaceZones {
 export type SpaceZonesContext = {
   readonly home: Pick<Metadata, 'spaces' | 'linearizable'>
   readonly served: Pick<ReplicaLocations, 'siteOf' | 'hasSite'>
-  readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
 }
 
-export function createSpaceZones({ home, served, levels, limit, change }: SpaceZonesContext): SpaceZones {
+export function createSpaceZones({ home, served, limit, change }: SpaceZonesContext): SpaceZones {
   const find = ({ name, zone }: LeadSpaceRequest): Result<SpaceRecord> => {
     const space = home.spaces().find((space) => space.name === name)
     if (space === undefined)
@@ -58,9 +57,7 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
         const space = barrier.ok ? find(request) : barrier
         if (!space.ok) return done(space)
         const { number } = space.value
-        return levels.need('zones', deadlineMs, (allowed) =>
-          allowed.ok ? change({ type: 'lead', number, zone: request.zone }, session, deadlineMs, done) : done(allowed),
-        )
+        return change({ type: 'lead', number, zone: request.zone }, session, deadlineMs, done)
       }),
   }
 }

@@ -11,7 +11,6 @@ import {
   createLeaderless,
   createSpaceApi,
   generationIdOf,
-  recordOlderLeader,
   type ReplicaAddresses,
   type GroupEnvironment,
   type HostedReplicas,
@@ -163,7 +162,6 @@ export function createLocalReplicas({
           if (part?.cutFrom !== undefined) locals.get(part.cutFrom.parent)?.splitTask?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
           const known = server === undefined ? undefined : member.directory.nameOf(server)
-          recordOlderLeader(member, number, server, newTerm)
           world.diagnostics.log('info', 'raft-change', { space: name, role, leader: known, term: newTerm })
         },
       }

@@ -2,7 +2,7 @@
  * Removes replicas of available spaces whose disk is lost. Only an operator can declare that: a server that peers
  * cannot reach may still accept client writes.
  */
-import { err, ok, type MemberId, type Result, failure, LEVELS } from '../../platform/base/index.ts'
+import { err, ok, type MemberId, type Result, failure } from '../../platform/base/index.ts'
 import { lastReplicaFailure, type MemberState, type Metadata, isConnected, strandedOn } from '../member/index.ts'
 import { addJoining, placeNew, randomReplicaId, type PlacementServer } from '../placement/index.ts'
 import { encodeSpaceChange, type SpaceReplica, type SpaceRecord } from '../../protocol/wire/index.ts'
@@ -66,13 +66,6 @@ export function checkDiskLost(context: LostReplicasContext, server: MemberId): R
   const stranded = strandedOn(home, server, new Set([...home.drained(), server]))
   return stranded.length > 0 ? err(lastReplicaFailure(name, stranded)) : planSuccession(context, server)
 }
-
-/**
- * Whether a replica that the catalogue does not list may still hand its writes over. Releases up to 0.3.0 drop the
- * replica of an unreachable server, and up to 0.6.0 a moved replica can accept writes again after a crash. Without such
- * servers, an unlisted replica has handed over or is declared lost, and would add to what the operator has restored.
- */
-export const mayUnlistedHandOver = (home: Metadata): boolean => home.status().membership.level <= LEVELS.flowControl
 
 /**
  * Removes a drained server's replicas of available spaces from the catalogue. A space's last replica is replaced by an

@@ -2,7 +2,7 @@
  * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on;
  * `SpaceListener.begin` adds the components that need the recovered home group.
  */
-import { LEVELS, type MemberId } from '../../platform/base/index.ts'
+import { type MemberId } from '../../platform/base/index.ts'
 import type { ServedReplica, ServerMark } from '../../protocol/wire/index.ts'
 import { createAvailableReplicas } from './available-replicas.ts'
 import { trackBackfills, type BackfillingServers } from './backfilling-servers.ts'
@@ -63,7 +63,6 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     },
     perMember: directory.perMember,
     peers: () => directory.peers,
-    isAllowed: () => identity.current.level >= LEVELS.spaces,
     send: (to, frame) => transport.send(to, frame),
   })
   const backfills = trackBackfills(member)
@@ -113,8 +112,6 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => components?.onLeader(),
     onMembers() {
-      // Announce the local replicas again: the cluster feature level may now allow an announcement that was suppressed
-      // before.
       served.changed()
       reports.onMembers()
       components?.onMembers()

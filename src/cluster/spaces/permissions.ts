@@ -3,7 +3,7 @@ import { err, failure, ok, type Done, type GroupId, type Result, PHRASE } from '
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
 import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
-import type { Levels, Metadata } from '../member/index.ts'
+import type { Metadata } from '../member/index.ts'
 import type { ChangeCatalogue } from './placement-requests.ts'
 
 export interface SpacePermissionCalls {
@@ -26,13 +26,12 @@ export interface SpacePermissionCalls {
 
 export type SpacePermissionsContext = {
   readonly home: Pick<Metadata, 'spaces' | 'permissionsIn' | 'linearizable'>
-  readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
 }
 
-export function createSpacePermissions({ home, levels, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
+export function createSpacePermissions({ home, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
   const find = (name: string): Result<GroupId> => {
     const space = home.spaces().find((space) => spaceNameOf(space) === name)
     if (space?.kind === 'available' || space?.part !== undefined) return ok(space.part?.first ?? space.number)
@@ -61,12 +60,9 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
         const space = barrier.ok ? find(name) : barrier
         if (!space.ok) return done(space)
         const { value: number } = space
-        return levels.need('spacePermissions', deadlineMs, (allowed) => {
-          if (!allowed.ok) return done(allowed)
-          return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
-            done(changed.ok ? ok(usersOf(number)) : changed),
-          )
-        })
+        return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
+          done(changed.ok ? ok(usersOf(number)) : changed),
+        )
       })
     },
     users({ name, serializable }, deadlineMs, done) {

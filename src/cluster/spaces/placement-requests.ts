@@ -81,7 +81,7 @@ export type SpaceMovesContext = {
 }
 
 export function createSpaceMoves({ member, home, sites, change, list }: SpaceMovesContext): SpaceMoves {
-  const { world, settings, directory, levels } = member
+  const { world, settings, directory } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
 
@@ -92,23 +92,20 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     deadlineMs: number,
     done: Done<SpaceView>,
     plan: (space: SpaceRecord) => Result<Pick<SpaceRecord, 'wanted' | 'copies'>>,
-  ): void =>
-    levels.need('spaces', deadlineMs, (allowed) => {
-      if (!allowed.ok) return done(allowed)
-      const attempt = (callback: typeof done): void =>
-        home.linearizable(limit(deadlineMs), (barrier) => {
-          if (!barrier.ok) return callback(barrier)
-          const space = home.spaces().find((space) => space.name === name)
-          if (space === undefined)
-            return callback(err(shardRequiredError(name, home.spaces()) ?? unplaceableSpace(name)))
-          const planned = plan(space)
-          if (!planned.ok) return callback(planned)
-          const { wanted, copies } = planned.value
-          const { number, version } = space
-          return change({ type: 'place', number, version, wanted, copies }, session, deadlineMs, callback)
-        })
-      return retryPlacement(attempt, done)
-    })
+  ): void => {
+    const attempt = (callback: typeof done): void =>
+      home.linearizable(limit(deadlineMs), (barrier) => {
+        if (!barrier.ok) return callback(barrier)
+        const space = home.spaces().find((space) => space.name === name)
+        if (space === undefined) return callback(err(shardRequiredError(name, home.spaces()) ?? unplaceableSpace(name)))
+        const planned = plan(space)
+        if (!planned.ok) return callback(planned)
+        const { wanted, copies } = planned.value
+        const { number, version } = space
+        return change({ type: 'place', number, version, wanted, copies }, session, deadlineMs, callback)
+      })
+    return retryPlacement(attempt, done)
+  }
 
   const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<RequestedPlan> => {
     const [old, next] = [from, to].map((id) => directory.nameOf(id))
@@ -156,15 +153,10 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
         // A refusal after the drain is committed would leave the server drained.
         const checked = diskLost ? checkDiskLost(context, server) : ok()
         if (!checked.ok) return done(checked)
-        // At cluster feature level 0 there are no spaces to drain, and reporting a lost disk must not raise the level.
-        if (diskLost && levels.current === 0) return respond(ok())
-        return levels.need('spaces', deadlineMs, (allowed) => {
-          if (!allowed.ok) return done(allowed)
-          const bytes = encodeSpaceChange({ type: 'drain', server, isDrained: !undo })
-          return home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (drained) =>
-            drained.ok && diskLost ? removeLostReplicas(context, server, limit(deadlineMs), respond) : respond(drained),
-          )
-        })
+        const bytes = encodeSpaceChange({ type: 'drain', server, isDrained: !undo })
+        return home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (drained) =>
+          drained.ok && diskLost ? removeLostReplicas(context, server, limit(deadlineMs), respond) : respond(drained),
+        )
       })
     },
   }

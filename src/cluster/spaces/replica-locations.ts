@@ -80,8 +80,6 @@ export type ReplicaLocationsContext = {
   readonly isMarkedFull?: (server: MemberId) => boolean | undefined
   /** With sparse links, the zone and machine in a server's member record, since it may never have announced them here. */
   readonly recordedSite?: (server: MemberId) => ServerSite | undefined
-  /** Whether the cluster feature level guarantees that every member understands replica announcements. */
-  readonly isAllowed: () => boolean
   readonly perMember: PerMember
   readonly peers: () => readonly MemberId[]
   readonly send: (recipients: MemberId, frame: SpacesFrame) => 'sent' | 'full' | 'down'
@@ -93,7 +91,6 @@ export function createReplicaLocations({
   own,
   isMarkedFull,
   recordedSite,
-  isAllowed,
   perMember,
   peers,
   send,
@@ -114,7 +111,7 @@ export function createReplicaLocations({
   const informed = perMember(new Set<MemberId>())
 
   const announce = (recipients: readonly MemberId[]): void => {
-    if (isClosed || !isAllowed()) return
+    if (isClosed) return
     const frame: SpacesFrame = {
       type: 'spaces',
       copies: own.copies(),

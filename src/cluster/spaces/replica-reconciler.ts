@@ -5,11 +5,11 @@
  * linearizable read of the catalogue: a stale one could list a deleted replica, which must never vote again, or omit
  * one that holds acknowledged writes.
  *
- * A replica of an available space that an older release has unlisted may have unreplicated writes. It stays open,
- * without serving clients, until its peers have them.
+ * In a store of an early release (`handsOverUnlisted`), an unlisted replica of an available space may have unreplicated
+ * writes. It stays open, without serving clients, until its peers have them. Any other has handed over or is declared lost.
  */
 import { spaceNumbered, spacesOn, type Replica } from '../../replication/replica/index.ts'
-import { spaceId, type GroupId, type Result } from '../../platform/base/index.ts'
+import { FLOOR_LEVEL, spaceId, type GroupId, type Result } from '../../platform/base/index.ts'
 import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { isHandedOver } from './available-moves.ts'
@@ -18,7 +18,6 @@ import type { SpacesContext } from './context.ts'
 import { createLocalReplicas, type LocalReplicas, type LocalReplicasContext } from './local-replicas.ts'
 import { spaceGroupOptions, type AssignedReplica } from './group-options.ts'
 import { createDamagedReplicas, type DamagedReplicas } from './damaged-replicas.ts'
-import { mayUnlistedHandOver } from './lost-replicas.ts'
 
 /** Retry delay after a failed linearizable read of the catalogue, or a failure to open a replica. */
 const RETRY_MS = 500
@@ -93,7 +92,7 @@ function reconcile(reconciler: ReconcilerState): void {
   if (reconciler.isClosed) return
   const { context, hostedReplicas, busy, locals } = reconciler
   const wanted = assignedReplicas(context)
-  let isDifferent = false
+  let isDifferent = mayEndHandover(reconciler)
   for (const { space, copy, isLeaving } of hostedReplicas.list) {
     const assignment = wanted.get(space)
     if (isLeaving || assignment?.copy !== copy) isDifferent ||= !busy.has(space)
@@ -137,6 +136,17 @@ function applyCatalogue(reconciler: ReconcilerState): void {
     else adopt(reconciler, assignment)
   }
   for (const replica of wanted.values()) if (isNew(reconciler, replica.space.number)) startReplica(reconciler, replica)
+  if (!mayEndHandover(reconciler)) return
+  context.member.identity.change({ handsOverUnlisted: false }, () => undefined)
+  context.member.upgradeNotices.announce({ handsOverUnlisted: false })
+}
+
+/** Whether the catalogue lists every local replica, and no change of an early release can follow it. */
+function mayEndHandover({ context, hostedReplicas }: ReconcilerState): boolean {
+  const { identity, levels } = context.member
+  if (identity.current.handsOverUnlisted !== true || levels.current < FLOOR_LEVEL) return false
+  const wanted = assignedReplicas(context)
+  return hostedReplicas.list.every(({ space, copy }) => wanted.get(space)?.copy === copy)
 }
 
 /** Reopens a replica that this server created before its last restart. */
@@ -159,8 +169,8 @@ function noteHosting({ identity }: SpacesContext['member']): void {
 
 /** Deletes a local replica of an available space that the catalogue no longer lists, once its writes are replicated. */
 function handOver(reconciler: ReconcilerState, replica: HostedReplica, space: SpaceRecord): void {
-  const { available, home } = reconciler.context
-  if (!mayUnlistedHandOver(home)) return deleteReplica(reconciler, replica)
+  const { available, member } = reconciler.context
+  if (member.identity.current.handsOverUnlisted !== true) return deleteReplica(reconciler, replica)
   const copy = available.replicationStateOf(replica.space)
   if (copy !== undefined)
     return isHandedOver(space, copy) ? deleteReplica(reconciler, replica) : reconcileLater(reconciler)

@@ -1,5 +1,4 @@
 /** Sends this server's report to the home servers that it is linked to. */
-import { LEVELS } from '../../platform/base/index.ts'
 import type { LoadReport, ReplicaReport, Report, ServedReplica } from '../../protocol/wire/index.ts'
 import { hasPartialView, HOME_GROUP, loadTuningOf } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
@@ -16,7 +15,7 @@ export function startReporter(
   collector: Pick<ReportCollector, 'onFrame'>,
   measureLoad: () => LoadReport,
 ): Reporter {
-  const { world, self, options, directory, links, levels, transport, tasks } = member
+  const { world, self, options, directory, links, transport, tasks } = member
   let lastReport: Report | undefined
   /** The links at the last report. */
   let reportedLinks = ''
@@ -54,9 +53,7 @@ export function startReporter(
     name: 'report',
     everyMs: REPORT_EVERY_MS * loadTuningOf(options).timeFactor,
     step(ended) {
-      // Measured at every feature level, for the metrics.
-      const load = measureLoad()
-      if (levels.current >= LEVELS.dataServers) send(measured(load))
+      send(measured(measureLoad()))
       ended()
     },
   })

@@ -1,5 +1,5 @@
 /** The calls about the cluster's size. Every server answers them from its metadata; `sizer.ts` decides. */
-import { err, failure, LEVELS, ok, type Done, type Failure, type Result } from '../../platform/base/index.ts'
+import { err, failure, ok, type Done, type Failure, type Result } from '../../platform/base/index.ts'
 import { MAX_SERVERS, type MemberView } from '../../replication/replica/index.ts'
 import type { ClientSession, ScalingPolicy, ScalingStatus, Slots } from '../../protocol/wire/index.ts'
 import {
@@ -28,12 +28,11 @@ export interface Scaling {
 const MAX_SHRINK_AFTER_MS = 30 * 86_400_000
 
 export function createScaling(member: MemberState, home: Metadata): Scaling {
-  const { world, settings, levels, identity } = member
+  const { world, settings, identity } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, identity.current.cluster)
-  const current = (): Result<ScalingStatus> =>
-    levels.current < LEVELS.scaling ? err(levels.missingFeatureError('scaling')) : ok(statusOf(home))
+  const current = (): Result<ScalingStatus> => ok(statusOf(home))
   const status: Scaling['status'] = (deadlineMs, done) =>
     home.linearizable(limit(deadlineMs), (barrier) => done(barrier.ok ? current() : barrier))
   return {
@@ -48,11 +47,8 @@ export function createScaling(member: MemberState, home: Metadata): Scaling {
         home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) =>
           done(result.ok ? current() : result),
         )
-      // Only a new cluster or `skein upgrade finish` reaches the level, so a policy never rules out a rollback.
       return status(deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
-        if (policy?.targetUtilizationPercent !== undefined && levels.current < LEVELS.scalingTarget)
-          return done(err(levels.missingFeatureError('scalingTarget')))
         return checkSession(session, limit(deadlineMs), (stale) => (stale === undefined ? propose() : done(err(stale))))
       })
     },

@@ -2,7 +2,7 @@
  * On the home group's leader, publishes how many servers are needed, and under a scaling policy acts on it. The leader's
  * view only chooses among steps: whether one is safe is checked when its entry is applied.
  */
-import { LEVELS, MAX_SUPPORTED_LEVEL, type MemberId, type Result } from '../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { ScalingAdvice, ScalingNote, Slots, SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
 import { DEFAULT_SHRINK_AFTER_MS, encodeMemberChange, encodeSpaceChange, slotOf } from '../../protocol/wire/index.ts'
@@ -50,7 +50,7 @@ export function startSizer(context: SpacesContext, sources: Sources): void {
 
   const step = (ended: StepDone): void => {
     const { role, term } = home.status()
-    if (role !== 'leader' || levels.current < LEVELS.scaling) return ended()
+    if (role !== 'leader' || !levels.hasFloor()) return ended()
     const timers = homeUptime(member).timers('sizing')
     if (timers === undefined) return ended()
     if (current?.term !== term) {

@@ -5,7 +5,6 @@ import {
   failure,
   groupId,
   memberId,
-  LEVELS,
   ok,
   DEFAULT_REPLICAS,
   METADATA_REPLICAS,
@@ -49,7 +48,6 @@ import {
 import { spaceMargins, type SpaceMargin } from './failure-margins.ts'
 import { createSpaceZones, type SpaceZones } from './leader-zones.ts'
 import { afterFence, awaitFenced } from './deletion-fence.ts'
-import { legacyViews } from './legacy-views.ts'
 import { allSpaces, homeStats, viewOf } from './views.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, Plan, AddressedServer } from '../placement/index.ts'
@@ -198,24 +196,11 @@ const missingReplicasOf = (space: SpaceRecord | undefined, expected: number): nu
 const caughtUpServersOf = (space: SpaceRecord | undefined): readonly MemberId[] =>
   (space?.copies ?? []).filter(({ state }) => state !== 'joining').map(serverOf)
 
-/**
- * Ensures the cluster feature level that a new space needs. Reserving a space for a restore raises it only in a new
- * cluster, whose leader is about to anyway.
- */
-function needLevelFor(
-  { member, home }: SpacesContext,
-  { kind, isReserved = false }: Parameters<Spaces['create']>[0],
-  deadlineMs: number,
-  done: Done<void>,
-): void {
-  const { levels } = member
-  if (!isReserved) return levels.need(kind ?? 'spaces', deadlineMs, done)
-  if (levels.isClusterNew()) return levels.need('restores', deadlineMs, done)
-  const untilMs = Math.min(deadlineMs, member.world.clock.monotonicMs() + member.settings.requestTimeoutMs)
-  return home.linearizable(untilMs, (barrier) =>
-    done(!barrier.ok || levels.current >= LEVELS.restores ? barrier : err(levels.missingFeatureError('restores'))),
-  )
-}
+/** A caller that knows no shards would take a server for empty, or back up only some spaces, and report success. */
+const NO_SHARDS_ASKED = failure(
+  'invalid-request',
+  'cannot list the spaces without their shards: set `parts` in the request, or upgrade this client or command',
+)
 
 export function createSpaces(
   context: SpacesContext,
@@ -262,9 +247,9 @@ export function createSpaces(
   const spaceOf = (name: string): SpaceRecord | undefined => spaceNamed(home.spaces(), name)
   const readers = createShardMapAccess(home, users)
   const list: Spaces['list'] = ({ serializable, parts }, credentials, deadlineMs, done) => {
+    if (!parts) return done(err(NO_SHARDS_ASKED))
     const listed = (): Result<readonly SpaceView[]> => {
       const all = allSpaces(context)
-      if (!parts) return ok(legacyViews(all, home.drained()))
       const visible = all.filter(({ name }) => name !== OBJECT_METADATA_SPACE)
       return ok(readers.withoutSecrets(visible, credentials))
     }
@@ -272,7 +257,7 @@ export function createSpaces(
     return home.linearizable(limit(deadlineMs), (confirmed) => done(confirmed.ok ? listed() : confirmed))
   }
 
-  const catalogue = { home, levels: member.levels, limit, change }
+  const catalogue = { home, limit, change }
   return {
     locate: (name, isHomeLeaderless = home.status().leader === undefined) =>
       locate(context, copies, name, isHomeLeaderless),
@@ -295,23 +280,16 @@ export function createSpaces(
     create(request, session, deadlineMs, done) {
       const refusal = checkNewSpace(request.name, request.copies)
       if (refusal !== undefined) return done(refusal)
-      return needLevelFor(context, request, deadlineMs, (allowed) =>
-        allowed.ok ? create(request, session, deadlineMs, done) : done(allowed),
-      )
+      return create(request, session, deadlineMs, done)
     },
     createObjectMetadataSpace(deadlineMs, done) {
       if (spaceOf(OBJECT_METADATA_SPACE) !== undefined) return done(ok())
-      return member.levels.need('objects', deadlineMs, (allowed) => {
-        if (!allowed.ok) return done(allowed)
-        const replicas =
-          Math.min(rebalancer.expected(), minServersOf(home)) >= METADATA_REPLICAS
-            ? METADATA_REPLICAS
-            : DEFAULT_REPLICAS
-        return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (created) =>
-          // Treat `space-exists` as success: another server may have created the object metadata space concurrently.
-          done(created.ok || created.error.code === 'space-exists' ? ok() : created),
-        )
-      })
+      const replicas =
+        Math.min(rebalancer.expected(), minServersOf(home)) >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
+      return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (created) =>
+        // Treat `space-exists` as success: another server may have created the object metadata space concurrently.
+        done(created.ok || created.error.code === 'space-exists' ? ok() : created),
+      )
     },
     hasObjectMetadataSpace: (deadlineMs, done) => hasObjectMetadataSpace(context, copies, limit(deadlineMs), done),
     planReplicas: createReplicaPlanner(member, rebalancer),
@@ -326,14 +304,11 @@ export function createSpaces(
         const number = home.spaces().find((space) => spaceNameOf(space) === name)?.number ?? groupId(0)
         change({ type: 'delete', name, number }, session, deadlineMs, afterFence(context, name, deadlineMs, done))
       }
-      return member.levels.need('spaces', deadlineMs, (allowed) => {
-        if (!allowed.ok) return done(allowed)
-        return home.linearizable(limit(deadlineMs), (barrier) => (barrier.ok ? remove() : done(barrier)))
-      })
+      return home.linearizable(limit(deadlineMs), (barrier) => (barrier.ok ? remove() : done(barrier)))
     },
     list,
     drained: () => Array.from(home.drained(), (id) => ({ memberId: id, name: directory.nameOf(id) })),
-    numberedUsers: createNumberedUsers({ home, levels: member.levels, limit }),
+    numberedUsers: createNumberedUsers({ home, limit }),
     ...createSpacePermissions(catalogue),
     ...createSpaceZones({ ...catalogue, served }),
     ...createShardSplits({ ...catalogue, newReplicaId: () => randomReplicaId(world) }),

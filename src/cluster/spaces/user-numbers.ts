@@ -1,7 +1,7 @@
 /** Maps the users of `default` to the numeric ids that access keys and bucket permissions refer to. */
 import { err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { authorizeRoot } from '../../replication/replica/index.ts'
-import type { Levels, Metadata } from '../member/index.ts'
+import type { Metadata } from '../member/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 
 /**
@@ -25,12 +25,11 @@ export interface NumberedUsers {
 
 export type NumberedUsersContext = {
   readonly home: Pick<Metadata, 'auth' | 'userNumbers' | 'clusterIdentity' | 'linearizable' | 'propose'>
-  readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
 }
 
-export function createNumberedUsers({ home, levels, limit }: NumberedUsersContext): NumberedUsers {
+export function createNumberedUsers({ home, limit }: NumberedUsersContext): NumberedUsers {
   return {
     identity: () => home.clusterIdentity()?.id,
     nameOf: (number) => home.userNumbers.nameOf(number),
@@ -50,12 +49,9 @@ export function createNumberedUsers({ home, levels, limit }: NumberedUsersContex
       home.linearizable(limit(deadlineMs), (barrier) => {
         if (!barrier.ok) return done(barrier)
         if (home.userNumbers.of(user) !== undefined || home.auth.user(user) === undefined) return respond()
-        return levels.need('grants', deadlineMs, (allowed) => {
-          if (!allowed.ok) return done(allowed)
-          const bytes = encodeSpaceChange({ type: 'numberUser', user })
-          const request = { kind: 'space', bytes, session: undefined, deadlineMs: limit(deadlineMs) } as const
-          return home.propose(request, (numbered) => (numbered.ok ? respond() : done(numbered)))
-        })
+        const bytes = encodeSpaceChange({ type: 'numberUser', user })
+        const request = { kind: 'space', bytes, session: undefined, deadlineMs: limit(deadlineMs) } as const
+        return home.propose(request, (numbered) => (numbered.ok ? respond() : done(numbered)))
       })
     },
   }

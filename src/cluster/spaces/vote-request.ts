@@ -9,13 +9,9 @@ import { newcomersIn, spacesOn } from '../../replication/replica/index.ts'
 import type { SpacesContext } from './context.ts'
 
 const CHECKS_PER_ELECTION_TIMEOUT = 4
-const NONE: ReadonlySet<MemberId> = new Set()
 
-/** Empty beside an older server, whose rebalancer would evict the replicas of a joining member. */
-export function newcomersOf({ member, home }: Pick<SpacesContext, 'member' | 'home'>): ReadonlySet<MemberId> {
-  const newcomers = newcomersIn(home.status().membership)
-  return newcomers.size > 0 && member.levels.isAnyOlder('newcomers') ? NONE : newcomers
-}
+export const newcomersOf = ({ home }: Pick<SpacesContext, 'home'>): ReadonlySet<MemberId> =>
+  newcomersIn(home.status().membership)
 
 export type VoteRequest = {
   /** Call after each membership change. */

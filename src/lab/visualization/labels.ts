@@ -164,6 +164,8 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: frame.isRunning ? 'is still copying' : 'has finished copying' }
     case 'reports':
       return { topic: 'other', text: `reports on ${frame.reports.length} servers` }
+    case 'upgradeNotice':
+      return { topic: 'other', text: frame.mayFinish ? 'may finish the upgrade' : 'upgrade notice' }
     case 'stopping':
       return { topic: 'other', text: 'is about to stop' }
     default:

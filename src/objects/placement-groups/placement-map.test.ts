@@ -43,7 +43,6 @@ const mapOf = (world: World, stage: Stage): PlacementMap =>
       },
     } as unknown as Parameters<typeof createPlacementMap>[0]['metadata'],
     places: () => [],
-    need() {},
     passFence() {},
     onChange() {},
     onNew() {},

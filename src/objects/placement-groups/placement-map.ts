@@ -2,7 +2,7 @@
  * The placement map: a watched cache of each placement group's replica set. Creates the records before the first blob
  * is written.
  */
-import type { AnyFailure, Done, Failure, GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
+import type { AnyFailure, Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, latin1, ok, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
@@ -58,7 +58,6 @@ export type PlacementMapContext = {
   readonly world: World
   readonly metadata: MetadataSpace
   readonly places: () => readonly AddressedServer[]
-  readonly need: (what: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /** See `closing.ts`. */
   readonly passFence: (done: Done<number, AnyFailure>) => void
   /** Called when a known placement group changes. */
@@ -73,7 +72,6 @@ export function createPlacementMap({
   world,
   metadata,
   places,
-  need,
   passFence,
   onChange,
   onNew,
@@ -140,15 +138,10 @@ export function createPlacementMap({
       // The fence may have failed a transaction, and then no watch event follows.
       else if (waiting.length > 0) world.clock.setTimer(RETRY_MS, settle)
     }
-    need('blobs', untilMs(), (allowed) => {
-      if (!allowed.ok) return done(allowed)
-      const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, group) => group).filter(
-        (group) => !groups.has(group),
-      )
-      return passFence((fence) => {
-        if (!fence.ok) return done(err(refusalOf(fence.error)))
-        return createBatch(missing, Array.from(groups.values()), fence.value, done)
-      })
+    const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, group) => group).filter((group) => !groups.has(group))
+    return passFence((fence) => {
+      if (!fence.ok) return done(err(refusalOf(fence.error)))
+      return createBatch(missing, Array.from(groups.values()), fence.value, done)
     })
   }
 

@@ -81,7 +81,6 @@ test('all moves off a server that is in every placement group start at once', ()
     tasks,
     map,
     leads: () => true,
-    recordsCompleteness: () => true,
     confirmMembers: (done) => done(ok()),
     passFence,
     capacities: ENDLESS,
@@ -111,7 +110,6 @@ test('a planner with a stale member list evicts no replica', () => {
     tasks,
     map: { all: () => groups, get: (number) => groups[number], change: () => void writes++ },
     leads: () => true,
-    recordsCompleteness: () => true,
     passFence,
     confirmMembers(done) {
       if (isFed) sites = SERVERS.map((server) => site(server))
@@ -129,7 +127,7 @@ test('a planner with a stale member list evicts no replica', () => {
 
 /** `server` is 0-based. A server's anti-entropy pass and its report of the result are separate steps. */
 type Step =
-  | { readonly type: 'plan' | 'write' | 'undrain' | 'return' | 'upgrade' }
+  | { readonly type: 'plan' | 'write' | 'undrain' | 'return' }
   | { readonly type: 'look' | 'say' | 'drain' | 'leave'; readonly server: number }
 
 /** A model with one placement group. At most one server is drained, and one is down long enough to be replaced. */
@@ -138,7 +136,6 @@ class Model {
   readonly disks = new Map<MemberId, Set<number>>(SERVERS.map((server) => [server, new Set()]))
   readonly found = new Map<MemberId, string>()
   blobs = 0
-  isUpgraded = false
   drained: MemberId | undefined
   away: MemberId | undefined
 
@@ -146,7 +143,6 @@ class Model {
     const server = 'server' in step ? (SERVERS[step.server] as MemberId) : (SERVERS[0] as MemberId)
     if (step.type === 'plan') this.plan()
     else if (step.type === 'write') this.write()
-    else if (step.type === 'upgrade') this.isUpgraded = true
     else if (step.type === 'drain') this.drained ??= server
     else if (step.type === 'undrain') this.drained = undefined
     else if (step.type === 'leave') this.away ??= server
@@ -161,7 +157,7 @@ class Model {
       site(server, { awayMs: server === this.away ? 1e9 : 0, isDrained: server === this.drained }),
     )
     const [plan] = planFor(sites, [{ ...this.group, number: 0, revision: 1 }])
-    if (plan !== undefined) this.group.copies = afterPlanned(this.group, plan.copies, this.isUpgraded)
+    if (plan !== undefined) this.group.copies = afterPlanned(this.group, plan.copies)
   }
 
   /** Writes a blob, skipping the slowest replica if it is not needed. */
@@ -204,7 +200,7 @@ const anyServer = fc.nat(SERVERS.length - 1)
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 6, arbitrary: fc.record({ type: fc.constantFrom('look', 'say'), server: anyServer }) },
   { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('plan', 'write') }) },
-  { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('undrain', 'return', 'upgrade') }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('undrain', 'return') }) },
   { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('drain', 'leave'), server: anyServer }) },
 )
 

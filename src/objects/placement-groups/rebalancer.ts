@@ -30,8 +30,6 @@ export type RebalancerContext = {
   readonly uptime: Uptime
   readonly map: Pick<PlacementMap, 'all' | 'get' | 'change'>
   readonly leads: () => boolean
-  /** Whether the cluster has the feature level `leavingReplicas`. */
-  readonly recordsCompleteness: () => boolean
   /**
    * Calls back once this server knows the current members. With a stale list, the planner would evict the replicas of
    * servers that have joined since, and place replicas on servers that were drained or removed.
@@ -89,7 +87,7 @@ export function rebalanceGroups(context: RebalancerContext): Task {
     for (const { space, copies } of plans) {
       const group = map.get(space.number)
       if (group === undefined) done()
-      else map.change(group, afterPlanned(group, copies, context.recordsCompleteness()), done, fence)
+      else map.change(group, afterPlanned(group, copies), done, fence)
     }
     return undefined
   }

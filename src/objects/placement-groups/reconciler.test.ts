@@ -149,7 +149,7 @@ test('a rebalanced replica that is needed again stays complete, but an abandoned
   const statesAfter = (reason: GroupReplica['reason'], successor = copy(4n, 'joining')): string => {
     const copies = [copy(1n, 'stays'), copy(2n, 'stays', true), { ...copy(3n, 'leaving'), reason }, successor]
     const planned = [copy(1n, 'leaving'), copy(2n, 'stays', true), successor, copy(3n, 'joining')]
-    const stored = afterPlanned({ copies }, planned, false)
+    const stored = afterPlanned({ copies }, planned)
     assert.ok(stored.every(({ isChecked }) => isChecked === false))
     return stored.map(({ state }) => state).join()
   }

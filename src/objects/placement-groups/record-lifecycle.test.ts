@@ -1,7 +1,7 @@
 /** Tests creating, reading and deleting placement group, blob and loss records, with lost responses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { err, failure, memberId, ok, type Result, utf8 } from '../../platform/base/index.ts'
+import { memberId, ok, type Result, utf8 } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import * as records from '../metadata/index.ts'
 import { createTasks, processUptime, FIRST_POLL_MS } from '../../platform/tasks/index.ts'
@@ -145,7 +145,6 @@ function mapOf(servers: readonly number[], more: Partial<PlacementMapContext> = 
     world: around.world,
     metadata: { ...metadata, follow },
     places: () => placesOf(...servers),
-    need: (_what, untilMs, done) => done(untilMs <= around.nowMs + 15_000 ? ok() : assert.fail()),
     passFence: (done) => done(ok(0)),
     onChange: (group, before) => heard.push(`${group.number} from ${before.copies.length} to ${group.copies.length}`),
     onNew: ({ number }) => heard.push(`new ${number}`),
@@ -157,22 +156,15 @@ function mapOf(servers: readonly number[], more: Partial<PlacementMapContext> = 
 }
 
 test('the first upload creates all placement groups once, evenly spread, or fails with the reason', () => {
-  const older = {
-    need: (_what, _untilMs, done) => done(err(failure('unimplemented', 'older'))),
-  } as Partial<PlacementMapContext>
-  for (const [servers, more, code] of [
-    [[], {}, 'no-leader'],
-    [[1], older, 'unimplemented'],
-    [[1], {}, 'no-leader'],
-  ] as const) {
-    const { around, heard, followers, whenCreated } = mapOf(servers, more)
+  for (const servers of [[], [1]]) {
+    const { around, heard, followers, whenCreated } = mapOf(servers)
     around.onRequest = () => 'lost before'
     whenCreated()
     for (const { onRead } of followers) onRead([])
     around.settle()
     whenCreated()
     around.settle()
-    assert.deepEqual([heard, around.space.under('')], [['load', code, code], []])
+    assert.deepEqual([heard, around.space.under('')], [['load', 'no-leader', 'no-leader'], []])
   }
   const { around, map, heard, followers, whenCreated } = mapOf([1, 2, 3, 4])
   let questions = 0

@@ -53,7 +53,7 @@ function replan(before: PlacementGroupRecord, ...states: readonly GroupReplica['
     const isNew = old === undefined || (old.state === 'leaving' && fresh.state === 'joining')
     return isNew ? fresh : { ...old, state: fresh.state }
   })
-  const stored = decodePlacementGroup(encodePlacementGroup({ copies: afterPlanned(before, planned, true) }))
+  const stored = decodePlacementGroup(encodePlacementGroup({ copies: afterPlanned(before, planned) }))
   return stored.ok ? stored.value : assert.fail(stored.error.message)
 }
 const completeIn = (group: PlacementGroupRecord): string =>
@@ -75,12 +75,6 @@ test('a leaving replica that has missed blobs does not become complete by a late
   const moving = replan(drained, 'stays', 'stays', 'leaving', 'joining')
   assert.equal(completeIn(moving), '1,2')
   assert.equal(completeIn(replan(moving, 'stays', 'stays', 'joining', 'leaving')), '1,2')
-})
-
-test('below its feature level, a plan stores nothing that an older server would drop', () => {
-  const planned = record('stays', 'leaving', 'joining').copies
-  const stored = afterPlanned(record('stays', 'stays'), planned, false)
-  assert.deepEqual(encodePlacementGroup({ copies: stored }), encodePlacementGroup({ copies: planned }))
 })
 
 test('the placement group encoding matches earlier releases', () => {

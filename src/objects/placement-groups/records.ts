@@ -166,19 +166,15 @@ export function needsAntiEntropy(
  * Returns the replica set to store for a plan. A new replica set invalidates the earlier checks.
  *
  * If a plan needs a server again while its leaving replica is still complete, that replica stays: as a joining one it
- * would lower the failure margin. `recordsCompleteness` says whether every server keeps `wasComplete`.
+ * would lower the failure margin.
  */
-export function afterPlanned(
-  record: PlacementGroupRecord,
-  planned: readonly GroupReplica[],
-  recordsCompleteness: boolean,
-): readonly GroupReplica[] {
+export function afterPlanned(record: PlacementGroupRecord, planned: readonly GroupReplica[]): readonly GroupReplica[] {
   const complete = completeReplicas(record)
   const mayReturn = complete.filter((replica) => replica.state === 'leaving' && isKnownComplete(replica))
   const returns = ({ state, server }: GroupReplica): boolean =>
     state === 'joining' && mayReturn.some((replica) => replica.server === server)
   const withCompleteness = (replica: GroupReplica): GroupReplica => {
-    if (!recordsCompleteness || replica.state !== 'leaving') return replica
+    if (replica.state !== 'leaving') return replica
     const before = complete.find(({ id }) => id === replica.id)
     if (before === undefined) return { ...replica, wasComplete: false }
     return before.state === 'stays' ? { ...replica, wasComplete: true } : replica

@@ -85,7 +85,7 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
 }
 
 export const quotaHandler =
-  ({ quotaBytes, sizeBytes, inlineBytes, hasPacks }: ObjectQuota): UnaryHandler =>
+  ({ quotaBytes, sizeBytes, inlineBytes }: ObjectQuota): UnaryHandler =>
   (message, call) => {
     const request = OBJECT_ADMIN_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
@@ -94,7 +94,7 @@ export const quotaHandler =
         sizeBytes: sizeBytes() ?? 0,
         quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : 0,
         inlineBytes: inlineBytes(),
-        hasPacks: hasPacks(),
+        hasPacks: true,
       }),
     ])
   }

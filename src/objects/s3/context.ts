@@ -1,11 +1,9 @@
 /** The context and function types shared by all S3 operations. */
-import type { Result } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { Clock, Random } from '../../platform/world/index.ts'
 import type { Reply } from './response.ts'
 import type { S3Request } from './request.ts'
 import type { Digests } from './digests.ts'
-import type { S3Error } from './errors.ts'
 import type { ReceivedBody } from './request-body.ts'
 import type { VersionedBuckets } from './versioning/versioned-buckets.ts'
 import type { ObjectLocks } from './versioning/object-locks.ts'
@@ -22,8 +20,6 @@ export type ObjectQuota = {
   readonly inlineBytes: () => number
   /** The same while nothing spills. Only objects up to this size are packed. */
   readonly maxInlineBytes: number
-  /** Whether the cluster feature level allows packs. */
-  readonly hasPacks: () => boolean
   /** Whether the cluster packs small objects, or would with this much more inline content. */
   readonly wantsPacks: (addedBytes: number) => boolean
 }
@@ -42,10 +38,6 @@ export type OperationContext = {
   readonly dayMs: number
   /** The page size of metadata scans. Tests lower it to exercise pagination. */
   readonly pageRecords?: number | undefined
-  /** Succeeds once the cluster feature level supports object versioning. */
-  readonly needVersions: (untilMs: number, done: (known: Result<void, S3Error>) => void) => void
-  /** Succeeds once the cluster feature level supports bucket policies. */
-  readonly needPublicAccess: (untilMs: number, done: (known: Result<void, S3Error>) => void) => void
 }
 
 /** The handler of an S3 operation that needs no request body. */

@@ -86,9 +86,3 @@ export function blobReadError(reason: Failure): ReturnType<typeof s3Error> {
   if (isDataLoss(reason)) return s3Error('InternalError', `The content of the object ${PHRASE.objectDamaged}.`)
   return s3Error('ServiceUnavailable', 'No intact replica of the content can be reached: try again.')
 }
-
-/** Converts a failed feature level check into an S3 error. */
-export function featureLevelError({ code, message }: Failure, feature: string): Result<never, S3Error> {
-  if (code === 'unimplemented') return s3Error('NotImplemented', message)
-  return s3Error('ServiceUnavailable', `The cluster cannot confirm now that all servers support ${feature}: ${message}`)
-}

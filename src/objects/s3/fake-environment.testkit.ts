@@ -32,8 +32,7 @@ export class FakeEnvironment {
   /** The users that this server has after a read barrier, if it lags. */
   leadersUsers: FakeEnvironment['users']
   /** Injected failures for creating the space, user lookups, and feature level checks. */
-  readonly failures: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds' | 'publicAccess', Failure>> =
-    {}
+  readonly failures: Partial<Record<'prepare' | 'learn' | 'number', Failure>> = {}
   /** The lowest revision that a read may use without missing an acknowledged write. */
   leastRevision = 0
   /** The injected disk fault. */

@@ -281,8 +281,6 @@ test('a request fails without effect if a server dependency is unavailable', () 
     return [...new Set(names)]
   }
   assert.deepEqual(refused('prepare'), ['CreateBucket', 'CreateKey', 'NoteBackup', 'RestoreBucket', 'RestoreKey'])
-  assert.deepEqual(refused('versions'), ['a switch', 'KeepVersions', 'RestoreBucket'])
-  assert.deepEqual(refused('holds'), ['Hold', 'NoteBackup'])
   assert.deepEqual(refused('number'), ['CreateKey', 'Allow', 'RestoreBucket'])
   assert.deepEqual(
     refused('learn'),

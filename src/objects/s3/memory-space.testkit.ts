@@ -39,15 +39,13 @@ export const NO_USERS: S3Users = {
 /** The versioning part of an operation's context, for a cluster whose feature level supports it. */
 export const knowsVersions = (): Pick<
   OperationContext,
-  'quota' | 'versionedBuckets' | 'objectLocks' | 'rules' | 'dayMs' | 'needVersions' | 'needPublicAccess'
+  'quota' | 'versionedBuckets' | 'objectLocks' | 'rules' | 'dayMs'
 > => ({
   quota: { inlineBytes: () => 65_536 },
   versionedBuckets: createVersionedBuckets(),
   objectLocks: createObjectLocks(),
   rules: createRuleCache(),
   dayMs: 86_400_000,
-  needVersions: (_untilMs, done) => done(ok()),
-  needPublicAccess: (_untilMs, done) => done(ok()),
 })
 
 type Stored = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { failure, utf8 } from '../../platform/base/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
 import { STATUS_OF } from './errors.ts'
 import { HOST, type TestRequest, Service, versioningBody, textsIn } from './service.testkit.ts'
 import { presignedPath, signedFields } from './signer.ts'
@@ -295,8 +295,6 @@ test('disk errors are reported and counted, and never look like a complete objec
   service.must('PUT /photos/small', { body: '01234567' })
   service.plant(utf8('d/photos/small'), utf8('0123'))
   assert.equal(service.ask('GET /photos/small').outcome, '500 InternalError')
-  service.failures.versions = failure('unimplemented', 'a server is older')
-  assert.equal(service.ask('PUT /photos?versioning', versioningBody('Enabled')).outcome, '501 NotImplemented')
 })
 
 test('a client that disconnects or stalls is dropped without leaks', () => {

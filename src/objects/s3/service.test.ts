@@ -4,7 +4,6 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { HttpExchange, HttpRequest } from '../../protocol/http/index.ts'
-import { ok } from '../../platform/base/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { createObjectService } from './service.ts'
@@ -50,10 +49,6 @@ test('bodies of pending writes count towards the memory limit, even after their 
     quota: { inlineBytes: () => BODY_BYTES },
     secretOf: () => SECRET,
     users: NO_USERS,
-    needVersions: (_untilMs, done) => done(ok()),
-    needPublicAccess: (_untilMs, done) => done(ok()),
-    hasPublicAccess: () => true,
-    confirmPublicAccess: (_untilMs, done) => done(ok()),
     dayMs: 86_400_000,
     rules: createRuleCache(),
     hosts: () => [],

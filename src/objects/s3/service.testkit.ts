@@ -3,7 +3,7 @@
  * response, metadata requests within limits and deadlines, and no leaked resources.
  */
 import assert from 'node:assert/strict'
-import { concatBytes, EMPTY, ok, type Result, text, utf8, err } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/base/index.ts'
 import { decodeBlobList, GARBAGE, BLOB_LISTS, PACKS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
 import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
 import type { Call, HttpOutput } from '../../api/listener/index.ts'
@@ -66,7 +66,6 @@ export class Service extends FakeEnvironment {
   /** The default access key for signing requests. */
   key = ''
   inlineBytes: number = INLINE_BYTES
-  hasPacks = true
   readonly refusedUploads: string[] = []
 
   /** With `from`, the server starts with a clone of that server's records, or shares `space` if given. */
@@ -84,7 +83,6 @@ export class Service extends FakeEnvironment {
         sizeBytes: () => undefined,
         inlineBytes: () => this.inlineBytes,
         maxInlineBytes: 65_536,
-        hasPacks: () => this.hasPacks,
         wantsPacks: () => false,
       },
       secretOf: (id) => `secret of ${id}`,
@@ -93,15 +91,9 @@ export class Service extends FakeEnvironment {
       prepare: (_untilMs, done) => done(this.unless('prepare')),
       hasStorage: (_untilMs, done) => done(ok(true)),
       users: this.fileUsers,
-      needVersions: (_untilMs, done) => done(this.unless('versions')),
-      needPublicAccess: (_untilMs, done) => done(this.unless('publicAccess')),
-      hasPublicAccess: () => this.failures.publicAccess === undefined,
-      confirmPublicAccess: (_untilMs, done) =>
-        done(this.failures.publicAccess ? err(this.failures.publicAccess) : ok()),
       rules: createRuleCache(),
       hosts: () => [HOST],
       hasTls: false,
-      confirmPins: (_untilMs, done) => done(this.failures.holds ? err(this.failures.holds) : ok()),
       inspect: () => assert.fail(),
       nameCopies: () => [],
       missingNameCopies: () => 0,

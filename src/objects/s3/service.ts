@@ -66,10 +66,6 @@ export type ObjectsContext = {
   /** Returns the cluster's host names, for virtual-hosted-style requests. */
   readonly hosts: () => readonly string[]
   readonly hasTls: boolean
-  readonly needVersions: OperationContext['needVersions']
-  readonly needPublicAccess: OperationContext['needPublicAccess']
-  readonly hasPublicAccess: FormContext['hasPublicAccess']
-  readonly confirmPublicAccess: FormContext['confirmPublicAccess']
   readonly dayMs: number
   readonly rules: RuleCache
   readonly counts: RequestCounts
@@ -255,7 +251,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
 
 /** The context of an operation, before its store is restricted to the request's user. */
 function operationContextOf(context: ObjectsContext): OperationContext {
-  const { world, store, blobs, quota, dayMs, rules, needVersions, needPublicAccess } = context
+  const { world, store, blobs, quota, dayMs, rules } = context
   return {
     clock: world.clock,
     random: world.random,
@@ -267,8 +263,6 @@ function operationContextOf(context: ObjectsContext): OperationContext {
     objectLocks: createObjectLocks(),
     dayMs,
     rules,
-    needVersions,
-    needPublicAccess,
   }
 }
 

@@ -2,7 +2,7 @@
 import type { ArchiveSource } from '../../cluster/member/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveState } from '../../protocol/wire/index.ts'
-import type { Image } from './image.ts'
+import { levelOfFiles, type Image } from './image.ts'
 import { logKey, withWriter, type LocalState, type LocalStateFile } from './local-state.ts'
 import { isRegistered, registerMember, requireFencing, useMark } from './mark.ts'
 import { ADOPT_HINT } from './record-log.ts'
@@ -112,7 +112,13 @@ export async function readInheritance(
   try {
     const manifest = newest && (await archive.manifest(newest))
     inventory = await archive.inventory(manifest?.inventory ?? [])
-    image = newest && manifest && { ...newest, sizeBytes: manifest.sizeBytes, replayBytes: manifest.state.replayBytes }
+    image = newest &&
+      manifest && {
+        ...newest,
+        sizeBytes: manifest.sizeBytes,
+        replayBytes: manifest.state.replayBytes,
+        level: levelOfFiles(archive.files.world, manifest.files),
+      }
   } catch (error) {
     if (!(error instanceof SkeinError) || error.code !== 'backup-damaged') throw error
   }

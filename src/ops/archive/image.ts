@@ -1,5 +1,7 @@
 /** Uploads an image of the engine, beside the records that follow its cut. */
-import { refuse, spaceId } from '../../platform/base/index.ts'
+import { IDENTITY_FILE, parseIdentity } from '../../cluster/member/index.ts'
+import { EMPTY, refuse, spaceId } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { ArchivedChunk, ArchivedFile } from '../../protocol/wire/index.ts'
 import { restoredInterval } from '../../replication/replica/index.ts'
 import type { EngineCursor, EngineSnapshot } from '../../storage/engine/index.ts'
@@ -14,6 +16,14 @@ export type Image = ImageName & {
   readonly sizeBytes: number
   /** That of the archive's state at its cut. */
   readonly replayBytes: number
+  /** The feature level in its identity file, which a restore checks before it takes the archive. */
+  readonly level: number
+}
+
+export function levelOfFiles(world: World, files: readonly ArchivedFile[]): number {
+  const { content = EMPTY } = files.find(({ name }) => name === IDENTITY_FILE) ?? {}
+  const identity = parseIdentity(world, content, IDENTITY_FILE)
+  return identity.ok ? identity.value.level : 0
 }
 
 /** What the archive held at the image's cut, besides the engine. */
@@ -64,7 +74,7 @@ export class ImageUpload {
       pieces,
       sizeBytes,
     })
-    return { ...name, sizeBytes, replayBytes: state.replayBytes }
+    return { ...name, sizeBytes, replayBytes: state.replayBytes, level: levelOfFiles(this.#archive.files.world, files) }
   }
 
   async #sendGroup(group: number, buffer: PairBuffer, upload: PieceUpload): Promise<void> {

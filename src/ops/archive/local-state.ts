@@ -19,7 +19,7 @@ export type LogEnds = Readonly<Partial<Record<string, number>>>
 export type KnownWriter = { readonly id: string; readonly left?: LogEnds }
 
 export type LocalState = {
-  /** Known once the store has the feature level, and its identity. */
+  /** Known once the store has its identity. */
   readonly store?: string
   readonly writers: readonly KnownWriter[]
   /** The data has changed other than by the logs since the last image. */

@@ -25,7 +25,7 @@ export type RecordLogHost = {
   /** Whether the owner is stopping, so that a requester should wait. */
   readonly isLeaving: () => boolean
   /** Runs before the request is answered. */
-  readonly onRequest: () => Promise<void>
+  readonly onRequest: (requester: string) => Promise<void>
   readonly onConfirmed: () => void
   readonly onDisplaced: (reason: Failure) => void
 }
@@ -104,7 +104,7 @@ export class RecordLog {
     }
   }
 
-  async #onForeign({ type, number, checksum, previous, state }: StoredRecord): Promise<void> {
+  async #onForeign({ type, writer, number, checksum, previous, state }: StoredRecord): Promise<void> {
     if (type === 'filler') {
       // The record behind it continues the one before it.
       this.#head = { ...this.#head, number }
@@ -112,7 +112,7 @@ export class RecordLog {
     }
     if (type !== 'request' || state.owner !== this.#host.id || previous !== this.#head.checksum) this.#displace()
     this.#head = { ...this.#head, number, checksum }
-    await this.#host.onRequest()
+    await this.#host.onRequest(writer)
     // The requester takes silence for this server's death, so it gets a record at each poll.
     this.#isAwaited = this.#host.isLeaving()
   }

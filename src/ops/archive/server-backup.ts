@@ -9,7 +9,7 @@ import { LocalStateFile, readLocalState, STATE_FILE, withLogEnds } from './local
 import type { RestoreReport } from './restore.ts'
 import type { ArchiveSettings } from './settings.ts'
 import { resultOf, settle, sleep } from './waits.ts'
-import { ArchiveWriter, needsUpgrade, type WarningCode, type WriterStatus } from './writer.ts'
+import { ArchiveWriter, type WarningCode, type WriterStatus } from './writer.ts'
 
 /** A directory with data serves after this long without the target, and checks later. */
 const CONNECT_MS = 5_000
@@ -108,14 +108,11 @@ class Backup implements ServerBackup {
     await writer.attach(source)
     if (this.#restored !== undefined) return this.#finishRestore(this.#restored)
     const { store, awaitsTarget } = this.#local.current
-    // The feature level may be in the entries that are yet to be replayed.
-    if (store === undefined && source.isAlone() && (await this.#replay(false))) {
-      const level = source.level()
-      if (typeof level !== 'string') throw new SkeinError(needsUpgrade(level))
-    }
+    // The store's identity may be in the entries that are yet to be replayed.
+    if (store === undefined && source.isAlone()) await this.#replay(false)
     if (awaitsTarget !== undefined) return this.#requireTarget(awaitsTarget)
     // A member gets the cluster's identity from its peers, which cannot reach it yet.
-    if (store === undefined && !source.isAlone() && (source.level() !== 'reached' || source.storeId() === undefined))
+    if (store === undefined && !source.isAlone() && (!source.isFounded() || source.storeId() === undefined))
       return undefined
     if (await this.#until(() => writer.isConnected, CONNECT_MS)) return undefined
     return this.#warn('backup-behind', `the server starts without its archive, and keeps trying: ${this.#problem()}`)

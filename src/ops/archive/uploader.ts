@@ -65,7 +65,7 @@ export class Uploader {
 
   get isIdle(): boolean {
     const { pending } = this.#host.cutter
-    return this.#sending.length === 0 && pending.sinceMs === undefined && this.isRestorable
+    return this.#sending.length === 0 && pending.sinceMs === undefined && this.isRestorable && !this.#isImageOutdated()
   }
 
   /** The monotonic time of the oldest write in the record that is being sent. */
@@ -87,7 +87,7 @@ export class Uploader {
     const { cutter, needs, settings, tap, maxLogBytes } = this.#host
     const nowMs = this.#nowMs()
     if (cutter.serial === 0) return Infinity
-    const wantsImage = !this.isRestorable || (!isStopping && this.#isImageDue())
+    const wantsImage = !this.isRestorable || this.#isImageOutdated() || (!isStopping && this.#isImageDue())
     if (wantsImage && this.#upload === undefined && !needs.isMerging) {
       const waitMs = Math.max(this.#imageNotBeforeMs, needs.isBroken ? this.#sentMs + settings.intervalMs : 0) - nowMs
       if (waitMs <= 0) return this.#beginImage().then(() => 0)
@@ -120,6 +120,11 @@ export class Uploader {
 
   #nowMs(): number {
     return this.#host.archive.files.world.clock.monotonicMs()
+  }
+
+  /** After a raise, the previous release would take the archive on the word of the old image, and then fail to start. */
+  #isImageOutdated(): boolean {
+    return this.#image !== undefined && this.#image.level < this.#host.source.identity().level
   }
 
   /** Images bound the time of a restore. The age does so for deleted data, which leaves with the image before it. */
@@ -216,7 +221,8 @@ export class Uploader {
     const { sender, needs, records, onProgress, onImage } = this.#host
     try {
       this.#image = await upload.send(sender.imageContent())
-      this.#imageNotBeforeMs = 0
+      // The identity file may lag behind a raise for as long as it cannot be saved.
+      if (!this.#isImageOutdated()) this.#imageNotBeforeMs = 0
       this.counts.images++
       needs.onImageSent(mark, this.#image.number >= records.head.state.lastBreak)
       onImage()

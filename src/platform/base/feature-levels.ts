@@ -170,7 +170,15 @@ const FEATURES = {
    * raises the cluster to this level.
    */
   search: 52,
+  /** The frame `upgradeNotice`. Sent to members whose handshake supports it; no call requires this level. */
+  upgradeNotices: 53,
 } as const
+
+/**
+ * The highest level of the previous release. A cluster below it rises by itself, and accepts no writes until then. Only
+ * recovery and the applier may test a lower level.
+ */
+export const FLOOR_LEVEL: number = 52
 
 export type GatedFeature = keyof typeof FEATURES
 export const LEVELS: Readonly<Record<GatedFeature, number>> = FEATURES

@@ -14,7 +14,7 @@ function openGroup() {
   const simulation = createSimulation({ seed: 1 })
   const { clock, random } = simulation.process('S1').world
   const records = new Map<string, TimerChange>()
-  const log = { isEnabled: true, isWritable: true, entries: 0, uptimeMs: 0, appliedAtMs: 0 }
+  const log = { isWritable: true, entries: 0, uptimeMs: 0, appliedAtMs: 0 }
   let leader: StoredUptime | undefined
   let terms = 0
 
@@ -25,7 +25,6 @@ function openGroup() {
     return createStoredUptime(
       { ...clock, monotonicMs, wallMs },
       {
-        isEnabled: () => log.isEnabled,
         read: () => ({
           uptimeMs: log.uptimeMs,
           changes: [...records.values()],
@@ -141,19 +140,6 @@ test('a new leader has the timers of the last one, whichever calls have changed 
     timers = elect()
     assert.deepEqual(contentsOf(timers), before, `tenure ${tenure}`)
   }
-})
-
-test('below the feature level each process counts by itself, and the leader’s count is then stored', () => {
-  const { log, startServer, elect, pass } = openGroup()
-  log.isEnabled = false
-  const [leader, follower] = [startServer(), startServer()]
-  elect(leader).start('day', 24 * HOUR_MS)
-  pass(HOUR_MS)
-  assert.deepEqual([log.entries, follower.timers('task')?.keys()], [0, []])
-  log.isEnabled = true
-  leader.turn(term(1))
-  pass(2_000)
-  assert.equal(Math.round((elect().ageMs('day') ?? 0) / MINUTE_MS), 60)
 })
 
 test('samples date revisions across restarts, never too early, and stay few', () => {

@@ -1,6 +1,6 @@
 /**
  * Carries a group's uptime and timers (`uptime.ts`) across elections and restarts. The leader keeps them in memory, on
- * its monotonic clock, and checkpoints them through the log. Below the feature level each server keeps its own, unstored.
+ * its monotonic clock, and checkpoints them through the log.
  *
  * Guarantees: (1) no timer is older than the time that has really passed: only monotonic clocks advance the uptime, and
  * one leader at a time; (2) nothing is written while no timer runs or changes; (3) a restart of all servers loses five
@@ -8,7 +8,7 @@
  */
 import type { Term } from '../base/index.ts'
 import type { Clock, Timer } from '../world/index.ts'
-import { processUptime, timersIn, UptimeTimers, type TimerTable, type Uptime } from './uptime.ts'
+import { timersIn, UptimeTimers, type TimerTable, type Uptime } from './uptime.ts'
 
 const CHECKPOINT_MS = { min: 5_000, max: 600_000 } as const
 /** The interval of checkpoints, as a fraction of the leader's tenure and of the shortest running timer. */
@@ -24,8 +24,6 @@ export type TimerChange = { readonly task: string; readonly key: string; readonl
 export type UptimeCheckpoint = { readonly uptimeMs: number; readonly changes: readonly TimerChange[] }
 
 export type UptimeLog = {
-  /** Whether the cluster has the feature level. */
-  readonly isEnabled: () => boolean
   /** The sum of the applied checkpoints, and for how long this process has known the last one. */
   readonly read: () => UptimeCheckpoint & { readonly knownForMs: number }
   /** The checkpoint must take effect only in the given term. */
@@ -38,25 +36,22 @@ export interface StoredUptime extends Uptime {
 }
 
 export function createStoredUptime(clock: Clock, log: UptimeLog): StoredUptime {
-  const unstoredTable: TimerTable = new Map()
-  const unstored = processUptime(clock, unstoredTable)
   let leading: { readonly term: Term; readonly tenure: Tenure } | undefined
   return {
-    timers: (task) => leading?.tenure.timers(task) ?? (log.isEnabled() ? undefined : unstored.timers(task)),
+    timers: (task) => leading?.tenure.timers(task),
     turn(term) {
       if (leading?.term === term) return
       leading?.tenure.end()
       leading = undefined
-      if (term === undefined || !log.isEnabled()) return
-      leading = { term, tenure: beginTenure(clock, log, term, unstoredTable) }
-      unstoredTable.clear()
+      if (term === undefined) return
+      leading = { term, tenure: beginTenure(clock, log, term) }
     },
   }
 }
 
 type Tenure = Uptime & { end(): void }
 
-function beginTenure(clock: Clock, log: UptimeLog, term: Term, unstored: TimerTable): Tenure {
+function beginTenure(clock: Clock, log: UptimeLog, term: Term): Tenure {
   const stored = log.read()
   const beganMs = clock.monotonicMs()
   const table = tableOf(stored.changes)
@@ -94,13 +89,6 @@ function beginTenure(clock: Clock, log: UptimeLog, term: Term, unstored: TimerTa
     })
   }
 
-  // When the feature level rises, the first leader keeps what it has counted by itself.
-  if (stored.uptimeMs === 0)
-    for (const [task, timers] of unstored)
-      for (const [key, timer] of timers) {
-        timersIn(table, task).set(key, { ...timer, startMs: firstUptimeMs - (beganMs - timer.startMs) })
-        onChange(task, key)
-      }
   onStored(stored.uptimeMs)
   return {
     timers: (task) => new UptimeTimers(nowMs, timersIn(table, task), (key) => onChange(task, key)),

@@ -27,6 +27,7 @@ const OWN_NAMES: readonly string[] = [
   'removed-[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]*',
   'server.log*',
   'control.sock',
+  'upgrade',
   'S[0-9]',
   'S[0-9][0-9]',
   'S[0-9][0-9][0-9]',

@@ -316,3 +316,6 @@ function pairsOf(payload: Uint8Array): BackupPair[] | undefined {
 function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
+
+/** The level in the header of a backup that has users, which 0.1.0 cannot restore. */
+export const USERS_LEVEL = 3

@@ -182,8 +182,10 @@ export type PeerFrame =
   | { readonly type: 'addresses'; readonly servers: readonly ServerAddress[] }
   /** A cluster feature level that some member has applied. Needs the feature level `dataServers`. */
   | { readonly type: 'level'; readonly level: number }
-  /** Whether the sender has joined and is not ready yet. Only for peers that support the feature level `newcomers`. */
+  /** Whether the sender has joined and is not ready yet. */
   | { readonly type: 'backfill'; readonly isRunning: boolean }
+  /** Only for peers that support the feature level `upgradeNotices`. */
+  | ({ readonly type: 'upgradeNotice' } & UpgradeNotice)
   /**
    * The sender's version vector of the event history: per incarnation, the last event without gaps. It keeps no events
    * older than `sinceMs`. This frame and `pastEvents` require the feature level `events`.
@@ -253,3 +255,10 @@ export type RelayedReport = {
 }
 
 export type ServerAddress = { readonly server: MemberId; readonly address: string }
+
+export type UpgradeNotice = {
+  /** The sender may hold writes in replicas of available spaces that an earlier release has dropped from the catalogue. */
+  readonly handsOverUnlisted: boolean
+  /** The sender consents to finishing the upgrade without an operator. */
+  readonly mayFinish: boolean
+}

@@ -87,6 +87,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'metadataRecords':
     case 'metadataReply':
     case 'stopping':
+    case 'upgradeNotice':
       // These frame types are not addressed to a replica; the server handles them.
       return undefined
     default:

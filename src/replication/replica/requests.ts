@@ -2,8 +2,8 @@
  * Entry point for client requests on this replica. Requests that cannot succeed are rejected at once; the rest are
  * queued until the end of the turn.
  */
-import { err, failure, invariant, ok, type Failure, type MemberId, type Result } from '../../platform/base/index.ts'
-import { COMMAND_LEVELS, encodeCommand, type CommandKind } from '../../protocol/wire/index.ts'
+import { err, failure, ok, type Failure, type MemberId, type Result } from '../../platform/base/index.ts'
+import { encodeCommand, type CommandKind } from '../../protocol/wire/index.ts'
 import { operationOf } from './apply/operations.ts'
 import { step, type ReplicaState } from './state.ts'
 import type { Answer, ProposalRequest } from './types.ts'
@@ -85,16 +85,11 @@ const changesKeys = (kind: CommandKind): boolean =>
   kind.startsWith('do') || kind === 'put' || kind === 'txn' || kind === 'deleteRange' || kind === 'leaseRevoke'
 
 export function propose(replica: ReplicaState, request: ProposalRequest, done: (result: Result<Answer>) => void): void {
-  const { proposals, options, world, environment, applier } = replica
+  const { proposals, options, world, applier } = replica
   const later = (): void => propose(replica, request, done)
   if (changesKeys(request.kind) && applier.writeHolds.pauses(request.bytes.length, later)) return
   const rejection = checkWritable(replica, world.clock.monotonicMs()) ?? proposals.admit(request.bytes.length)
   if (rejection !== undefined) return done(err(rejection))
-  const level = COMMAND_LEVELS[request.kind] ?? 0
-  // Callers must first require the command's feature level (`Levels.need`), or an older member could no longer read its
-  // log. Only the home group's configuration has a feature level, so other groups are not checked.
-  const isSupported = environment.levels === undefined || level <= replica.applier.members.membership.level
-  invariant(isSupported, 'command-has-level', () => `${request.kind}: ${level}`)
   const decoded = VALIDATED_KINDS.has(request.kind)
     ? operationOf({ kind: request.kind, body: request.bytes })
     : undefined
@@ -126,10 +121,9 @@ export function confirmRead(
   done: (result: Result<void>) => void,
   trustsClocks = false,
 ): void {
-  const { environment, raft, reads, world } = replica
-  const mayUseLease = trustsClocks && environment.mayRequestLeases?.() === true
+  const { raft, reads, world } = replica
   // Lease read: the clock is read after the request arrived, so a valid leader lease covers every earlier write.
-  const index = mayUseLease ? raft.leaseReadIndex(world.clock.monotonicMs()) : undefined
+  const index = trustsClocks ? raft.leaseReadIndex(world.clock.monotonicMs()) : undefined
   if (index !== undefined) world.probe?.('read-by-clock')
   const rejection = checkReadable(replica) ?? reads.add({ deadlineMs, done }, index)
   if (rejection !== undefined) done(err(rejection))

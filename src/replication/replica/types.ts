@@ -148,8 +148,6 @@ export type ReplicaEnvironment = {
   readonly onMetadata?: () => void
   /** Whether the server may hold blobs. Like replicas, they must move before it leaves the cluster. */
   readonly mayHaveBlobs?: (server: MemberId) => boolean
-  /** In the home group: whether newcomers request their votes, which older servers do not. */
-  readonly awaitsVoteRequests?: () => boolean
   readonly onChange: (change: { role: Role; leader: MemberId | undefined; term: Term }) => void
   /** Called on the leader when the group's write availability changes. */
   readonly onWrites?: (event: WriteAvailabilityEvent) => void
@@ -162,14 +160,8 @@ export type ReplicaEnvironment = {
    * The members' wall clocks, whose median is the cluster time. Without them the replica cannot timestamp transactions.
    */
   readonly clocks?: () => Clocks
-  /** Whether all members support the `clock` command, so that the leader may timestamp revisions. Default: no. */
-  readonly mayLogTime?: () => boolean
-  /** Whether all members support the `uptime` command. Default: no. */
-  readonly mayLogUptime?: () => boolean
-  /** Whether all members support the frame `indexHash`. Default: no. */
-  readonly mayHashIndexes?: () => boolean
-  /** Whether all members support leader leases. If omitted, every linearizable read uses ReadIndex. */
-  readonly mayRequestLeases?: () => boolean
+  /** While it returns an error, this server proposes only changes of membership. Others wait, or fail with it at their deadline. */
+  readonly floorRefusal?: () => Failure | undefined
   /**
    * Distance to another replica: 0 on the same machine, 1 in the same zone, else 2. Appends are never delayed if it is
    * unknown.

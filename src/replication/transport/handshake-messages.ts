@@ -41,7 +41,7 @@ export type Hello = Introduction & {
 export type Challenge = Introduction & {
   readonly type: 'challenge'
   readonly protocol: number
-  /** The last lineage mark that the sender has seen of the receiver. Only from `LINEAGE_PROTOCOL` on. */
+  /** The last lineage mark that the sender has seen of the receiver. */
   readonly mark?: Uint8Array | undefined
   readonly proof: Uint8Array
 }

@@ -16,7 +16,7 @@
  * the whole transcript. Messages are bounded, and bad ones yield `malformed`, never an exception. Encryption is left to
  * TLS.
  */
-import { concatBytes, EMPTY, LEVELS, protocolOf } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 import {
   type Decoded,
   decodeMessage,
@@ -45,12 +45,6 @@ export type LocalMember = {
   readonly acceptedKey?: Uint8Array | undefined
   readonly lastMarkOf?: (peer: bigint) => Uint8Array | undefined
 }
-
-export const LINEAGE_PROTOCOL: number = protocolOf(LEVELS.lineage)
-
-/** A peer that was downgraded since its last mark would not understand it. */
-const markFor = ({ lastMarkOf }: LocalMember, peer: bigint, protocol: number): Uint8Array | undefined =>
-  protocol >= LINEAGE_PROTOCOL ? lastMarkOf?.(peer) : undefined
 
 /** A peer that has proved possession of the cluster key. */
 export type AuthenticatedPeer = {
@@ -224,7 +218,6 @@ export function createDiallerHandshake(
   const inbox = createInbox()
   let transcript: readonly Uint8Array[] = [hello]
   let stage: 'challenge' | 'asking' | 'ready' = 'challenge'
-  let agreedProtocol = 0
 
   return {
     hello,
@@ -249,7 +242,6 @@ export function createDiallerHandshake(
         if (negotiateProtocol(localMember, message) !== protocol) return refuse('version')
         transcript = [...transcript, raw]
         stage = 'asking'
-        agreedProtocol = protocol
         const who = { member, instance, process, lane, protocol, attempt, last: NO_SESSION, ...(mark && { mark }) }
         return { type: 'proved', who }
       }
@@ -270,7 +262,7 @@ export function createDiallerHandshake(
       return malformed(`a ${message.type} out of turn`)
     },
     finish(last, type = 'finish') {
-      const mark = markFor(localMember, to, agreedProtocol)
+      const mark = localMember.lastMarkOf?.(to)
       const finish = withProof(key, LABEL[type], transcript, encodeMessage({ type, last, mark, proof: NO_PROOF }))
       transcript = [...transcript, finish]
       stage = 'ready'
@@ -323,7 +315,7 @@ export function createAcceptorHandshake(localMember: LocalMember, nonce: Uint8Ar
         if (message.to !== localMember.self || member === localMember.self) return refuse('wrong-member', claimed)
         const protocol = negotiateProtocol(localMember, message)
         if (protocol === undefined) return refuse('version', claimed)
-        const mark = markFor(localMember, member, protocol)
+        const mark = localMember.lastMarkOf?.(member)
         const bare = encodeMessage({
           type: 'challenge',
           protocol,

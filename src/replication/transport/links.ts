@@ -3,7 +3,7 @@ import { equalBytes, invariant, memberId, type MemberId, type Writable } from '.
 import type { Timer } from '../../platform/world/index.ts'
 import { createAdmission, type PeerAdmission } from './instance-pinning.ts'
 import type { Context } from './context.ts'
-import { LINEAGE_PROTOCOL, type LocalMember } from './handshake.ts'
+import { type LocalMember } from './handshake.ts'
 import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
 import { createIncoming } from './incoming.ts'
 import { createLink, closeIfTooOld, redialNow, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
@@ -168,7 +168,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
 function isTaken(control: Link | undefined, process: Uint8Array): boolean {
   if (control?.open === undefined) return false
   const { open, context, remote } = control
-  if (open.protocol < LINEAGE_PROTOCOL || equalBytes(open.process, process)) return false
+  if (equalBytes(open.process, process)) return false
   // A live process responds with a mark that its copy lacks. The connection of a dead one is reset or times out.
   context.handlers.lineage?.().onSecondProcess(remote.id)
   return true

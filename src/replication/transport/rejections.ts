@@ -31,7 +31,7 @@ function versions(peerRange: Claimed, localMember: LocalMember): string {
   if (peerRange.highest === undefined || peerRange.lowest === undefined)
     return `${ranges}: install the same version on both`
   return peerRange.highest < localMember.lowest
-    ? `that server is too old for what this cluster uses (it runs ${versionAtLevel(levelOf(peerRange.highest))}; ${ranges}): install ${VERSION} there`
+    ? `that server is too old for what this cluster uses (it runs ${versionAtLevel(levelOf(peerRange.highest))}; ${ranges}): stop it, install ${VERSION} there, and start it on the same data`
     : `this server is too old for what the cluster uses (it runs ${VERSION}; ${ranges}): install the cluster's version here`
 }
 

@@ -64,7 +64,7 @@ export async function startLifeCycle(
   return (await launchServer(runtime, options, listeners)).server
 }
 
-export type Launched = Pick<Hosted, 'clusterId' | 'condition'> & { readonly server: EmbeddedServer }
+export type Launched = Pick<Hosted, 'clusterId' | 'condition' | 'onStarted'> & { readonly server: EmbeddedServer }
 
 /** `signal` cancels the start. */
 export async function launchServer(
@@ -129,14 +129,14 @@ class LifeCycle {
       leave: (options) => this.#leave(options),
       [Symbol.asyncDispose]: () => this.#stopNow(),
     }
-    return { server: handle, clusterId, condition: readyHost.condition }
+    return { server: handle, clusterId, condition: readyHost.condition, onStarted: () => this.#hosted.onStarted() }
   }
 
   #launch(given: ServerOptions, signal?: AbortSignal): Promise<Hosted> {
     signal?.throwIfAborted()
     const { thread, awaitRestore, isGuest = false } = this.#options
     const onEmptyDirectory = awaitRestore ? 'awaits-restore' : isGuest ? 'guest' : undefined
-    const server: ServerOptions = { ...given, onEmptyDirectory }
+    const server: ServerOptions = { ...given, isGuest, onEmptyDirectory }
     const onEvent: OnEvent = (event) => this.#onServerEvent(withLibraryWording(event))
     const here = (): Promise<Hosted> => startInProcess(this.#runtime, server, onEvent, signal)
     const { startInThread } = this.#runtime

@@ -38,13 +38,14 @@ export type Runtime = {
 }
 
 /** A started server, in whichever thread. */
-export type Hosted = Pick<ServerHandle, 'address' | 'status'> & {
-  readonly clusterId: bigint
-  /** Undefined once the server is stopping, or has failed. */
-  condition(): Promise<ServerCondition | undefined>
-  /** Resolves with the spaces that have lost their quorum by it. */
-  stop(): Promise<readonly DependentSpace[]>
-}
+export type Hosted = Pick<ServerHandle, 'address' | 'status'> &
+  Pick<RunningServer, 'onStarted'> & {
+    readonly clusterId: bigint
+    /** Undefined once the server is stopping, or has failed. */
+    condition(): Promise<ServerCondition | undefined>
+    /** Resolves with the spaces that have lost their quorum by it. */
+    stop(): Promise<readonly DependentSpace[]>
+  }
 
 export type Lost = readonly DependentSpace[]
 export type OnEvent = (event: ServerEvent) => void
@@ -94,6 +95,7 @@ export function startInProcess(
         address: running.address,
         clusterId: running.clusterId,
         status: running.status,
+        onStarted: running.onStarted,
         condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),
         stop() {
           running.stop(onStopped, (spaces) => void (lost = spaces))

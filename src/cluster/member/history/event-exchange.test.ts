@@ -1,7 +1,7 @@
 /** Event histories converge after restarts and file corruption. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LEVELS, memberId, protocolOf, type MemberId } from '../../../platform/base/index.ts'
+import { memberId, type MemberId } from '../../../platform/base/index.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
@@ -62,8 +62,8 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
         open,
         connect(one, other) {
           for (const side of [one, other]) connected.set(side.id, side)
-          one.exchange.onUp(other.id, protocolOf(LEVELS.events))
-          other.exchange.onUp(one.id, protocolOf(LEVELS.events))
+          one.exchange.onUp(other.id)
+          other.exchange.onUp(one.id)
         },
         disconnect(one, other) {
           connected.clear()

@@ -5,7 +5,7 @@
  * With sparse links only the home servers know all events. A data server sends its own to its home server, which passes
  * them on to the others.
  */
-import { LEVELS, protocolOf, type MemberId } from '../../../platform/base/index.ts'
+import { type MemberId } from '../../../platform/base/index.ts'
 import type { Tasks } from '../../../platform/tasks/index.ts'
 import type { HistoryEvent, PeerFrame } from '../../../protocol/wire/index.ts'
 import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'
@@ -21,7 +21,7 @@ export interface EventExchange {
   /** Pushes new local events to the peers. */
   push(events: readonly HistoryEvent[]): void
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'pastKnown' | 'pastEvents' }>): void
-  onUp(peer: MemberId, protocol: number): void
+  onUp(peer: MemberId): void
   onDown(peer: MemberId): void
 }
 
@@ -94,8 +94,7 @@ export function createEventExchange({
       eventHistory().merge(events)
       return hasOnlyOwn(from) ? push(events) : undefined
     },
-    onUp(peer, protocol) {
-      if (protocol < protocolOf(LEVELS.events)) return
+    onUp(peer) {
       peers.add(peer)
       sendSummary(peer)
     },

@@ -1,7 +1,7 @@
 /** The estimate of the peers' clocks, when their readings are delayed or their clocks step. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MAX_SUPPORTED_LEVEL, memberId } from '../../../platform/base/index.ts'
+import { memberId } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import { createMemberClocks, type ClocksContext, type MemberClocks } from './clocks.ts'
@@ -21,7 +21,6 @@ function twoMembers() {
       self,
       home: (() => ({ status: () => ({ config: { voters: [SENDER] } }) })) as unknown as ClocksContext['home'],
       directory: { peers: [RECEIVER], isSparse: () => false, roleOf: () => 'voter', perMember: (map) => map },
-      levels: { current: MAX_SUPPORTED_LEVEL },
       transport: {
         send(_to, frame) {
           if (frame.type === 'clock') send(frame.wallMs)

@@ -3,13 +3,12 @@
  * clock, so stepping the local wall clock changes only this server's entry. With sparse links, a home server
  * relays the voters' clocks to the data servers that it is linked to.
  */
-import { LEVELS, type MemberId } from '../../../platform/base/index.ts'
+import { type MemberId } from '../../../platform/base/index.ts'
 import { isClockSet, medianOf, middleClocks, type Clocks } from '../../../replication/replica/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { Directory } from './directory.ts'
-import type { Levels } from './feature-levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 import type { TokenClock } from '../users/token-time.ts'
 
@@ -46,19 +45,10 @@ export type ClocksContext = {
   readonly self: MemberId
   readonly home: () => Pick<Metadata, 'status'> | undefined
   readonly directory: Pick<Directory, 'peers' | 'isSparse' | 'roleOf' | 'perMember'>
-  readonly levels: Pick<Levels, 'current'>
   readonly transport: Pick<ServerTransport, 'send'>
 }
 
-export function createMemberClocks({
-  world,
-  tasks,
-  self,
-  home,
-  directory,
-  levels,
-  transport,
-}: ClocksContext): MemberClocks {
+export function createMemberClocks({ world, tasks, self, home, directory, transport }: ClocksContext): MemberClocks {
   const { clock } = world
   /** Each member's wall clock minus the local monotonic clock. */
   const offsets = directory.perMember(new Map<MemberId, number>())
@@ -67,7 +57,6 @@ export function createMemberClocks({
   let nextSendMs = Number.NEGATIVE_INFINITY
   let sentOffsetMs = 0
 
-  const isExchangeEnabled = (): boolean => levels.current >= LEVELS.commands
   const isData = (id: MemberId): boolean => directory.roleOf(id) === 'data'
   const voters = (): readonly MemberId[] => home()?.status().config.voters ?? []
   const votersClocks = (): { readonly server: MemberId; readonly wallMs: number }[] =>
@@ -94,7 +83,7 @@ export function createMemberClocks({
     const nowMs = clock.monotonicMs()
     const offsetMs = clock.wallMs() - nowMs
     const hasStepped = Math.abs(offsetMs - sentOffsetMs) > STEP_MS
-    if (isExchangeEnabled() && (nowMs >= nextSendMs || known !== relayedVoters || hasStepped)) {
+    if (nowMs >= nextSendMs || known !== relayedVoters || hasStepped) {
       sentOffsetMs = offsetMs
       // The peers believe a step back only when a second reading confirms it.
       nextSendMs = nowMs + (hasStepped ? CONFIRM_MS : SEND_EVERY_MS)
@@ -146,8 +135,6 @@ export function createMemberClocks({
     agreedMs,
     votersClocks: readClocks,
     onPeerClock,
-    onUp(peer) {
-      if (isExchangeEnabled()) sendClock([peer])
-    },
+    onUp: (peer) => sendClock([peer]),
   }
 }

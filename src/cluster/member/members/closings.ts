@@ -2,7 +2,7 @@
  * The members that are closed to new replicas, and cannot be removed before their records note that they hold no blobs.
  * Blob placement is outside the catalogue: `objects/placement-groups/closing.ts` makes the check.
  */
-import { LEVELS, type Done, type MemberId } from '../../../platform/base/index.ts'
+import { type Done, type MemberId } from '../../../platform/base/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import { drainStates, withUnstartedSuccessor } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
@@ -24,8 +24,7 @@ export function createClosings({ world, settings }: MemberState, home: Metadata)
   return {
     index: () => home.status().appliedIndex,
     pending() {
-      const { members, level } = home.status().membership
-      if (level < LEVELS.dataServers) return []
+      const { members } = home.status().membership
       const drainStateOf = drainStates(members, home.drained())
       const unsucceeded = withUnstartedSuccessor(members)
       return (

@@ -1,5 +1,5 @@
-/** Draws the cluster's random identity, once its feature level allows that. The first proposal in the log wins. */
-import { err, failure, LEVELS, ok, type Done } from '../../../platform/base/index.ts'
+/** Draws the cluster's random identity. The first proposal in the log wins. */
+import { err, failure, ok, type Done } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { encodeSpaceChange } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
@@ -11,10 +11,10 @@ const BACKOFF = { firstMs: 1_000, longestMs: RETRY_MS } as const
 
 /**
  * Calls back with the cluster's identity, and draws it if there is none. Needs no quorum once this server knows it.
- * Errors: unimplemented, and those of any write.
+ * Errors: those of any write.
  */
 export function identify(member: MemberState, deadlineMs: number, done: Done<bigint>): void {
-  const { world, settings, levels } = member
+  const { world, settings } = member
   const home = member.metadata()
   if (home === undefined)
     return done(err(failure('stopping', 'cannot read the cluster’s identity: this server is shutting down')))
@@ -23,7 +23,6 @@ export function identify(member: MemberState, deadlineMs: number, done: Done<big
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   return home.linearizable(untilMs, (barrier) => {
     if (!barrier.ok) return done(barrier)
-    if (levels.current < LEVELS.identity) return done(err(levels.missingFeatureError('identity')))
     if (home.clusterIdentity() !== undefined) return identify(member, untilMs, done)
     // Read again afterwards: a data server can get the response to its proposal before the metadata.
     return propose(member, home, untilMs, (proposed) =>
@@ -43,7 +42,7 @@ export function startIdentityGeneration(member: MemberState, home: Metadata): Ta
   const { world, settings, levels, tasks } = member
   const step = (ended: StepDone): void => {
     if (home.clusterIdentity() !== undefined) return task.end()
-    if (home.status().role !== 'leader' || levels.current < LEVELS.identity) return ended()
+    if (home.status().role !== 'leader' || !levels.hasFloor()) return ended()
     if (home.refusalOfClients() !== undefined) return ended(ok(), RETRY_MS)
     return propose(member, home, world.clock.monotonicMs() + settings.requestTimeoutMs, (proposed) =>
       ended(proposed, 0),

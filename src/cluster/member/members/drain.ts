@@ -2,7 +2,7 @@
  * Drains a member of space replicas and blobs before any command removes it. Otherwise successive removals could lose
  * all replicas of a space or object.
  */
-import { err, failure, LEVELS, ok, type MemberId, type Result, type Failure } from '../../../platform/base/index.ts'
+import { err, failure, ok, type MemberId, type Result, type Failure } from '../../../platform/base/index.ts'
 import {
   drainStates,
   isRemovalRejected,
@@ -65,13 +65,9 @@ export function drainMember(
   deadlineMs: number,
   done: (result: Result<Drained>) => void,
 ): void {
-  const { world, settings, directory, listener } = state
+  const { world, settings, directory } = state
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
-  const hasBlobs = (): boolean => {
-    const { membership } = home.status()
-    if (membership.level < LEVELS.dataServers) return listener().mayHaveBlobs(id)
-    return mayHoldBlobs(memberWithId(membership, id), home.spaces())
-  }
+  const hasBlobs = (): boolean => mayHoldBlobs(memberWithId(home.status().membership, id), home.spaces())
   const remainingSpaces = (): readonly string[] => {
     const names = home
       .spaces()
@@ -107,8 +103,6 @@ export function drainMember(
     )
   }
 
-  // A cluster at feature level 0 has no spaces to drain.
-  if (home.status().membership.level === 0) return done(ok({ undo: () => undefined }))
   return home.linearizable(untilMs, (barrier) => {
     if (!barrier.ok) return done(barrier)
     const { config, membership } = home.status()

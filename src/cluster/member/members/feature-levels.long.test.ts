@@ -1,16 +1,15 @@
 /** Mixed-version clusters. An old server is simulated by peer connections limited to its protocol. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { concatBytes, EMPTY, memberId, protocolOf, type Result, VERSION } from '../../../platform/base/index.ts'
-import { MAX_SUPPORTED_LEVEL, type SkeinError } from '../../../platform/base/index.ts'
-import { codecs, connectClient } from '../../../client/index.ts'
+import { concatBytes, EMPTY, memberId, protocolOf, type Result } from '../../../platform/base/index.ts'
+import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, type SkeinError } from '../../../platform/base/index.ts'
+import { connectClient } from '../../../client/index.ts'
 import { createServerConnection, type CallResult } from '../../../client/rpc/index.ts'
 import { startServer } from '../../../server/index.ts'
 import { drawsOf, type SimServer } from '../../../lab/index.ts'
 import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
 import { decodeConfigEntry } from '../../../raft/index.ts'
 import { DOWNGRADE_RESPONSE, DOWNGRADE_REQUEST } from '../../../protocol/etcd/index.ts'
-import { decodePeerFrame } from '../../../protocol/wire/index.ts'
 import { restoreServer, type RunningServer, type ServerOptions } from '../index.ts'
 import type { Identity } from './identity.ts'
 import { createLevels } from './feature-levels.ts'
@@ -20,9 +19,14 @@ import { type ClusterTest, clusterTest as anyClusterTest } from '../scenario.tes
 const upgradedTest: typeof anyClusterTest = (name, options, tell) =>
   anyClusterTest(name, { ...options, server: { ...options.server, beginsAsOlder: true } }, tell)
 
-/** Peer connections that speak and require only the protocol of feature level 0. */
+/** Peer connections that speak and require only the protocol of the previous release. */
 const olderLinks: CreateLinks = (world, options, handlers) => {
-  const { links, accept } = createLinks(world, { ...options, lowestProtocol: 2, highestProtocol: 2 }, handlers)
+  const protocol = protocolOf(FLOOR_LEVEL)
+  const { links, accept } = createLinks(
+    world,
+    { ...options, lowestProtocol: protocol, highestProtocol: protocol },
+    handlers,
+  )
   return { accept, links: { ...links, requireProtocol: () => undefined } }
 }
 
@@ -43,18 +47,23 @@ async function restart(it: ClusterTest, server: SimServer): Promise<void> {
 }
 
 /** Returns 'ok' or the error message. */
-async function need(it: ClusterTest, server: SimServer): Promise<string> {
-  let answer: Result<void> | undefined
-  server.running?.need('spaces', Number.POSITIVE_INFINITY, (result) => (answer = result))
-  await it.until('the need is answered', () => answer !== undefined)
-  return answer?.ok === false ? `${answer.error.code}: ${answer.error.message}` : 'ok'
+async function finish(it: ClusterTest, server: SimServer): Promise<string> {
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [server.address] })
+  try {
+    await client.maintenance.finishUpgrade()
+    return 'ok'
+  } catch (error) {
+    return `${(error as SkeinError).code}: ${(error as SkeinError).message}`
+  } finally {
+    client.close()
+  }
 }
 
 const levels = (it: ClusterTest): readonly (number | undefined)[] =>
   it.cluster.servers.map((server) => server.running?.status().level)
 
 upgradedTest(
-  'a feature is rejected until the last server is upgraded, whichever server leads or is asked',
+  'the upgrade cannot be finished until the last server is upgraded, whichever server leads or is asked',
   {},
   async (it) => {
     const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
@@ -65,19 +74,16 @@ upgradedTest(
       await it.until('all know the leader', () => it.cluster.leader() === leader)
       await it.leader()
       for (const asked of [first, second]) {
-        assert.equal(
-          await need(it, asked),
-          'unimplemented: not every server of this cluster knows level 1 (spaces) yet: install 0.2.0 or newer on S3 (0.1.0)',
-        )
+        assert.match(await finish(it, asked), /^unimplemented: .*not every server .*: install [\d.]+ or newer on S3 /)
       }
     }
-    assert.deepEqual(levels(it), [0, 0, 0])
+    assert.deepEqual(levels(it), [FLOOR_LEVEL, FLOOR_LEVEL, FLOOR_LEVEL])
     upgrade()
     await restart(it, third)
     await it.leader()
-    assert.equal(await need(it, second), 'ok')
-    assert.equal(await need(it, third), 'ok')
-    await it.until('all have the level', () => levels(it).every((level) => level === 1))
+    assert.equal(await finish(it, second), 'ok')
+    assert.equal(await finish(it, third), 'ok')
+    await it.until('all have the level', () => levels(it).every((level) => level === MAX_SUPPORTED_LEVEL))
   },
 )
 
@@ -94,31 +100,14 @@ async function backTo(it: ClusterTest, server: SimServer, version: string, actio
   return ended.status.code === 0 && answer.ok ? answer.value.version : ended.status.message
 }
 
-upgradedTest(
-  'the etcd cluster version is the oldest member’s, and downgrade to 3.4 is valid at level 0',
-  {},
-  async (it) => {
-    const [first, , third] = it.cluster.servers as [SimServer, SimServer, SimServer]
-    await it.leader()
-    assert.equal(await backTo(it, first, '3.4'), '3.5.0')
-    assert.equal(await backTo(it, first, '3.4.7', 1), '3.5.0')
-    assert.equal(await backTo(it, first, '3.5'), 'etcdserver: invalid downgrade target version')
-    assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
-    assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
-    assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
-    const upgrade = await downgrade(it, third)
-    assert.equal(
-      await backTo(it, first, '3.4'),
-      'etcdserver: invalid downgrade target version',
-      'it speaks 3.4 already',
-    )
-    upgrade()
-    await restart(it, third)
-    assert.equal(await backTo(it, first, '3.4'), '3.5.0')
-    assert.equal(await need(it, first), 'ok')
-    assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
-  },
-)
+upgradedTest('etcd’s downgrade is refused with etcd’s errors', {}, async (it) => {
+  const first = await it.leader()
+  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
+  assert.equal(await backTo(it, first, '3.4.7', 1), 'etcdserver: invalid downgrade target version')
+  assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
+  assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
+  assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
+})
 
 upgradedTest(
   'a downgraded server is rejected once the feature level has been raised',
@@ -126,7 +115,7 @@ upgradedTest(
   async (it) => {
     const leader = await it.leader()
     const [back] = (await it.followers()) as [SimServer]
-    assert.equal(await need(it, leader), 'ok')
+    assert.equal(await finish(it, leader), 'ok')
     const upgrade = back.configure?.(() => ({ createLinks: olderLinks }))
     back.crash()
     back.start()
@@ -138,31 +127,6 @@ upgradedTest(
   },
 )
 
-upgradedTest('servers send their version only to peers that understand the frame', {}, async (it) => {
-  const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  const told: string[] = []
-  /** Records the sender and receiver of each version frame. */
-  const listening: CreateLinks = (world, options, handlers) => {
-    const onFrame: typeof handlers.onFrame = (from, lane, bytes) => {
-      const frame = decodePeerFrame(bytes)
-      if (frame.ok && frame.value.type === 'version')
-        told.push(`${from === second.running?.memberId} ${frame.value.version}`)
-      handlers.onFrame(from, lane, bytes)
-    }
-    return createLinks(world, options, { ...handlers, onFrame })
-  }
-  const upgrade = await downgrade(it, third)
-  first.configure?.(() => ({ createLinks: listening }))
-  await restart(it, first)
-  await it.until('the second server has told its version', () => told.length > 0)
-  assert.deepEqual(told, [`true ${VERSION}`])
-  assert.equal(it.count('peer-frame-not-understood'), 0)
-  upgrade()
-  await restart(it, third)
-  await it.until('the third one has as well', () => told.length > 1)
-  assert.deepEqual(told, [`true ${VERSION}`, `false ${VERSION}`])
-})
-
 test('a peer’s version is the last reported one, or else derived from its feature level', () => {
   const member = memberId(7n)
   const current = { peerLevels: new Map([[member, 0]]), level: 0 } as unknown as Identity
@@ -171,6 +135,7 @@ test('a peer’s version is the last reported one, or else derived from its feat
     self: memberId(1n),
     home: () => undefined,
     electionTimeoutMs: 1_000,
+    floorLevel: FLOOR_LEVEL,
     requestTimeoutMs: 1,
     nowMs: () => 0,
     links: { requireProtocol: () => undefined, isUp: () => false },
@@ -185,29 +150,32 @@ test('a peer’s version is the last reported one, or else derived from its feat
   assert.equal(levels.versionOf(member), '0.2.0')
 })
 
-upgradedTest('concurrent first uses of features raise the level once', {}, async (it) => {
+upgradedTest('concurrent requests raise the level once', {}, async (it) => {
   const [first] = it.cluster.servers as [SimServer]
   await it.leader()
   const before = first.running?.status().lastIndex ?? 0
-  const answers = await Promise.all(Array.from({ length: 20 }, async () => need(it, first)))
+  const answers = await Promise.all(Array.from({ length: 20 }, async () => finish(it, first)))
   assert.deepEqual(new Set(answers), new Set(['ok']))
   assert.ok((first.running?.status().lastIndex ?? 0) - before < 5, 'one entry raises it')
 })
 
-upgradedTest('a feature waits a bounded time for members that have not connected yet', {}, async (it) => {
+upgradedTest('a raise waits a bounded time for members that have not connected yet', {}, async (it) => {
   const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
   third.crash({ silent: false })
   await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
   const began = it.simulation.nowMs
-  assert.match(await need(it, first), /^unimplemented: .*start or remove S3, which has not reported its feature level$/)
+  assert.match(
+    await finish(it, first),
+    /^unimplemented: .*start or remove S3, which has not reported its feature level$/,
+  )
   assert.ok(it.simulation.nowMs - began < 7_000, `after ${it.simulation.nowMs - began} ms`)
-  const answer = need(it, second)
+  const answer = finish(it, second)
   await it.simulation.sleep(1_000)
   third.start()
   assert.equal(await answer, 'ok')
 })
 
-upgradedTest('a member that is down blocks no feature, even after all others have restarted', {}, async (it) => {
+upgradedTest('a member that is down blocks no raise, even after all others have restarted', {}, async (it) => {
   const leader = await it.leader()
   const [absent, other] = (await it.followers()) as [SimServer, SimServer]
   // Wait until the peers have persisted its feature level.
@@ -216,9 +184,9 @@ upgradedTest('a member that is down blocks no feature, even after all others hav
   for (const server of [leader, other]) server.crash({ silent: false })
   for (const server of [leader, other]) server.start()
   await it.until('they lead again', () => it.cluster.leader() !== undefined)
-  assert.equal(await need(it, other), 'ok')
+  assert.equal(await finish(it, other), 'ok')
   absent.start()
-  await it.until('it has the level', () => absent.running?.status().level === 1)
+  await it.until('it has the level', () => absent.running?.status().level === MAX_SUPPORTED_LEVEL)
 })
 
 upgradedTest(
@@ -226,14 +194,14 @@ upgradedTest(
   {},
   async (it) => {
     const leader = await it.leader()
-    assert.equal(await need(it, leader), 'ok')
+    assert.equal(await finish(it, leader), 'ok')
     // The leader truncates its log only between batches, and at a checkpoint. Until then it would send no snapshot.
     for (let batch = 0; batch < 3; batch++) await it.fill(leader, 100)
     await it.simulation.sleep(1_000)
     const fourth = it.cluster.join('S4')
     await it.until('it votes', () => fourth.running?.status().isLearner === false)
     assert.ok(it.count('snapshot-begins') > 0, 'it came by snapshot')
-    assert.equal(fourth.running?.status().level, 1)
+    assert.equal(fourth.running?.status().level, MAX_SUPPORTED_LEVEL)
 
     const client = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
     const parts: Uint8Array[] = []
@@ -252,7 +220,7 @@ upgradedTest(
       startServer(world, options, () => undefined, done),
     )
     assert.ok(started.ok)
-    assert.equal(started.value.status().level, 1)
+    assert.equal(started.value.status().level, MAX_SUPPORTED_LEVEL)
     await new Promise<void>((done) => started.value.stop(done))
   },
 )
@@ -291,40 +259,24 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
     const upgrade = back.configure?.(older(() => got++))
     // The level rises on the server's last report, unless a new leader first learns that it was downgraded.
     const [crashed, other] = draws.integer(3, 2) === 0 ? others : others.toReversed()
-    const answers: Result<void>[] = []
-    for (const server of others) server.running?.need('spaces', Number.POSITIVE_INFINITY, (told) => answers.push(told))
+    const answers = others.map(async (server) => finish(it, server))
     await it.simulation.sleep(draws.fraction(1) * 4)
     back.start()
     await it.simulation.sleep(draws.fraction(2) * 4)
     crashed?.crash({ silent: false })
     crashed?.start()
-    await it.until('somebody is told', () => answers.length > 0)
+    await Promise.all(answers)
     assert.equal(await it.put(other as SimServer, 'whatever came of it', 'a'), 'ok')
-    const hasRisen = others.some((server) => server.running?.status().level === 1)
+    const hasRisen = others.some((server) => server.running?.status().level === MAX_SUPPORTED_LEVEL)
     if (hasRisen) await it.until('it is refused', () => it.count('peer-refused', { code: 'version-mismatch' }) >= 2)
     assert.equal(got, 0)
     upgrade?.()
     back.crash({ silent: false })
     back.start()
     await it.leader()
-    assert.equal(await need(it, back), 'ok')
+    assert.equal(await finish(it, back), 'ok')
   })
 }
-
-anyClusterTest('a gated call waits for a new cluster to reach its level, but not for ever', {}, async (it) => {
-  const [first, , late] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  late.crash({ keepWrites: true, silent: false })
-  const client = connectClient(it.simulation.process('app').world, { endpoints: [first.address], timeoutMs: 30_000 })
-  const batch = async () => client.queue('mail', codecs.text).configure({ batched: true })
-  await it.until('two servers have a leader', () => first.running?.status().leader !== undefined)
-  assert.equal(await client.queue('mail', codecs.text).tryTake({ timeoutMs: 1_000 }), undefined)
-  await assert.rejects(batch(), { code: 'unimplemented', message: /every server has started, and S3 has not/ })
-  late.start()
-  await it.until('the last server is connected', () => it.count('peer-up', { peer: late.name }) > 0)
-  assert.equal(first.running?.status().level, 0)
-  await batch()
-  client.close()
-})
 
 anyClusterTest('a new cluster reaches its level after writes and restarts without its last server', {}, async (it) => {
   const [first, second, late] = it.cluster.servers as [SimServer, SimServer, SimServer]
@@ -334,14 +286,9 @@ anyClusterTest('a new cluster reaches its level after writes and restarts withou
   for (const server of [first, second]) server.start()
   await it.leader()
   const client = connectClient(it.simulation.process('app').world, { endpoints: [first.address], timeoutMs: 30_000 })
-  const configure = async () => client.queue('mail').configure({ defaults: { attempts: 3 } })
-  await assert.rejects(configure(), ({ message, hint }: SkeinError) => {
-    assert.match(message, /S3 has not/)
-    assert.doesNotMatch(`${message} ${hint}`, /upgrade/)
-    return true
-  })
+  await client.queue('mail').configure({ defaults: { attempts: 3 } })
+  assert.equal(first.running?.status().level, FLOOR_LEVEL)
   late.start()
   await it.until('the level has risen', () => first.running?.status().level === MAX_SUPPORTED_LEVEL)
-  await configure()
   client.close()
 })

@@ -7,6 +7,7 @@ import {
   describeLevel,
   err,
   failure,
+  FLOOR_LEVEL,
   MAX_SUPPORTED_LEVEL,
   levelOf,
   LEVELS,
@@ -20,7 +21,7 @@ import type { Links, LinksOptions } from '../../../replication/transport/index.t
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { Directory } from './directory.ts'
 import type { IdentityStore } from './identity-store.ts'
-import { memberWithId, type GroupLevels, type Membership } from '../../../replication/replica/index.ts'
+import { memberWithId, type GroupLevels } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 
@@ -29,28 +30,24 @@ export interface Levels {
   readonly current: number
   /** The highest feature level that every member has reported, at least `current`. */
   readonly common: number
-  /**
-   * Enables a feature permanently, raising the cluster feature level (a write) if needed. Use the feature only after
-   * `done` succeeds. Errors: `unimplemented`, naming the servers to upgrade, and those of any write.
-   */
-  readonly need: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
+  /** Whether this server has applied the floor level. Until then it proposes only changes of membership. */
+  hasFloor(): boolean
+  /** The retryable error for any other write until then. */
+  floorRefusal(): Failure | undefined
+  /** The level that the cluster reaches without an operator: the floor, or a new cluster's once all its members have started. */
+  due(): number
+  /** Raises the cluster feature level permanently. Errors: `unimplemented`, naming the servers to upgrade, and those of any write. */
+  readonly raise: (level: number, deadlineMs: number, done: (result: Result<void>) => void) => void
   /**
    * Succeeds if the cluster uses a feature, at once if this server knows so. Never raises the level. Clients do not fail
    * over after `unimplemented`, so that error follows a read barrier. All others are retryable.
    */
-  readonly confirm: Levels['need']
-  /**
-   * The `unimplemented` error for a feature above the cluster's level, with the remedy. Call it only after a read
-   * barrier. It is a retryable error instead while the cluster is about to reach that level.
-   */
-  missingFeatureError(name: GatedFeature): Failure
+  readonly confirm: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /**
    * A retryable error if this server knows that its level may be stale for this feature: it has not applied its own
-   * join, or a raise that it knows of. Clients take `unimplemented` as final, and fall back to weaker operations.
+   * join, or a raise that it knows of. Clients take `unimplemented` as final.
    */
   readonly staleLevelError: (name: GatedFeature) => Failure | undefined
-  /** Whether any member has reported a level too low for this feature. */
-  isAnyOlder(name: GatedFeature): boolean
   /** Whether this server has bootstrapped a cluster that has yet to reach its initial level, which needs no operator. */
   isClusterNew(): boolean
   /** Like `isClusterNew`, but also on a server that has joined such a cluster. */
@@ -71,6 +68,8 @@ export type LevelsContext = {
   readonly identity: Pick<IdentityStore, 'current' | 'change'>
   readonly home: () => Metadata | undefined
   readonly directory: Pick<Directory, 'perMember' | 'isRemoved'>
+  /** Only tests lower it. */
+  readonly floorLevel: number
   readonly requestTimeoutMs: number
   readonly electionTimeoutMs: number
   readonly nowMs: () => number
@@ -81,10 +80,17 @@ export type LevelsContext = {
  * persisted cluster level.
  */
 export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 'highestProtocol'> {
-  return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
+  return { lowestProtocol: lowestProtocol(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
 }
 
+/** Servers use every feature of the floor without a test, so they admit no older peer, whatever the cluster's level. */
+const lowestProtocol = (level: number): number => protocolOf(Math.max(level, FLOOR_LEVEL))
+
 const STOPPING = failure('stopping', 'cannot check the feature level: this server is shutting down')
+const BELOW_FLOOR = failure(
+  'no-leader',
+  `cannot write before a quorum of servers has raised the cluster to ${describeLevel(FLOOR_LEVEL)}; the write has no effect`,
+)
 
 function notStarted(level: number, absent: readonly string[]): Failure {
   const who = `${absent.join(', ')} ${absent.length === 1 ? 'has' : 'have'} not`
@@ -104,36 +110,32 @@ function newClusterError(
   absent: readonly string[],
   quietMs: number,
 ): Failure {
-  if (absent.length > 0 && (name === 'commands' || quietMs >= context.requestTimeoutMs))
-    return notStarted(LEVELS[name], absent)
-  // Clients have a slower fallback for `commands`, which they keep for a minute.
-  const isImminent = quietMs < 2 * context.electionTimeoutMs
-  const code = name === 'commands' && !isImminent ? 'unimplemented' : 'too-many-requests'
-  return failure(code, `${PHRASE.newCluster} ${describeLevel(LEVELS[name])} as soon as every server has started`)
+  if (absent.length > 0 && quietMs >= context.requestTimeoutMs) return notStarted(LEVELS[name], absent)
+  return failure(
+    'too-many-requests',
+    `${PHRASE.newCluster} ${describeLevel(LEVELS[name])} as soon as every server has started`,
+  )
 }
 
 /** A read barrier on the home group. It gives up after about one election, so that the client has time to fail over. */
-function catchUp(
-  context: LevelsContext,
-  name: GatedFeature,
-  deadlineMs: number,
-  done: (result: Result<void>) => void,
-): void {
+function catchUp(context: LevelsContext, deadlineMs: number, done: (result: Result<void>) => void): void {
   const home = context.home()
   if (home === undefined) return done(err(STOPPING))
   const untilMs = Math.min(deadlineMs, context.nowMs() + 2 * context.electionTimeoutMs)
   // Not the barrier's own error: after `timed-out` a client must assume that its write may have been applied.
-  const message = `cannot use ${name}: no leader has confirmed the cluster’s feature level`
+  const message = 'no leader has confirmed the cluster’s feature level'
   return home.linearizable(untilMs, (barrier) => done(barrier.ok ? ok() : err(failure('no-leader', message))))
 }
 
 export function createLevels(context: LevelsContext): Levels {
-  const { self, links, identity, home, directory, requestTimeoutMs, nowMs } = context
+  const { self, links, identity, home, directory, floorLevel, requestTimeoutMs, nowMs } = context
   /** When this server started, or last heard a peer for the first time. */
   let newestPeerMs = nowMs()
   /** The feature level that each peer has reported since this server started. */
   const handshakeLevels = directory.perMember(new Map<MemberId, number>())
   const versions = directory.perMember(new Map<MemberId, string>())
+  /** Cached, because every write asks. */
+  let hasFloor = false
   const requiredByGroup = new Map<GroupId, number>()
   /** Callbacks waiting for an in-flight proposal to raise the cluster feature level, keyed by target level. */
   const raising = new Map<number, (() => void)[]>()
@@ -151,8 +153,8 @@ export function createLevels(context: LevelsContext): Levels {
   }
 
   /** The members that reported a feature level below `level`. */
-  const outdatedMembers = ({ members }: Membership, level: number): Parameters<typeof needsUpgrade>[1] =>
-    members
+  const outdatedMembers = (level: number): Parameters<typeof needsUpgrade>[1] =>
+    (home()?.status().membership.members ?? [])
       .filter(({ id }) => id !== self && (reportedLevel(id) ?? level) < level)
       .map(({ id, name, leaves }) => ({
         name: name || id.toString(16),
@@ -178,7 +180,7 @@ export function createLevels(context: LevelsContext): Levels {
 
   // A server that joined has no record of the founding, but sees a founder that has never started.
   const awaitsInitialLevel = (): boolean =>
-    isClusterNew() || (current() === 0 && identity.current.joined && unreported().length > 0)
+    isClusterNew() || (identity.current.awaitsFounders === true && identity.current.joined && unreported().length > 0)
 
   const staleLevelError: Levels['staleLevelError'] = (name) => {
     if (current() >= LEVELS[name]) return undefined
@@ -191,6 +193,17 @@ export function createLevels(context: LevelsContext): Levels {
     return failure(code, `cannot use ${name}: this server has not caught up with the cluster’s feature level`)
   }
 
+  /** The `unimplemented` error for a feature above the cluster's level, with the remedy, unless the cluster is about to reach it. */
+  const missingFeatureError = (name: GatedFeature): Failure => {
+    const outdated = outdatedMembers(LEVELS[name])
+    if (outdated.length > 0) return needsUpgrade(LEVELS[name], outdated)
+    const stale = staleLevelError(name)
+    if (stale !== undefined) return stale
+    if (awaitsInitialLevel()) return newClusterError(context, name, unreported(), nowMs() - newestPeerMs)
+    const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
+    return failure('unimplemented', text)
+  }
+
   const levels: Levels = {
     staleLevelError,
     isClusterNew,
@@ -200,27 +213,30 @@ export function createLevels(context: LevelsContext): Levels {
       return current()
     },
     get common() {
-      const waiters = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
-      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...waiters.map(({ id }) => reportedLevel(id) ?? 0)))
+      const peers = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
+      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...peers.map(({ id }) => reportedLevel(id) ?? 0)))
     },
-    need(name, deadlineMs, done) {
-      const level = LEVELS[name]
+    hasFloor: () => (hasFloor ||= current() >= floorLevel && home() !== undefined),
+    floorRefusal: () => (levels.hasFloor() ? undefined : BELOW_FLOOR),
+    due() {
+      const { foundedLevel = 0 } = identity.current
+      return Math.max(floorLevel, levels.common >= foundedLevel ? foundedLevel : 0)
+    },
+    raise(level, deadlineMs, done) {
       const replica = home()
       if (replica === undefined) return done(err(STOPPING))
       if (replica.status().membership.level >= level) return done(ok())
-      // Fail locally if a member is too old: it may be the leader, which would not understand the proposal.
-      const outdated = outdatedMembers(replica.status().membership, level)
-      if (outdated.length > 0)
-        return catchUp(context, name, deadlineMs, (barrier) => {
+      // An absent member may have reported less than the floor, but can only return with a version that has it.
+      if (level > FLOOR_LEVEL && outdatedMembers(level).length > 0)
+        return catchUp(context, deadlineMs, (barrier) => {
           if (!barrier.ok || current() >= level) return done(barrier)
-          return levels.isAnyOlder(name)
-            ? done(err(levels.missingFeatureError(name)))
-            : levels.need(name, deadlineMs, done)
+          const outdated = outdatedMembers(level)
+          return outdated.length > 0 ? done(err(needsUpgrade(level, outdated))) : levels.raise(level, deadlineMs, done)
         })
       const waiters = raising.get(level)
       // Raft allows one configuration change at a time, so concurrent requests for the same feature level wait for the
       // first.
-      if (waiters !== undefined) return void waiters.push(() => levels.need(name, deadlineMs, done))
+      if (waiters !== undefined) return void waiters.push(() => levels.raise(level, deadlineMs, done))
       const waiting: (() => void)[] = []
       raising.set(level, waiting)
       const request = {
@@ -229,41 +245,22 @@ export function createLevels(context: LevelsContext): Levels {
       }
       return replica.propose(request, (result) => {
         raising.delete(level)
-        if (result.ok) done(ok())
-        // The leader did not understand the proposal to raise the feature level: a server of an older version has
-        // become leader meanwhile.
-        else if (result.error.code === 'protocol-error')
-          done(err(needsUpgrade(level, outdatedMembers(replica.status().membership, level))))
-        else done(result)
+        done(result.ok ? ok() : result)
         for (const retry of waiting) retry()
       })
     },
     confirm(name, deadlineMs, done) {
       if (current() >= LEVELS[name]) return done(ok())
-      return catchUp(context, name, deadlineMs, (barrier) => {
+      return catchUp(context, deadlineMs, (barrier) => {
         if (current() >= LEVELS[name]) return done(ok())
-        return done(barrier.ok ? err(levels.missingFeatureError(name)) : barrier)
+        return done(barrier.ok ? err(missingFeatureError(name)) : barrier)
       })
-    },
-    isAnyOlder(name) {
-      const membership = home()?.status().membership
-      return membership !== undefined && outdatedMembers(membership, LEVELS[name]).length > 0
-    },
-    missingFeatureError(name) {
-      const membership = home()?.status().membership
-      const outdated = membership === undefined ? [] : outdatedMembers(membership, LEVELS[name])
-      if (outdated.length > 0) return needsUpgrade(LEVELS[name], outdated)
-      const stale = staleLevelError(name)
-      if (stale !== undefined) return stale
-      if (awaitsInitialLevel()) return newClusterError(context, name, unreported(), nowMs() - newestPeerMs)
-      const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
-      return failure('unimplemented', text)
     },
     onHandshake(member, protocol) {
       const level = levelOf(protocol)
       if (!handshakeLevels.has(member)) newestPeerMs = nowMs()
       handshakeLevels.set(member, level)
-      // Forget the peer's version on each handshake: it may have been downgraded to a release that does not report one.
+      // The peer may run another version now, which it reports next.
       versions.delete(member)
       // The cluster now needs an upgrade, whose end is the operator's decision.
       if (level < (identity.current.foundedLevel ?? 0)) identity.change({ foundedLevel: undefined }, () => undefined)
@@ -284,7 +281,7 @@ export function createLevels(context: LevelsContext): Levels {
       inForce(level) {
         requiredByGroup.set(group, level)
         const highest = Math.max(...requiredByGroup.values())
-        links.requireProtocol(protocolOf(highest))
+        links.requireProtocol(lowestProtocol(highest))
         // Persist the feature level, best effort: if the save fails (logged), an older version rejects the WAL instead
         // of the identity file.
         if (highest !== identity.current.level) identity.change({ level: highest }, () => undefined)

@@ -7,7 +7,7 @@ import type { LineageCheck } from '../../../replication/transport/index.ts'
 /** See `lineage-tracker.ts`. */
 export interface MemberLineage extends LineageCheck {
   /** Call when a peer's control lane connects. */
-  onUp(peer: MemberId, protocol: number): void
+  onUp(peer: MemberId): void
   onMark(peer: MemberId, mark: LineageMark): void
   /** Makes a mark now, which outdates every copy so far. Does nothing during the probation. */
   advance(done?: () => void): void

@@ -58,6 +58,8 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   /** The instance id: 16 random bytes that identify this data directory. */
   readonly instance: Uint8Array
   readonly incarnation: bigint
+  /** That of the last process on this directory. It is not stored. */
+  readonly previousIncarnation?: bigint
   /** The end of the reserved incarnations (`incarnations.ts`), which is stored in the place of `incarnation`. */
   readonly reservedUpTo?: bigint
   /** Whether the home group has ever been initialized in the WAL. */
@@ -86,6 +88,13 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
    * directory, as they cannot read its WAL.
    */
   readonly level: number
+  /** True until this server has applied that every founder has started, and was accepted by a leader. */
+  readonly awaitsFounders?: boolean
+  /**
+   * True from the first start on a store of `LAST_UNFENCED_LEVEL` or below, until this server has handed over the writes of
+   * all its replicas of available spaces that the catalogue does not list.
+   */
+  readonly handsOverUnlisted?: boolean
   /** The highest level that any member is known to have applied. Only in a cluster with data servers. */
   readonly appliedLevel?: number
   readonly bootstrap: readonly InitialMember[]
@@ -111,6 +120,8 @@ const FORMAT = 2
  * new.
  */
 const FORMAT_WITH_LEVEL = 3
+/** Up to this feature level, an available space's replica could accept writes after the catalogue had dropped it. */
+const LAST_UNFENCED_LEVEL = 32
 /** Far above the needs of the largest cluster: versions before 0.6.0 kept 60 bytes for every peer that they had met. */
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 
@@ -182,7 +193,14 @@ export function openIdentity(
         const { name, address } = expected
         const instance = world.random.bytes(16)
         const initial = { name, address, instance, incarnation: 1n, peers, peerLevels: new Map() }
-        const flags = { founded: false, hasMoved: false, removed: false, lostDisk: false, level: 0 }
+        const flags = {
+          founded: false,
+          hasMoved: false,
+          removed: false,
+          lostDisk: false,
+          level: 0,
+          awaitsFounders: true,
+        }
         save({ ...rest, ...initial, ...flags, bootstrap: members })
       })
       return
@@ -193,12 +211,16 @@ export function openIdentity(
     const hasMoved = stored.hasMoved || (stored.address !== '' && stored.address !== address)
     // Clients may write to this process, so the flag must be gone from the disk first.
     const { isAbandoned = false, ...kept } = stored
-    const saveNext = (): void => save({ ...kept, incarnation: stored.incarnation + 1n, address, hasMoved })
-    if (expected.reservesIncarnations !== true || address !== stored.address || isAbandoned) return saveNext()
+    const saveNext = (previousIncarnation: bigint): void =>
+      save({ ...kept, previousIncarnation, incarnation: stored.incarnation + 1n, address, hasMoved })
     const reservation = { ...stored, reservedUpTo: stored.incarnation }
-    nextReserved(world, directory, reservation, (next) =>
-      next.ok && next.value !== undefined ? record({ ...reservation, incarnation: next.value }) : saveNext(),
-    )
+    nextReserved(world, directory, reservation, (next) => {
+      if (!next.ok || next.value === undefined) return saveNext(stored.incarnation)
+      const previousIncarnation = next.value - 1n
+      if (expected.reservesIncarnations !== true || address !== stored.address || isAbandoned)
+        return saveNext(previousIncarnation)
+      return record({ ...reservation, previousIncarnation, incarnation: next.value })
+    })
   })
 }
 
@@ -270,7 +292,6 @@ export function saveIdentity(
     ...(identity.isData === true && { isData: true }),
     ...(identity.token !== undefined && { token: identity.token }),
     address: identity.address,
-    // Older Skein versions ignore `hasMoved`.
     ...(identity.hasMoved && { hasMoved: true }),
     removed: identity.removed,
     lostDisk: identity.lostDisk,
@@ -278,11 +299,12 @@ export function saveIdentity(
     ...(identity.isAbandoned === true && { isAbandoned: true }),
     ...(identity.isArchived === true && { isArchived: true }),
     ...(identity.level > 0 && { level: identity.level }),
+    ...(identity.awaitsFounders === true && { awaitsFounders: true }),
+    ...(identity.handsOverUnlisted === true && { handsOverUnlisted: true }),
     ...(identity.appliedLevel !== undefined && { appliedLevel: identity.appliedLevel }),
     ...(identity.foundedLevel !== undefined && { foundedLevel: identity.foundedLevel }),
     bootstrap: identity.bootstrap.map(({ id, name, address }) => ({ id: id.toString(16), name, address })),
     peers: Object.fromEntries([...identity.peers].map(([id, instance]) => [id.toString(16), toHex(instance)])),
-    // Older Skein versions ignore `peerLevels`, and drop it when they rewrite the identity file.
     peerLevels: Object.fromEntries([...identity.peerLevels].map(([id, known]) => [id.toString(16), known])),
   }
   const json = JSON.stringify({ ...fields, checksum: checksumOf(world, fields) }, undefined, 2)
@@ -369,6 +391,9 @@ export function parseIdentity(world: World, bytes: Uint8Array, path: string): Re
     founded,
     joined,
     ...optionalFields(fields),
+    // Earlier releases left level 0 only once every founder had started. It has no available spaces.
+    awaitsFounders: fields.get('awaitsFounders') === true || level === 0,
+    handsOverUnlisted: fields.get('handsOverUnlisted') === true || (level > 0 && level <= LAST_UNFENCED_LEVEL),
     token,
     address,
     hasMoved: fields.get('hasMoved') === true,

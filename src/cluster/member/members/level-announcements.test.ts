@@ -1,20 +1,14 @@
 /** A data server that was downgraded after it published its level, while the cluster's level rises. */
 import assert from 'node:assert/strict'
-import type { GatedFeature, MemberId, Result } from '../../../platform/base/index.ts'
-import { LEVELS, MAX_SUPPORTED_LEVEL, NEWEST_FEATURE, protocolOf } from '../../../platform/base/index.ts'
+import type { MemberId } from '../../../platform/base/index.ts'
+import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, protocolOf } from '../../../platform/base/index.ts'
+import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { decodePeerFrame } from '../../../protocol/wire/index.ts'
 import { type CreateLinks, createLinks, type Links } from '../../../replication/transport/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
-const OLD = protocolOf(LEVELS.dataServers)
-
-async function need(it: ClusterTest, server: SimServer, feature: GatedFeature): Promise<string> {
-  let answer: Result<void> | undefined
-  server.running?.need(feature, Number.POSITIVE_INFINITY, (result) => (answer = result))
-  await it.until('the need is answered', () => answer !== undefined)
-  return answer?.ok === false ? answer.error.message : 'ok'
-}
+const OLD = protocolOf(FLOOR_LEVEL)
 
 /** Restarts a server with links to the given peers only, so that it gets no metadata. Returns those links. */
 async function isolate(it: ClusterTest, server: SimServer, peers: readonly SimServer[], highest?: number) {
@@ -63,7 +57,6 @@ clusterTest(
   { servers: 1, server: { beginsAsOlder: true, voterCount: 1 }, problems: /version-mismatch: Old/ },
   async (it) => {
     const home = await it.leader()
-    assert.equal(await need(it, home, 'dataServers'), 'ok')
     const data = ['Fed', 'Stale', 'Old'].map((name) => it.cluster.join(name))
     const [fed, stale, old] = data as [SimServer, SimServer, SimServer]
     await it.until('all have joined', () => data.every(({ running }) => running?.status().role === 'data'))
@@ -73,10 +66,12 @@ clusterTest(
     await it.until('the chain is linked', () => [fed, old].every(atStale.isLinkedTo))
 
     // The leader goes by the records, which say that all three support the newest level.
-    assert.equal(await need(it, home, NEWEST_FEATURE), 'ok')
+    const client = connectClient(it.simulation.process('operator').world, { endpoints: [home.address] })
+    await client.maintenance.finishUpgrade()
+    client.close()
     await it.until('the fed server has the level', () => fed.running?.status().level === MAX_SUPPORTED_LEVEL)
     await it.simulation.sleep(100)
-    assert.equal(stale.running?.status().level, LEVELS.dataServers)
+    assert.equal(stale.running?.status().level, FLOOR_LEVEL)
     assert.deepEqual([fed, old].map(atStale.isLinkedTo), [true, false])
 
     fed.crash()

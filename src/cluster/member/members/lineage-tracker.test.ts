@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
-import { concatBytes, crc32, err, failure, LEVELS, memberId, ok, protocolOf } from '../../../platform/base/index.ts'
+import { concatBytes, crc32, err, failure, memberId, ok } from '../../../platform/base/index.ts'
 import type { Done, MemberId, Result } from '../../../platform/base/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -16,7 +16,6 @@ import { lacksMark } from './lineage.ts'
 
 const word = 'lineage-tracker'
 const INSTANCE = new Uint8Array(16).fill(7)
-const PROTOCOL = protocolOf(LEVELS.lineage)
 const STRANGER = memberId(99n)
 
 const identityOf = (incarnation: bigint, instance = INSTANCE) => ({ instance, incarnation, member: 1n }) as Identity
@@ -88,7 +87,7 @@ test('a restart has every announced mark, and an earlier copy lacks the later on
       for (const mark of announced) assert.ok(!tracker.lacks(LINEAGE_MARK.encode(mark)))
       for (let moves = 0; moves < 10; moves++) {
         dice.pick(
-          () => tracker.onUp(dice.pick(...peers), PROTOCOL),
+          () => tracker.onUp(dice.pick(...peers)),
           () => tracker.advance(),
           () => log.batches++,
         )()
@@ -117,11 +116,11 @@ test('marks begin after the probation, and follow the WAL', async () => {
       sent.splice(0).filter(({ peer }) => peer === first).length
     )
     assert.equal(marksIn(dice.pick(0, 70_000)), 0)
-    tracker.onUp(first, PROTOCOL)
-    const older = dice.subset(others, 0.7)
-    for (const peer of older) tracker.onUp(peer, PROTOCOL - 1)
+    tracker.onUp(first)
+    const accepting = dice.subset(others, 0.7)
+    for (const peer of accepting) tracker.onUp(peer)
     tracker.advance()
-    const isAcceptedByAll = older.length === others.length
+    const isAcceptedByAll = accepting.length === others.length
     assert.deepEqual([marksIn(2_900), marksIn(400)], isAcceptedByAll ? [1, 0] : [0, 1])
     assert.equal(marksIn(50_000), 0)
     log.batches++
@@ -130,10 +129,9 @@ test('marks begin after the probation, and follow the WAL', async () => {
     clock.advance(300)
     assert.deepEqual(
       sent.map(({ peer }) => peer),
-      [first],
-      'an older peer could not decode a mark',
+      [first, ...accepting],
     )
-    tracker.onUp(first, PROTOCOL)
+    tracker.onUp(first)
     assert.deepEqual(sent[1], sent[0], 'a peer that reconnects gets the last mark')
   })
 })
@@ -170,7 +168,7 @@ function checkDisputes(dice: Dice, reach: Reach): void {
   const { tracker, clock, member } = startProcess(dice, directory, 1n, peers)
   const [accepted, rejecting] = [new Set<MemberId>(), new Set<MemberId>()]
   const accept = (peer: MemberId): void => {
-    tracker.onUp(peer, PROTOCOL)
+    tracker.onUp(peer)
     accepted.add(peer)
     rejecting.delete(peer)
     clock.advance(4_000)

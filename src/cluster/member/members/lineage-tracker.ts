@@ -1,5 +1,5 @@
 /** Makes, announces and remembers lineage marks, and stops a server whose directory is outdated. See `lineage.ts`. */
-import { EMPTY, invariant, LEVELS, ok, protocolOf, type Done, type MemberId } from '../../../platform/base/index.ts'
+import { EMPTY, invariant, ok, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { LINEAGE_MARK, type Lineage, type LineageMark, type StoredLineage } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
@@ -23,8 +23,8 @@ export class LineageTracker implements MemberLineage {
   readonly #saver: Saver
   readonly #task: Task
   readonly #peerMarks: Map<MemberId, LineageMark>
-  /** The peers that have accepted this process, with their protocol. */
-  readonly #accepted: Map<MemberId, number>
+  /** The peers that have accepted this process. */
+  readonly #accepted: Set<MemberId>
   readonly #rejecting: Set<MemberId>
   /** The peers with a warning since they last connected. */
   readonly #reported: Set<MemberId>
@@ -44,7 +44,7 @@ export class LineageTracker implements MemberLineage {
     this.#member = member
     this.#lineage = stored
     this.#peerMarks = directory.perMember(new Map(stored.peers.map(({ peer, mark }) => [peer, mark])))
-    this.#accepted = directory.perMember(new Map())
+    this.#accepted = directory.perMember(new Set())
     this.#rejecting = directory.perMember(new Set())
     this.#reported = directory.perMember(new Set())
     this.#saver = createSaver((done) => this.#write(done))
@@ -96,8 +96,8 @@ export class LineageTracker implements MemberLineage {
       )
   }
 
-  onUp(peer: MemberId, protocol: number): void {
-    this.#accepted.set(peer, protocol)
+  onUp(peer: MemberId): void {
+    this.#accepted.add(peer)
     this.#rejecting.delete(peer)
     this.#reported.delete(peer)
     this.#firstAcceptedMs ??= this.#member().world.clock.monotonicMs()
@@ -159,14 +159,13 @@ export class LineageTracker implements MemberLineage {
       // A mark that a crash can lose would make the restart look like a rollback.
       if (!saved.ok) return done(saved)
       this.#last = last
-      for (const peer of this.#accepted.keys()) this.#announce(peer, mark)
+      for (const peer of this.#accepted) this.#announce(peer, mark)
       return done(saved)
     })
   }
 
   #announce(peer: MemberId, mark: LineageMark): void {
-    const isSupported = (this.#accepted.get(peer) ?? 0) >= protocolOf(LEVELS.lineage)
-    if (isSupported) this.#member().transport.send(peer, { type: 'mark', mark })
+    if (this.#accepted.has(peer)) this.#member().transport.send(peer, { type: 'mark', mark })
   }
 
   #write(done: Done<void>): void {

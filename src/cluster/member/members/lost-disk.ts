@@ -4,15 +4,29 @@
  */
 import { equalBytes, memberId } from '../../../platform/base/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
+import type { Membership } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
 import { stopPermanently, stopUntilRestart } from './removal.ts'
 
 /** Peers redial every second, so one with the old data finds an empty founder long before this. */
 const PROBATION_MS = 30_000
 
-/** Whether no client has written anything. Users and spaces need a feature level above 0. */
-export function isBlank({ identity, levels, homeReplica }: MemberState): boolean {
-  return identity.current.isData !== true && levels.current === 0 && homeReplica()?.status().revision === 1
+/** Call with each applied membership. A member can publish its instance id only through a leader that has accepted it. */
+export function confirmFounders({ identity, self }: MemberState, { members }: Membership): void {
+  const { awaitsFounders, bootstrap } = identity.current
+  if (awaitsFounders !== true || members.length === 0) return
+  const unstarted = members.filter(({ id, instance }) => id !== self && instance === undefined)
+  if (unstarted.some(({ id }) => bootstrap.some((founder) => founder.id === id))) return
+  identity.change({ awaitsFounders: false }, () => undefined)
+}
+
+/** Whether the founders have yet to confirm each other, and no client has written a key, a user or a space. */
+export function isBlank({ identity, homeReplica }: MemberState): boolean {
+  const { isData, awaitsFounders, hasHostedReplicas } = identity.current
+  // After a crash, replicas can hold data before the catalogue that lists them is replayed.
+  if (isData === true || awaitsFounders !== true || hasHostedReplicas === true) return false
+  const home = homeReplica()
+  return home?.status().revision === 1 && home.auth.revision === 1 && home.spaces().length === 0
 }
 
 /**
@@ -44,11 +58,11 @@ export interface FormerSelfCheck {
   onMembers(members: readonly Member[]): void
 }
 
-/** False once the feature level has risen, for which all founders have accepted this server. */
+/** False once all founders have started in this cluster. */
 export function isUnconfirmedFounder(member: MemberState): boolean {
-  const { options, identity, levels } = member
+  const { options, identity } = member
   if (options.isEmbedded !== true || identity.current.joined || member.isClosed || member.isLeaving) return false
-  return (levels.isClusterNew() && levels.current === 0) || isBlank(member)
+  return identity.current.awaitsFounders === true
 }
 
 export function createFormerSelfCheck(member: MemberState): FormerSelfCheck {

@@ -1,6 +1,6 @@
 /** Membership requests: list, change, and leader transfer. */
 import type { Done, FailureCode, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
+import { err, failure, memberId, ok } from '../../../platform/base/index.ts'
 import { MEMBER_LIST_RESPONSE, type Member } from '../../../protocol/etcd/index.ts'
 import { encodeMemberChange, encodeSpaceChange, type MemberChange } from '../../../protocol/wire/index.ts'
 import { spaceNumbered } from '../../../replication/replica/index.ts'
@@ -17,7 +17,7 @@ const UNKNOWN_OUTCOME_CODES: ReadonlySet<FailureCode> = new Set(['timed-out', 'o
 export type MemberRequests = Pick<Requests, 'members' | 'changeMembers'>
 
 export function createMemberRequests(member: MemberState, home: Metadata): MemberRequests {
-  const { world, settings, directory } = member
+  const { world, settings, directory, levels } = member
   const capDeadline = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, member.identity.current.cluster)
@@ -50,12 +50,15 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
           else home.propose({ kind: 'member', bytes, session, deadlineMs: capDeadline(deadlineMs) }, onResult)
         })
       }
+      // Below the floor the applier may not know data servers, and so would make every newcomer a voter.
+      const changeAtFloor = (): void =>
+        levels.raise(levels.due(), deadlineMs, (raised) =>
+          raised.ok || levels.hasFloor() ? change(done) : done(raised),
+        )
       if (request.type === 'voters') {
         const rejection = checkVoters(request.count)
         if (rejection !== undefined) return done(err(rejection))
-        return member.levels.confirm('dataServers', deadlineMs, (confirmed) =>
-          confirmed.ok ? change(done) : done(confirmed),
-        )
+        return changeAtFloor()
       }
       // Reject the promotion of a replaced member at once: the leader would do so only at the deadline, as most
       // membership rejections are transient.
@@ -66,9 +69,7 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
         const text = `cannot promote ${directory.nameOf(request.id)}: it has been replaced, and leaves once its replicas have moved`
         return done(err(failure('config-change-refused', text)))
       }
-      // Servers that join a new cluster at once must not all become voters because they beat its first leader's raise.
-      if (request.type === 'add' && request.isJoin && member.levels.isClusterNew())
-        return member.levels.need(NEWEST_FEATURE, deadlineMs, () => change(done))
+      if (request.type === 'add' && request.isJoin) return changeAtFloor()
       if (request.type !== 'remove') return change(done)
       const wasMember = home.status().membership.members.some(({ id }) => id === request.id)
       return drainMember(member, home, request.id, deadlineMs, (drained) => {
@@ -170,13 +171,12 @@ function applySlotPolicy(member: MemberState, home: Metadata, change: MemberChan
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */
-function changeOf({ world, settings, levels }: MemberState, request: MemberChangeRequest): MemberChange {
+function changeOf({ world, settings }: MemberState, request: MemberChangeRequest): MemberChange {
   if (request.type !== 'add') return request
   const random = world.random.bytes(8)
   const randomId = new DataView(random.buffer, random.byteOffset).getBigUint64(0)
   const id = memberId(randomId === 0n ? 1n : randomId)
-  const mayBeData =
-    request.isJoin && !request.isLearner && request.replaces === undefined && levels.current >= LEVELS.dataServers
+  const mayBeData = request.isJoin && !request.isLearner && request.replaces === undefined
   return mayBeData
     ? { type: 'join', id, name: request.name, peerUrls: request.peerUrls, voters: settings.voters }
     : { ...request, id }

@@ -1,5 +1,5 @@
 /** Handles the events of peer connections. */
-import { LEVELS, protocolOf, VERSION, type Failure, type MemberId } from '../../../platform/base/index.ts'
+import { VERSION, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
 import { stopIfBlank, stopIfFoundedAgain } from './lost-disk.ts'
@@ -35,15 +35,16 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       levels.onHandshake(peer, protocol)
       world.diagnostics.log('info', 'peer-up', { peer: directory.nameOf(peer), lane, protocol })
       groups.onPeerUp(peer, lane)
-      if (lane === 'control' && protocol >= protocolOf(LEVELS.versions))
-        transport.send(peer, { type: 'version', version: VERSION })
+      if (lane === 'control') transport.send(peer, { type: 'version', version: VERSION })
       listener().onUp(peer, lane)
       if (lane !== 'control') return
-      member().lineage.onUp(peer, protocol)
-      if (protocol >= protocolOf(LEVELS.lineage)) sendAddresses(member(), peer)
+      member().lineage.onUp(peer)
+      member().upgradeNotices.onUp(peer)
+      if (member().metadata()?.status().role === 'leader') member().automaticRaise.wake()
+      sendAddresses(member(), peer)
       clocks.onUp(peer)
       member().dataServer?.wake()
-      eventExchange.onUp(peer, protocol)
+      eventExchange.onUp(peer)
       const isSmall = !directory.isSparse() && directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS
       if (member().disconnectedPeers.delete(peer) || isSmall)
         eventHistory.record({ type: 'back', server: directory.nameOf(peer) })
@@ -97,6 +98,7 @@ function onFrame(member: MemberState, from: MemberId, bytes: Uint8Array): void {
   else if (frame?.type === 'reports' || frame?.type === 'report' || frame?.type === 'backfill')
     listener().onFrame(from, frame)
   else if (frame?.type === 'level') member.levelAnnouncements.onAnnouncement(frame.level)
+  else if (frame?.type === 'upgradeNotice') member.upgradeNotices.onNotice(from, frame)
   else if (frame?.type === 'version') levels.onVersion(from, frame.version)
   else if (frame?.type === 'clock') clocks.onPeerClock(from, frame.wallMs)
   else if (frame?.type === 'clocks') for (const { server, wallMs } of frame.clocks) clocks.onPeerClock(server, wallMs)

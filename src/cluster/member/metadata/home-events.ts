@@ -4,8 +4,8 @@ import type { Replica } from '../../../replication/replica/index.ts'
 import type { GroupEnvironment } from '../groups/groups.ts'
 import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'
 import { replicaOptions } from '../groups/replica-options.ts'
-import { recordOlderLeader } from '../history/older-leader.ts'
 import type { MemberState } from '../member.ts'
+import { confirmFounders } from '../members/lost-disk.ts'
 import { stopPermanently } from '../members/removal.ts'
 import { forgetFormerPeers, pinPublishedInstances } from '../members/known-peers.ts'
 
@@ -19,16 +19,15 @@ export function homeEventsOf(member: MemberState): HomeEvents {
       leaderless.changed(leader, term)
       if (leader !== undefined && isServing()) publishing.wake()
       listener().onLeader()
-      if (role === 'leader') world.endOfTurn(member.initialRaise.wake)
+      if (role === 'leader') world.endOfTurn(member.automaticRaise.wake)
       const name = leader === undefined ? undefined : directory.nameOf(leader)
       world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
-      recordOlderLeader(member, HOME_GROUP, leader, term)
       member.onEvent({ type: 'leader', leader, name, term })
     },
     onSpaces: () => listener().onSpaces(),
     onMembers(membership) {
       member.levelAnnouncements.onMembers(membership)
-      member.guardAgainstEtcd?.(membership.level)
+      confirmFounders(member, membership)
       directory.changed(membership)
       forgetFormerPeers(member.identity, membership)
       pinPublishedInstances(member.identity, membership)
@@ -64,7 +63,6 @@ export function openHomeReplica(
     onSpaces: () => (isIgnored() ? undefined : events.onSpaces()),
     onMembers: (membership) => (isIgnored() ? undefined : events.onMembers(membership)),
     onMetadata: feedSource.onMetadata,
-    awaitsVoteRequests: () => !member.levels.isAnyOlder('newcomers'),
     mayHaveBlobs: (server) => listener().mayHaveBlobs(server),
   }
   const group = { group: HOME_GROUP, space: HOME_SPACE, self, incarnation, bootstrap: joined ? undefined : bootstrap }

@@ -1,5 +1,5 @@
 /** Opens backups of a replica, and holds its space's writes for them. */
-import { err, failure, LEVELS, ok, type Result } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
 import {
   OBJECT_METADATA_SPACE,
   SHARD_STEP,
@@ -23,7 +23,7 @@ const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be bac
 const NO_HOLDS = failure('unimplemented', 'the cluster’s feature level has no holds')
 
 export function createBackupRequests(
-  { world, settings, self, levels, metadata }: MemberState,
+  { world, settings, self, metadata }: MemberState,
   { name, clusterId, space: number, replica }: ServedSpace,
 ): Pick<Requests, 'backup' | 'captureBackup' | 'holdWrites'> {
   const deadlineMs = (): number => world.clock.monotonicMs() + settings.requestTimeoutMs
@@ -65,8 +65,6 @@ export function createBackupRequests(
       })
     },
     holdWrites(done) {
-      // A backup never raises the feature level.
-      if (levels.current < LEVELS.crossShard) return done(err(NO_HOLDS))
       return propose({ type: 'hold' }, (result) => {
         const response = result.ok ? STEP_RESPONSE.decode(result.value.body) : result
         if (!response.ok) return done(response)

@@ -2,7 +2,7 @@
  * The leader builds and upgrades indexes, and removes the entries of dropped ones, one bounded log command at a time. The progress is
  * replicated state, so the next leader resumes.
  */
-import { LEVELS, ok } from '../../../platform/base/index.ts'
+import { ok } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { INDEX_COMMAND, type IndexCommand, type IndexRecord } from '../../../protocol/wire/index.ts'
 import { needsSteps, needsUpgrade, type Replica } from '../../../replication/replica/index.ts'
@@ -20,7 +20,7 @@ export type IndexBuilder = {
 }
 
 export function startIndexBuilder(
-  { world: { clock }, settings, levels, tasks }: MemberState,
+  { world: { clock }, settings, tasks }: MemberState,
   replica: Replica,
   checkRoom: (done: (hasRoom: boolean) => void) => void,
 ): IndexBuilder {
@@ -41,14 +41,14 @@ export function startIndexBuilder(
   const step = (ended: StepDone): void => {
     const indexes = unfinished()
     if (indexes.length === 0) return stop()
-    if (levels.current < LEVELS.indexes || replica.refusalOfClients() !== undefined) return ended(ok(), POLL_MS)
+    if (replica.refusalOfClients() !== undefined) return ended(ok(), POLL_MS)
     const propose = (command: IndexCommand): void => {
       const bytes = INDEX_COMMAND.encode(command)
       const deadlineMs = clock.monotonicMs() + settings.requestTimeoutMs
       replica.propose({ kind: 'index', bytes, session: undefined, deadlineMs }, (result) => ended(result, 0))
     }
     // Before any step, so that no odd record fails a new index.
-    const outdated = levels.current >= LEVELS.totalIndexes ? indexes.find(needsUpgrade) : undefined
+    const outdated = indexes.find(needsUpgrade)
     if (outdated !== undefined) return propose({ type: 'upgrade', definition: outdated.definition })
     const unbuilt = indexes.filter(needsSteps)
     // Round-robin, so that a small index does not wait for a large one.

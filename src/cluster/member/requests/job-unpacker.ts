@@ -2,7 +2,6 @@
  * The leader unpacks the backlog of a queue whose automatic packing has stopped, one bounded step at a time. The workers
  * for whose sake it has stopped see no packed job, and so would sleep beside it.
  */
-import { LEVELS } from '../../../platform/base/index.ts'
 import type { Timer } from '../../../platform/world/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
@@ -18,7 +17,7 @@ export type JobUnpacker = {
 type State = { readonly type: 'idle' | 'proposing' | 'closed' } | { readonly type: 'waiting'; readonly timer: Timer }
 
 export function startJobUnpacker(
-  { world: { clock }, settings, levels }: MemberState,
+  { world: { clock }, settings }: MemberState,
   replica: Pick<Replica, 'store' | 'onJobs' | 'status' | 'propose'>,
 ): JobUnpacker {
   let state: State = { type: 'idle' }
@@ -29,9 +28,7 @@ export function startJobUnpacker(
 
   const nextQueue = (): Uint8Array | undefined => {
     const name = replica.store.queues.packing.firstUnpacking()
-    return name !== undefined && levels.current >= LEVELS.jobPacking && replica.status().role === 'leader'
-      ? name
-      : undefined
+    return name !== undefined && replica.status().role === 'leader' ? name : undefined
   }
 
   const step = (): void => {

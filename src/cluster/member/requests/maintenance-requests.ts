@@ -1,5 +1,5 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
-import { err, failure, LEVELS, NEWEST_FEATURE, ok, type Done } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
 import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
@@ -32,11 +32,8 @@ type ServerMaintenance = Pick<
   | 'storage'
   | 'isDiskFull'
   | 'defragment'
-  | 'commonLevel'
   | 'hasFeature'
   | 'confirmFeature'
-  | 'staleLevelError'
-  | 'whenLevelKnown'
   | 'finishUpgrade'
   | 'identify'
   | 'knownIdentity'
@@ -46,8 +43,6 @@ type ServerMaintenance = Pick<
 >
 
 const MAX_SKEW_MS = 2_000
-const LEVEL_WAIT_MS = 2_000
-const LEVEL_POLL_MS = 20
 
 /** The maintenance requests that concern the server, not a replica. */
 export function createServerMaintenance(member: MemberState): ServerMaintenance {
@@ -55,22 +50,9 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
   return {
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
-    commonLevel: () => levels.common,
     hasFeature: (name) => levels.current >= LEVELS[name],
     confirmFeature: levels.confirm,
-    staleLevelError: levels.staleLevelError,
-    whenLevelKnown(name, deadlineMs, done) {
-      // The error must arrive before the caller's own deadline.
-      const endMs = Math.min(deadlineMs - 2 * LEVEL_POLL_MS, world.clock.monotonicMs() + LEVEL_WAIT_MS)
-      const poll = (): void => {
-        if (member.isClosed) return done(STOPPING)
-        const stale = levels.staleLevelError(name)
-        const mayPass = stale?.code === 'too-many-requests' && world.clock.monotonicMs() < endMs
-        return mayPass ? void world.clock.setTimer(LEVEL_POLL_MS, poll) : done(stale)
-      }
-      poll()
-    },
-    finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
+    finishUpgrade: (deadlineMs, done) => levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
     proveKeys: (nonce) => keys.all.map((key) => proveKey(key, nonce, identity.current.cluster)),
@@ -116,9 +98,8 @@ export function createMaintenanceRequests(
   const { engine } = storage
   const undatedMs = (): number => {
     const loggedMs = readTime(engine, number)
-    // An older leader does not log the time ahead of a write.
-    const isBounded = loggedMs > 0 && levels.current >= LEVELS.historyPins
-    return isBounded ? loggedMs + NOTE_EVERY_MS : Number.POSITIVE_INFINITY
+    // Writes below the floor may have been logged without the time ahead of them.
+    return loggedMs > 0 && levels.hasFloor() ? loggedMs + NOTE_EVERY_MS : Number.POSITIVE_INFINITY
   }
   return {
     alarms: () => replica.alarms(),

@@ -2,7 +2,7 @@
  * Decides whether a write may enter the log of a space whose quota or disk is filling, by its net effect. Ordinary writes
  * are rejected first. They leave room for the writes that finish a claimed job, and those for the writes that free space.
  */
-import { err, LEVELS, type Done, type Failure, type FailureCode } from '../../../platform/base/index.ts'
+import { err, type Done, type Failure, type FailureCode } from '../../../platform/base/index.ts'
 import { CLAIMED_METADATA, FREES_METADATA } from '../../../protocol/wire/index.ts'
 import type { Answer, Replica, ReplicaOptions } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
@@ -111,19 +111,14 @@ function admitDeletes(host: AdmissionHost, write: Write, isExempt: boolean, done
   )
 }
 
-/** An expiry cannot be refused, so one that does not fit deletes its keys in steps. An older cluster can only try. */
+/** An expiry cannot be refused, so one that does not fit deletes its keys in steps. */
 export function admitExpiry(
-  {
-    world,
-    options,
-    storageGuard: { deletions },
-    levels,
-  }: Pick<MemberState, 'world' | 'options' | 'storageGuard' | 'levels'>,
+  { world, options, storageGuard: { deletions } }: Pick<MemberState, 'world' | 'options' | 'storageGuard'>,
   store: () => Replica['store'] | undefined,
   lease: bigint,
   done: Parameters<NonNullable<ReplicaOptions['admitExpiry']>>[2],
 ): void {
-  if (deletions.isAmple() || levels.current < LEVELS.fullStores) return done({ release: () => undefined })
+  if (deletions.isAmple()) return done({ release: () => undefined })
   const space: DeletingSpace = {
     clock: world.clock,
     store,

@@ -1,5 +1,5 @@
 /** What a member and its continuous backup (`ops/archive`) know of each other. */
-import type { Done, Failure, GroupId, MemberId } from '../../../platform/base/index.ts'
+import type { Done, GroupId, MemberId } from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
 import type { WriteAheadLog } from '../../../storage/wal/index.ts'
 import type { Identity } from '../members/identity.ts'
@@ -30,8 +30,8 @@ export interface ArchiveSource {
   setArchived(isArchived: boolean, done: Done<void>): void
   /** The cluster's random identity in hex, once it has one. */
   storeId(): string | undefined
-  /** Whether the feature level allows `skip`, or is about to. Otherwise the error that says how to raise it. */
-  level(): 'reached' | 'rising' | Failure
+  /** Whether the cluster has reached the floor, and all its founders have started. Until then it may be a second one. */
+  isFounded(): boolean
   /** The replicas on this server that are not being deleted. */
   replicas(): readonly SourceReplica[]
   /** The highest revision of the open replicas. */

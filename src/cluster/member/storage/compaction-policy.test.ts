@@ -26,7 +26,6 @@ function factsOf(dice: Dice): HistoryFacts {
     revision: NEWEST,
     compactedRevision,
     pinnedRevision: perhaps(dice.between(compactedRevision, NEWEST)),
-    arePinsEnforced: flag(),
     leads: flag(),
     isShard: flag(),
     isRetentionBinding: false,

@@ -21,7 +21,7 @@ const URGENT_FRACTION = 3 / 4
 const MIN_WRITTEN_FRACTION = 1 / 32
 /** A history of at most this many revisions is compacted entirely, instead of only its older half. */
 const FEW_REVISIONS = 64
-/** How long a follower waits for the leader, which may run an older version, before it compacts for the quota itself. */
+/** How long a follower waits for the leader before it compacts for the quota itself. */
 const LEADER_FIRST_MS = 15_000
 /** The next scan waits until the histories may have grown by this fraction of their budget. */
 const RESCAN_FRACTION = 1 / 8
@@ -80,8 +80,6 @@ export type HistoryFacts = {
   readonly revision: number
   readonly compactedRevision: number
   readonly pinnedRevision: number | undefined
-  /** Whether replicas check the pins when they apply a compaction. A follower's own view of them may be stale. */
-  readonly arePinsEnforced: boolean
   readonly leads: boolean
   /** A shard's pins are those of snapshots, and a long backup must not fill it. */
   readonly isShard: boolean
@@ -137,8 +135,8 @@ const newestUnpinned = ({ pinnedRevision, revision }: HistoryFacts): number => p
 function forAge(facts: HistoryFacts, age: AgeFacts, reason: CompactionReason): Compaction | undefined {
   const { expiredRevision, overdueRevision, isIntervalOver } = age
   if (!isIntervalOver || expiredRevision <= oldestKept(facts)) return undefined
-  // Below the feature level of the stored uptime, a leader that restarts often would let the history grow for ever.
-  const isOverdue = overdueRevision > oldestKept(facts) && facts.arePinsEnforced
+  // A follower steps in, so that a leader that fails to compact cannot let the history grow for ever.
+  const isOverdue = overdueRevision > oldestKept(facts)
   if (!(facts.leads || isOverdue)) return undefined
   // The compaction stays due, and so follows soon after the pin's release.
   return expiredRevision > newestUnpinned(facts) ? undefined : { revision: expiredRevision, reason }

@@ -1,5 +1,4 @@
 /** Connects a space's `Compactor` to its replica, and derives its rules from the server's options. */
-import { LEVELS } from '../../../platform/base/index.ts'
 import { COMPACTION_REQUEST } from '../../../protocol/etcd/index.ts'
 import { AUTO_COMPACTION, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import { bytesOf, HistorySizes, holdsOldVersions, oldestPin } from '../../../replication/replica/index.ts'
@@ -38,18 +37,16 @@ function rulesOf({ options }: MemberState, { name, hasFullPartitionKey }: Served
 }
 
 export function compactorHostOf(member: MemberState, served: ServedSpace, usedBytes: () => number): CompactorHost {
-  const { world, settings, storage, levels, storageGuard, self } = member
+  const { world, settings, storage, storageGuard, self } = member
   const { name, space, replica, serverOf } = served
   const rules = rulesOf(member, served)
   const warnings = createWarnings(member)
-  const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   return {
     rules,
     uptime: replica.uptime,
     store: () => replica.store,
     leads: () => replica.status().role === 'leader',
     pin: () => oldestPin(replica.store),
-    arePinsEnforced,
     usedBytes,
     liveBytes: () =>
       replica.bounds === undefined
@@ -68,11 +65,11 @@ export function compactorHostOf(member: MemberState, served: ServedSpace, usedBy
     compact({ revision, reason }, done) {
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       const overridesPin = rules.isShard && revision > (oldestPin(replica.store)?.revision ?? revision)
-      const kind = arePinsEnforced() && !overridesPin ? 'autoCompact' : 'compact'
-      const hasReason = kind === 'autoCompact' && levels.current >= LEVELS.fullStores
-      const bytes = hasReason
-        ? AUTO_COMPACTION.encode({ revision, reason })
-        : COMPACTION_REQUEST.encode({ revision, physical: false })
+      const kind = overridesPin ? 'compact' : 'autoCompact'
+      const bytes =
+        kind === 'autoCompact'
+          ? AUTO_COMPACTION.encode({ revision, reason })
+          : COMPACTION_REQUEST.encode({ revision, physical: false })
       replica.propose({ kind, bytes, session: undefined, deadlineMs }, (result) =>
         done(result.ok || result.error.code === 'compacted' ? undefined : result.error),
       )

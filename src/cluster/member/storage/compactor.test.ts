@@ -18,7 +18,6 @@ async function run(
   how: {
     readonly leads?: (atMs: number) => boolean
     readonly fails?: (atMs: number) => boolean
-    readonly isOlderLevel?: true
     readonly compactedByLeader?: (atMs: number) => number
   } = {},
 ): Promise<Compaction[]> {
@@ -34,7 +33,6 @@ async function run(
       const compactor = fakeCompactor(world, store, {
         rules: { retention: options, limits: undefined, isShard: false },
         leads: () => how.leads?.(simulation.nowMs) ?? true,
-        arePinsEnforced: () => how.isOlderLevel !== true,
         compact({ revision }, done) {
           if (how.fails?.(simulation.nowMs) === true) return done(failure('no-leader', 'nobody leads'))
           const atMin = simulation.nowMs / MINUTE_MS
@@ -96,11 +94,6 @@ test('periodic: a follower compacts if the leader does not, and keeps the retent
       [48, 10],
     ],
   )
-})
-
-test('periodic: a follower does not compact at a feature level at which it could miss a pin', async () => {
-  const how = { leads: () => false, isOlderLevel: true } as const
-  assert.deepEqual(await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 55, how), [])
 })
 
 test('periodic: a failed compaction is retried at the next sample', async () => {

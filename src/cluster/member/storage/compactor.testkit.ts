@@ -25,7 +25,6 @@ export function fakeCompactor(
     }),
     leads: () => true,
     pin: () => undefined,
-    arePinsEnforced: () => true,
     usedBytes: () => 0,
     liveBytes: () => 0,
     isRemovalHeld: () => false,

@@ -43,7 +43,6 @@ export type CompactorHost = {
   readonly store: () => Versions
   readonly leads: () => boolean
   readonly pin: () => HistoryPin | undefined
-  readonly arePinsEnforced: () => boolean
   /** The space's size with its history, or 0 if unknown. */
   readonly usedBytes: () => number
   /** An estimate from a sample, of a shard. */
@@ -268,7 +267,6 @@ export class Compactor {
       revision,
       compactedRevision,
       pinnedRevision: host.pin()?.revision,
-      arePinsEnforced: host.arePinsEnforced(),
       leads: host.leads(),
       isShard: host.rules.isShard,
       isRetentionBinding: host.rules.limits === undefined,

@@ -3,7 +3,7 @@
  * responses that client sessions cache. It also drops those after a day, and after a minute if the quota or the disk is
  * filling. It searches a page at a time, and names what it has found in log commands.
  */
-import { EMPTY, LEVELS, ok, whenAll, type SpaceId } from '../../../platform/base/index.ts'
+import { EMPTY, ok, whenAll, type SpaceId } from '../../../platform/base/index.ts'
 import { FIRST_POLL_MS, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { DROP_RESPONSES } from '../../../protocol/wire/index.ts'
 import {
@@ -83,7 +83,7 @@ export function startSweeper(
 }
 
 function startSweep(
-  { world, settings, storage, levels, tasks }: MemberState,
+  { world, settings, storage, tasks }: MemberState,
   space: SpaceId,
   replica: Replica,
   sweep: Sweep,
@@ -91,8 +91,7 @@ function startSweep(
   /** Where the search continues. Another leader begins it again. */
   let page = { revision: 0, from: EMPTY }
 
-  const mayPropose = (): boolean =>
-    levels.current >= LEVELS.sweeps && replica.status().role === 'leader' && replica.refusalOfClients() === undefined
+  const mayPropose = (): boolean => replica.status().role === 'leader' && replica.refusalOfClients() === undefined
 
   const step = (ended: StepDone): void => {
     const newest = mayPropose() ? sweep.revisionOf(replica, storage.engine, space) : 0

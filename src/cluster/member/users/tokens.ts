@@ -57,8 +57,6 @@ export interface Tokens {
 export type TokenIssuer = {
   /** The cluster's identity, once this server knows it. */
   readonly identity: () => bigint | undefined
-  /** Whether every server accepts a token that names it. */
-  readonly isBinding: () => boolean
 }
 
 /** An identity is odd, so only an unknown one has the tag 0. */
@@ -81,8 +79,7 @@ export function createTokens(
 ): Tokens {
   const lastUses = new Map<string, { readonly holder: Holder; readonly tag: number; readonly usedMs: number }>()
   return {
-    issue: (holder) =>
-      ok(issueToken({ clock }, keys.signing, generation, holder, issuer.isBinding() ? tagOf(issuer) : 0)),
+    issue: (holder) => ok(issueToken({ clock }, keys.signing, generation, holder, tagOf(issuer))),
     holderOf(token) {
       const nowMs = clock.monotonicMs()
       const cached = lastUses.get(token)

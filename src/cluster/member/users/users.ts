@@ -7,7 +7,6 @@ import { NO_USER_NAMED, authorizeLeaseUse, authorizeRead, authorizeRoot } from '
 import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { encodeAuthChange, FORWARDED_METADATA } from '../../../protocol/wire/index.ts'
-import type { Levels } from '../members/feature-levels.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { Passwords } from './passwords.ts'
 import type { Holder, Tokens } from './tokens.ts'
@@ -71,7 +70,6 @@ export type UsersContext = {
   readonly replica: Pick<Metadata, 'auth' | 'linearizable' | 'propose' | 'status'> & Partial<Pick<Replica, 'store'>>
   readonly tokens: Tokens
   readonly passwords: Passwords
-  readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
 }
@@ -98,7 +96,7 @@ const PASSWORD_TOO_LONG = failure('invalid-request', `a password has at most ${M
 const tokenIn = (metadata: Credentials['metadata']): string | undefined =>
   metadata.get('token') ?? metadata.get('authorization')
 
-export function createUsers({ replica, tokens, passwords, levels, limit }: UsersContext): Users {
+export function createUsers({ replica, tokens, passwords, limit }: UsersContext): Users {
   const isCurrent = ({ name, passwordRevision }: Holder): boolean =>
     passwordRevision === undefined || replica.auth.user(name)?.passwordRevision === passwordRevision
 
@@ -220,16 +218,13 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
       const normalized = stripBoms(given)
       // The length limit applies only to new passwords. Longer ones set by earlier versions still work.
       if (utf8(normalized.password ?? '').length > MAX_PASSWORD_BYTES) return done(err(PASSWORD_TOO_LONG))
-      levels.need('auth', limit(deadlineMs), (allowed) => {
-        if (!allowed.ok) return done(allowed)
-        return withHash(normalized, deadlineMs, (change) => {
-          if (!change.ok) return done(change)
-          const caller = callerOf(normalized.by)
-          if (!caller.ok) return done(caller)
-          const bytes = encodeAuthChange(change.value)
-          const request = { kind: 'auth', bytes, session: normalized.session, user: caller.value } as const
-          return replica.propose({ ...request, deadlineMs: limit(deadlineMs) }, done)
-        })
+      return withHash(normalized, deadlineMs, (change) => {
+        if (!change.ok) return done(change)
+        const caller = callerOf(normalized.by)
+        if (!caller.ok) return done(caller)
+        const bytes = encodeAuthChange(change.value)
+        const request = { kind: 'auth', bytes, session: normalized.session, user: caller.value } as const
+        return replica.propose({ ...request, deadlineMs: limit(deadlineMs) }, done)
       })
     },
     readAuth(credentials, deadlineMs, done) {
@@ -243,8 +238,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
 }
 
 /**
- * Strips a leading BOM (U+FEFF) from a name or password. Version 0.2.0 drops it when decoding log entries, so
- * mixed-version members would otherwise diverge.
+ * Strips a leading BOM (U+FEFF) from a name or password, as one read from a file may have.
  */
 const withoutBom = (text: string): string => text.replace(/^\uFEFF+/, '')
 

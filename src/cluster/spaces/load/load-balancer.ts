@@ -4,7 +4,7 @@
  *
  * All its state is advice, and is lost with the leadership. A wrong view causes needless steps, never unsafe ones.
  */
-import { LEVELS, Metrics, whenAll, type Done, type MemberId, type Metric } from '../../../platform/base/index.ts'
+import { Metrics, whenAll, type Done, type MemberId, type Metric } from '../../../platform/base/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
 import { encodeSpaceChange, type SpaceChange } from '../../../protocol/wire/index.ts'
@@ -39,14 +39,14 @@ export function startLoadBalancer(
   splits: ShardSplits,
 ): LoadBalancer {
   const { member, home, served, reports } = context
-  const { world, levels, options, tasks } = member
+  const { world, options, tasks } = member
   const { timeFactor } = loadTuningOf(options)
   const stepCounts = { leader: 0, replica: 0, split: 0 }
   let current: { readonly term: number; readonly planner: LoadPlanner } | undefined
 
   const currentPlanner = (): LoadPlanner | undefined => {
     const { role, term } = home.status()
-    if (role !== 'leader' || levels.current < LEVELS.loads) current = undefined
+    if (role !== 'leader') current = undefined
     else if (current?.term !== term)
       current = { term, planner: createLoadPlanner(world.clock.monotonicMs(), timeFactor) }
     return current?.planner

@@ -1,11 +1,11 @@
 /**
- * Automatically splits large shards, and hot ones below the feature level `loads`.
+ * Automatically splits large shards.
  * The shard's leader picks the split key and makes an ordinary split request.
  *
  * A shard is checked after it grows and after each split. One that has stopped growing, e.g. because new keys go to its
  * child, is split only if far over the limit.
  */
-import { jitteredBackoffMs, LEVELS, type GroupId } from '../../../platform/base/index.ts'
+import { jitteredBackoffMs, type GroupId } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import {
   bytesOf,
@@ -22,7 +22,6 @@ import type { SplitReason, SpaceRecord } from '../../../protocol/wire/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
 import type { SpacesContext } from '../context.ts'
 import type { ShardSplits } from './split-requests.ts'
-import { createHotShards } from './hot-shards.ts'
 
 /** Upper bound on the shard size that triggers a split: larger shards take too long to move. */
 const MAX_SHARD_BYTES = 1024 ** 3
@@ -58,7 +57,6 @@ const INITIAL_STATE: SplitState = {
 /** Starts the periodic split task. */
 export function startAutoSplit(context: SpacesContext, splits: Pick<ShardSplits, 'cut'>): void {
   const { member, home, served } = context
-  const hotShards = createHotShards(context)
   const { world, options, settings, groups, tasks } = member
   const limitBytes = options.tuning?.cutBytes ?? Math.min(quotaOf(options.quotaBytes) / 2, MAX_SHARD_BYTES)
   const nowMs = (): number => world.clock.monotonicMs()
@@ -129,7 +127,7 @@ export function startAutoSplit(context: SpacesContext, splits: Pick<ShardSplits,
     shard: SpaceRecord,
     { store: { addedBytes } }: Replica,
     splitState: SplitState,
-    { at, why, sizes }: { readonly at: Uint8Array; readonly why: SplitReason; readonly sizes?: ShardSize },
+    { at, why, sizes }: { readonly at: Uint8Array; readonly why: SplitReason; readonly sizes: ShardSize },
     ended: StepDone,
   ): void => {
     world.diagnostics.log('info', 'part-grown', { part: shard.name, ...sizes, why })
@@ -156,9 +154,6 @@ export function startAutoSplit(context: SpacesContext, splits: Pick<ShardSplits,
       const replica = isOpenShard(shard) ? groups.get(shard.number) : undefined
       if (replica?.status().role !== 'leader') continue
       led.add(shard.number)
-      // During a split, the shard's write rate and history still include the split-off keys, so restart its hot-shard
-      // timer.
-      if (inSplits.has(shard.number)) hotShards.forget(shard.number)
       if (next !== undefined || inSplits.has(shard.number) || shard.copies.some(({ state }) => state !== 'stays'))
         continue
       // Skip a shard with a CORRUPT alarm: its split would not start, and would block replica moves for ten minutes. A
@@ -166,19 +161,10 @@ export function startAutoSplit(context: SpacesContext, splits: Pick<ShardSplits,
       if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue
       const due = stateIfDue(shard, replica)
       if (due === undefined) continue
-      const at =
-        hasChanged(due, replica) || member.levels.current >= LEVELS.loads
-          ? undefined
-          : hotShards.splitKeyOf(shard, replica)
       // Measure or split only one shard per turn, to bound the delay for clients.
-      if (at !== undefined) next = () => requestSplit(shard, replica, due, { at, why: 'load' }, ended)
-      else if (hasChanged(due, replica)) next = () => checkSize(shard, replica, due, ended)
+      if (hasChanged(due, replica)) next = () => checkSize(shard, replica, due, ended)
     }
-    for (const number of states.keys()) {
-      if (led.has(number)) continue
-      states.delete(number)
-      hotShards.forget(number)
-    }
+    for (const number of states.keys()) if (!led.has(number)) states.delete(number)
     for (const number of full) if (!led.has(number)) setFull({ number, name: '' }, false)
     return next === undefined ? ended() : next()
   }

@@ -1,19 +1,8 @@
 /** Creates sharded spaces and lists their shards. Each shard is a Raft group, like a strong space. */
 import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import {
-  compareBytes,
-  err,
-  failure,
-  firstVersionWith,
-  LEVELS,
-  ok,
-  text,
-  crc32,
-  memoize,
-  utf8,
-} from '../../../platform/base/index.ts'
+import { compareBytes, err, failure, ok, text, crc32, memoize, utf8 } from '../../../platform/base/index.ts'
 import { isOpenShard, shardsOfSpace } from '../../../replication/replica/index.ts'
-import type { Credentials, Levels, Metadata } from '../../member/index.ts'
+import type { Credentials, Metadata } from '../../member/index.ts'
 import {
   boundsBetween,
   partitionKeyOf,
@@ -64,7 +53,6 @@ export type ShardedSpacesContext = {
   readonly served: Pick<ReplicaLocations, 'leaderOf' | 'version'>
   readonly clock: Pick<World['clock'], 'monotonicMs'>
   readonly readers: Pick<ShardMapAccess, 'refusal'>
-  readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
@@ -80,7 +68,7 @@ export type ShardedSpacesContext = {
 const FRESH_MS = 1_000
 
 export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpaces {
-  const { home, levels, limit, change, viewOf, readers, clock, served } = context
+  const { home, limit, change, viewOf, readers, clock, served } = context
 
   const recordsOf = (name: string): readonly SpaceRecord[] => shardsOfSpace(home.spaces(), name).filter(isOpenShard)
   const viewsOf = (parts: readonly SpaceRecord[]): readonly SpaceView[] =>
@@ -105,19 +93,16 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
     createSharded({ name, copies, cuts }, session, deadlineMs, done) {
       const refusal = context.checkNewSpace(name, copies) ?? validateSplitKeys(cuts)
       if (refusal !== undefined) return done(refusal)
-      return levels.need('sharding', deadlineMs, (allowed) => {
-        if (!allowed.ok) return done(allowed)
-        const attempt = (callback: typeof done): void =>
-          context.awaitFenced(name, deadlineMs, (barrier) => {
-            if (!barrier.ok) return callback(barrier)
-            const parts = placeShards(context, copies, cuts)
-            if (!parts.ok) return callback(parts)
-            return change({ type: 'createWide', name, parts: parts.value }, session, deadlineMs, (created) =>
-              callback(created.ok ? ok(viewsOf(recordsOf(name))) : created),
-            )
-          })
-        return retryPlacement(attempt, done)
-      })
+      const attempt = (callback: typeof done): void =>
+        context.awaitFenced(name, deadlineMs, (barrier) => {
+          if (!barrier.ok) return callback(barrier)
+          const parts = placeShards(context, copies, cuts)
+          if (!parts.ok) return callback(parts)
+          return change({ type: 'createWide', name, parts: parts.value }, session, deadlineMs, (created) =>
+            callback(created.ok ? ok(viewsOf(recordsOf(name))) : created),
+          )
+        })
+      return retryPlacement(attempt, done)
     },
     parts(request, credentials, deadlineMs, done) {
       const isKnown = refusalOf(request.name, credentials) === undefined
@@ -144,10 +129,7 @@ function fingerprintOf(shards: readonly SpaceRecord[], served: ShardedSpacesCont
 
 export function shardedSpaceError(name: string): Failure {
   const usage = `client.space(${JSON.stringify(name)}, { kind: 'sharded' })`
-  return failure(
-    'space-kind',
-    `the space ${name} is sharded, which this call does not support; open it as ${usage}, and back it up with skein ${firstVersionWith(LEVELS.sharding)} or newer`,
-  )
+  return failure('space-kind', `the space ${name} is sharded, which this call does not support; open it as ${usage}`)
 }
 
 /** Places the new shards, counting those already placed so that they spread evenly. */

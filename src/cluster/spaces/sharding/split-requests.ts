@@ -1,7 +1,7 @@
 /** Handles shard split requests. The shard's leader carries out the split (split-driver.ts). */
 import { compareBytes, err, failure, type MemberId } from '../../../platform/base/index.ts'
 import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
-import type { Levels, Metadata } from '../../member/index.ts'
+import type { Metadata } from '../../member/index.ts'
 import type {
   ClientSession,
   SplitReason,
@@ -28,13 +28,12 @@ export interface ShardSplits {
 
 export type ShardSplitsContext = {
   readonly home: Pick<Metadata, 'spaces' | 'linearizable'>
-  readonly levels: Pick<Levels, 'need'>
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
   readonly newReplicaId: () => MemberId
 }
 
-export function createShardSplits({ home, levels, limit, change, newReplicaId }: ShardSplitsContext): ShardSplits {
+export function createShardSplits({ home, limit, change, newReplicaId }: ShardSplitsContext): ShardSplits {
   return {
     cut({ name, at, why }, session, deadlineMs, done) {
       if (at.length === 0 || at.length > MAX_SPLIT_KEY_BYTES)
@@ -46,24 +45,21 @@ export function createShardSplits({ home, levels, limit, change, newReplicaId }:
             ),
           ),
         )
-      return levels.need('shardSplits', deadlineMs, (allowed) => {
-        if (!allowed.ok) return done(allowed)
-        const attempt = (callback: typeof done): void =>
-          home.linearizable(limit(deadlineMs), (barrier) => {
-            if (!barrier.ok) return callback(barrier)
-            const parent = shardContaining(home.spaces(), name, at)
-            if (parent === undefined) return callback(err(notShardedError(name, home.spaces())))
-            const { number, version, wanted } = parent
-            const copies = parent.copies.map(({ server }): SpaceReplica => ({
-              id: newReplicaId(),
-              server,
-              state: 'stays',
-              reason: why ?? 'created',
-            }))
-            return change({ type: 'cut', number, version, at, wanted, copies }, session, deadlineMs, callback)
-          })
-        return retryPlacement(attempt, done)
-      })
+      const attempt = (callback: typeof done): void =>
+        home.linearizable(limit(deadlineMs), (barrier) => {
+          if (!barrier.ok) return callback(barrier)
+          const parent = shardContaining(home.spaces(), name, at)
+          if (parent === undefined) return callback(err(notShardedError(name, home.spaces())))
+          const { number, version, wanted } = parent
+          const copies = parent.copies.map(({ server }): SpaceReplica => ({
+            id: newReplicaId(),
+            server,
+            state: 'stays',
+            reason: why ?? 'created',
+          }))
+          return change({ type: 'cut', number, version, at, wanted, copies }, session, deadlineMs, callback)
+        })
+      return retryPlacement(attempt, done)
     },
   }
 }

@@ -189,31 +189,6 @@ clusterTest('no write overtakes a secondary’s intent in its partition key', {}
   assert.ok(balance?.value !== '100' && (balance?.modRevision ?? Infinity) < revision)
 })
 
-const KEY_LOCKS = { server: { beginsAsOlder: true } } as const
-
-clusterTest('a scan within a partition key also waits for an intent that is newer than it', KEY_LOCKS, async (it) => {
-  const { running, process } = await it.leader()
-  await it.simulation.sleep(1_000)
-  await it.completed((done) => running?.need('crossShard', process.world.clock.monotonicMs() + 5_000, done))
-  await it.simulation.sleep(1_000)
-  const accounts = await bank(it, { isUpgraded: false })
-  const { space, step } = accounts
-  const older = await prepared(accounts)
-  const scan = space.scan({ prefix: 'zoe/' }).all()
-  await it.simulation.sleep(20)
-  const txn = idOf(await step(0, { type: 'begin', request: putOf(space, 'bob/a', '') }))
-  const vote = idOf(await step(1, { type: 'prepare', txn, request: putOf(space, 'zoe/a', '') }))
-  // The shard cannot tell whether the primary has committed before this put.
-  await space.put('zoe/b', '')
-  await step(0, { type: 'abort', ...older })
-  await space.get('zoe/balance')
-  await step(0, { type: 'commit', txn, votes: [vote] })
-  assert.deepEqual(
-    (await scan).map(({ key }) => key),
-    ['zoe/a', 'zoe/b', 'zoe/balance'],
-  )
-})
-
 clusterTest('a split waits for the intents on its keys', {}, async (it) => {
   const accounts = await bank(it)
   const { client, space, step } = accounts
@@ -325,14 +300,3 @@ clusterTest('a transaction across shards needs write permission, and a read does
   for (const own of [reader, writer]) own?.close()
   it.cluster.access = { auth: { username: 'root', password: 'secret' } }
 })
-
-clusterTest(
-  'a transaction across shards does not raise the feature level',
-  { server: { beginsAsOlder: true } },
-  async (it) => {
-    const { client, space } = await bank(it, { isUpgraded: false })
-    await assert.rejects(transfer(space, ...ACCOUNTS), { code: 'unimplemented', message: /upgrade finish/ })
-    await client.maintenance.finishUpgrade()
-    assert.ok(await transfer(space, ...ACCOUNTS))
-  },
-)

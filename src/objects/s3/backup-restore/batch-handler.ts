@@ -14,7 +14,6 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { decodeObjectHead } from '../../metadata/index.ts'
 import { failureOf } from '../admin-handlers.ts'
-import type { ObjectQuota } from '../context.ts'
 import type { S3Error } from '../errors.ts'
 import { MAX_KEY_BYTES } from '../request.ts'
 import { isRandomId } from './pins.ts'
@@ -29,7 +28,6 @@ const NOT_SMALL = failure(
   'invalid-request',
   'a batched object must have a key, and the content that its head describes',
 )
-const NO_PACKS = failure('unimplemented', 'the cluster writes no packs before skein upgrade finish')
 
 function smallObjectOf({ bucket, key, head: encoded, content }: BatchedObject): Result<SmallObject> {
   const head = decodeObjectHead(encoded)
@@ -45,7 +43,7 @@ const asFailure = (error: AnyFailure): Failure =>
   'retryable' in error ? (error as Failure) : failureOf(error as S3Error)
 
 export const restoreBatchHandler =
-  (context: BatchContext & { readonly quota: Pick<ObjectQuota, 'hasPacks'> }): StreamHandler =>
+  (context: BatchContext): StreamHandler =>
   (call) => {
     let request: RestoreBatch | undefined
     let objects: SmallObject[] = []
@@ -61,7 +59,6 @@ export const restoreBatchHandler =
       const header = RESTORE_BATCH.decode(message)
       if (!header.ok) return fail(header.error)
       if (!isRandomId(header.value.hold)) return fail(NO_PIN)
-      if (header.value.needsPack && !context.quota.hasPacks()) return fail(NO_PACKS)
       request = header.value
       return undefined
     }

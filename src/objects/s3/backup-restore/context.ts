@@ -1,5 +1,4 @@
 /** The context shared by the backup and restore RPCs. */
-import type { Done } from '../../../platform/base/index.ts'
 import type { Blobs } from '../../../storage/blobs/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { S3Users } from '../authorization.ts'
@@ -13,10 +12,4 @@ export type BackupRpcContext = Pick<HandlersContext, 'prepare' | 'hasStorage'> &
   readonly users: S3Users
   /** The length of a day for lifecycle rules. */
   readonly dayMs: number
-  /** Succeeds once the cluster feature level supports object versioning. */
-  readonly needVersions: (untilMs: number, done: Done<void>) => void
-  /** Succeeds once the cluster feature level supports bucket policies. */
-  readonly needPublicAccess: (untilMs: number, done: Done<void>) => void
-  /** Fails until the cluster feature level supports backup pins. */
-  readonly confirmPins: (untilMs: number, done: Done<void>) => void
 }

@@ -119,7 +119,5 @@ test('a batch that is invalid, too large, unpinned or too new for the cluster wr
     restore(service, Array(128).fill(saved('a', 'x'.repeat(65_536))) as BatchedObject[]),
     'request-too-large',
   )
-  service.hasPacks = false
-  assert.equal(restore(service, two), 'unimplemented')
   assert.equal(service.store.revision(), before)
 })

@@ -26,10 +26,7 @@ import { rulesKey } from '../lifecycle/keys.ts'
 import { openBucket } from './restoring-bucket.ts'
 import type { BackupRpcContext } from './context.ts'
 
-type RestoringContext = Pick<
-  BackupRpcContext,
-  'world' | 'store' | 'users' | 'needVersions' | 'needPublicAccess' | 'dayMs'
->
+type RestoringContext = Pick<BackupRpcContext, 'world' | 'store' | 'users' | 'dayMs'>
 
 /** A transaction has at most 128 operations, and a grant takes two. */
 const GRANTS_PER_TXN = 60
@@ -40,7 +37,7 @@ const GRANTS_PER_TXN = 60
  * publish or expire objects written since.
  */
 export function restoreBucket(
-  { world, store, users, needVersions, needPublicAccess, dayMs }: RestoringContext,
+  { world, store, users, dayMs }: RestoringContext,
   { bucket, record, readers, writers, opens, rules = EMPTY, policy = EMPTY }: RestoreBucketRequest,
   untilMs: number,
   done: Done<RestoreResponse>,
@@ -93,12 +90,6 @@ export function restoreBucket(
       return findNext()
     })
   }
-  /** While a server is too old for policies, the bucket is restored as a private one. */
-  const allowPolicy = (): void =>
-    needPublicAccess(untilMs, (supported) => {
-      isPublic = supported.ok
-      return supported.ok || supported.error.code === 'unimplemented' ? findNext() : done(supported)
-    })
   const ranges = [restoringBucketRange(bucket), range(rulesKey(bucket)), range(policyKey(bucket)), bucketRange(bucket)]
   return store.read(ranges, untilMs, (responses) => {
     if (!responses.ok) return done(err(failureOf(responses.error)))
@@ -108,11 +99,8 @@ export function restoreBucket(
     const isMissing = responses.value[3]?.kvs.length === 0
     // An interrupted restore of another snapshot may have left objects that were private in it.
     const mayBePublic = !wasClosed || hadSamePolicy
-    const proceed = isMissing && mayBePublic && policy.length > 0 ? allowPolicy : findNext
-    if (!keepsExisting) return proceed()
-    // Older servers would not see a versioned bucket, so first require a cluster feature level that supports
-    // versioning.
-    return needVersions(untilMs, (supported) => (supported.ok ? proceed() : done(supported)))
+    isPublic = isMissing && mayBePublic && policy.length > 0
+    return findNext()
   })
 }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure, toBase64, utf8 } from '../../../platform/base/index.ts'
+import { toBase64, utf8 } from '../../../platform/base/index.ts'
 import { NOON_MS } from '../fake-environment.testkit.ts'
 import { HOST, Service, textsIn, versioningBody, type TestRequest, type TestResponse } from '../service.testkit.ts'
 import { signedFormFields } from '../signer.ts'
@@ -122,9 +122,6 @@ test('a form that breaks its policy is rejected, and leaves nothing', () => {
     service.ask('POST /photos', { ...whole, body: whole.body.slice(0, -9) }).outcome,
     '400 MalformedPOSTRequest',
   )
-  service.failures.publicAccess = failure('unimplemented', 'a server is older')
-  assert.equal(post(service).outcome, '501 NotImplemented')
-  delete service.failures.publicAccess
   assert.deepEqual(service.space.under(''), before)
   assert.equal(post(service, { conditions: [range(CONTENT.length, CONTENT.length)] }).outcome, '204')
   service.pass(60_001)

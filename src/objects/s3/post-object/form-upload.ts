@@ -12,7 +12,7 @@ import { restoringError } from '../backup-restore/restoring-bucket.ts'
 import { createBodyVerifier, type BodyVerifier, type SignedBy } from '../body-verifier.ts'
 import { NO_BUCKET_NAMED } from '../buckets.ts'
 import type { OperationContext } from '../context.ts'
-import { s3Error, STATUS_OF, type S3Error, featureLevelError } from '../errors.ts'
+import { s3Error, STATUS_OF, type S3Error } from '../errors.ts'
 import { NO_KEY } from '../guard.ts'
 import { putObject } from '../objects.ts'
 import { ANONYMOUS_ACCESS_KEY, isBucketName, parseRequest, withFreshDeadline, type S3Request } from '../request.ts'
@@ -35,18 +35,7 @@ import type { FindSecret } from '../signing-keys.ts'
  */
 const MAX_OPEN_FORMS = 1_024
 
-/** Whether the cluster feature level supports POST uploads: as far as this server knows, and after a read barrier. */
-export type FormsFeature = {
-  readonly hasPublicAccess: () => boolean
-  readonly confirmPublicAccess: (untilMs: number, done: (result: Result<void>) => void) => void
-}
-
-const LAGGING = s3Error(
-  'ServiceUnavailable',
-  'This server had not caught up with the cluster feature level. Try again.',
-)
-
-export type FormContext = FormsFeature & {
+export type FormContext = {
   readonly world: World
   readonly users: S3Users
   readonly hosts: () => readonly string[]
@@ -93,7 +82,6 @@ function acceptForm(context: FormContext, post: S3Request, form: Form): Result<A
   const document = form.fields.get('policy') ?? ''
   const signed = context.findSecret(signature.value, (key) => checkFormSignature(document, signature.value, key))
   if (!signed.ok) return signed
-  if (!context.hasPublicAccess()) return LAGGING
   const policy = parsePostPolicy(document)
   if (!policy.ok) return policy
   const readings = [context.world.clock.wallMs(), ...(context.clockReadings?.() ?? [])]
@@ -174,10 +162,6 @@ export function openFormUpload(
     openForms.delete(request)
     if (hasResponded) return undefined
     hasResponded = true
-    if (result === LAGGING)
-      return context.confirmPublicAccess(Number.POSITIVE_INFINITY, (confirmed) =>
-        sending.reply(confirmed.ok ? result : featureLevelError(confirmed.error, 'POST uploads')),
-      )
     if (result.ok || accepted === undefined) return sending.reply(result)
     if (STATUS_OF[result.error.code] >= 500) context.onRefusedUpload?.(result.error.code)
     if (result.error.code !== 'NoSuchBucket') return sending.reply(result)

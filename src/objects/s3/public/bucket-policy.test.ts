@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, failure, ok, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, ok, utf8 } from '../../../platform/base/index.ts'
 import * as wire from '../../../protocol/wire/index.ts'
-import { encodeBucket, encodeBucketPolicy, policyKey } from '../../metadata/index.ts'
+import { encodeBucketPolicy, policyKey } from '../../metadata/index.ts'
 import { Service, valueOf } from '../service.testkit.ts'
 import { parsePolicy } from './policy-document.ts'
 
@@ -140,20 +140,4 @@ test('only root changes a policy, and every user may read what is public', () =>
     '?prefix=a/',
   ])
     assert.equal(service.ask(`GET /photos${path}`, { key: bob }).outcome, '403 AccessDenied', path)
-})
-
-test('below the feature level nothing becomes public, also not by a restore', () => {
-  const service = Service.withBucket()
-  service.failures.publicAccess = failure('unimplemented', 'a server is older')
-  assert.deepEqual([change(service, 'makePublic', ''), change(service, 'makePrivate', '')], ['unimplemented', []])
-  assert.equal(service.ask('PUT /photos?policy', { body: policy() }).outcome, '501 NotImplemented')
-  const saved = { bucket: 'films', record: encodeBucket({ createdMs: 1, versions: 0 }), readers: [], writers: [] }
-  const restore = (opens: boolean): boolean => {
-    const request = { ...saved, policy: encodeBucketPolicy({ prefixes: [''], document: EMPTY }), opens }
-    const response = service.call(wire.OBJECT_BACKUP_PATHS.restoreBucket, wire.encodeRestoreBucketRequest(request))
-    return valueOf(wire.RESTORE_RESPONSE.decode(response as Uint8Array)).hasSamePolicy
-  }
-  assert.equal(restore(false), false)
-  restore(true)
-  assert.deepEqual([publicIn(service), publicIn(service, 'films')], [[], []])
 })

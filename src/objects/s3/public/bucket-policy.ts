@@ -61,12 +61,12 @@ export const removePublicPrefix =
 
 /** Applies a change atomically, and calls back with the public prefixes after it. */
 export function changePolicy(
-  context: Pick<OperationContext, 'store' | 'needPublicAccess'>,
+  context: Pick<OperationContext, 'store'>,
   req: S3Request,
   change: PolicyChange,
   done: Done<readonly string[], S3Error>,
 ): void {
-  const { store, needPublicAccess } = context
+  const { store } = context
   const { bucket, untilMs } = req
   const key = policyKey(bucket)
   const write = (policy: BucketPolicy, modRevision: number): void => {
@@ -94,8 +94,7 @@ export function changePolicy(
       return done(
         s3Error('InvalidRequest', `The bucket ${bucket} cannot be public: /${bucket} is the server's own path.`),
       )
-    // An older server would delete the bucket without its policy, and the next bucket of that name would be public.
-    return needPublicAccess(untilMs, (supported) => (supported.ok ? write(policy.value, modRevision) : done(supported)))
+    return write(policy.value, modRevision)
   })
 }
 

@@ -75,13 +75,10 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
     if (act === 'show') return show(bucket, call)
     if (act === 'off') return change(false)
     if (act !== 'on' || days < 1 || days > MAX_DAYS) return call.fail(toStatus(NO_DAYS))
-    return context.needVersions(untilOf(call), (supported) => {
-      if (!supported.ok) return call.fail(toStatus(failureOf(supported.error)))
-      return store.read([bucketRange(bucket)], untilOf(call), (responses) => {
-        if (!responses.ok) return call.fail(toStatus(failureOf(responses.error)))
-        if (responses.value[0]?.kvs.length === 0) return call.fail(toStatus(MISSING))
-        return writeRule(bucket, days, call, () => change(true))
-      })
+    return store.read([bucketRange(bucket)], untilOf(call), (responses) => {
+      if (!responses.ok) return call.fail(toStatus(failureOf(responses.error)))
+      if (responses.value[0]?.kvs.length === 0) return call.fail(toStatus(MISSING))
+      return writeRule(bucket, days, call, () => change(true))
     })
   }
 

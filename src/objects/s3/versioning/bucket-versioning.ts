@@ -17,7 +17,7 @@ import type { S3Request } from '../request.ts'
 import { NO_BUCKET } from '../grants.ts'
 import { guardRanges, checkGuards, versioningOf } from '../guard.ts'
 import { s3Error, type S3Error } from '../errors.ts'
-import type { BodyOperation, OperationContext, Operation } from '../context.ts'
+import type { BodyOperation, Operation } from '../context.ts'
 import type { Store } from '../store.ts'
 import { schemaViolation, type XmlSchema } from '../xml-schema.ts'
 import { readXml } from '../xml.ts'
@@ -58,7 +58,7 @@ export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => 
   })
 }
 
-type Switching = Pick<OperationContext, 'needVersions'> & { readonly store: Store }
+type Switching = { readonly store: Store }
 
 /**
  * Enables or suspends versioning. Suspending keeps existing versions, and the bucket's record stays under its versioned
@@ -70,7 +70,7 @@ export function setVersioning(
   isOn: boolean,
   done: Done<void, S3Error>,
 ): void {
-  const { store, needVersions } = context
+  const { store } = context
   const write = (): void =>
     store.read([bucketRange(bucket)], untilMs, (responses) => {
       if (!responses.ok) return done(responses)
@@ -100,6 +100,5 @@ export function setVersioning(
         return result.value.succeeded ? done(ok()) : write()
       })
     })
-  // Older servers would not see a versioned bucket, so first require a cluster feature level that supports versioning.
-  needVersions(untilMs, (supported) => (supported.ok ? write() : done(supported)))
+  write()
 }

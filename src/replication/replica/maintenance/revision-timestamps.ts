@@ -21,7 +21,7 @@ const OVERDUE_MS = 2 * NOTE_EVERY_MS
 export type RevisionTimestampsContext = {
   readonly clock: World['clock']
   readonly store: () => Pick<MvccStore, 'notes' | 'revision'>
-  /** Whether the space may have clock entries: all servers support them, and it is not being restored. */
+  /** Whether the space may have clock entries: the cluster has reached the floor, and it is not being restored. */
   readonly mayNote: () => boolean
   readonly knowsTime: () => boolean
   /** Whether every entry in the log has been applied. */

@@ -46,7 +46,6 @@ export type MemberChangesContext = {
   readonly isSpaceGroup: boolean
   readonly isSpareVoter?: ReplicaOptions['isSpareVoter']
   readonly isOnNewcomer?: ReplicaOptions['isOnNewcomer']
-  readonly awaitsVoteRequests?: ReplicaEnvironment['awaitsVoteRequests']
   readonly mayHaveBlobs: NonNullable<ReplicaEnvironment['mayHaveBlobs']>
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
   /** Proposes a membership change initiated by the leader itself. `done` is called on success or failure. */
@@ -263,12 +262,12 @@ const isVoteRequest = ({ server, session }: Command, change: MemberChange): bool
   change.type === 'promote' && change.id === server && session === undefined
 
 function newcomerHealth(
-  { isOnNewcomer, awaitsVoteRequests }: MemberChangesContext,
+  { isOnNewcomer, isSpaceGroup }: MemberChangesContext,
   newcomers: NewcomerTracker,
   { progress }: RaftStatus,
 ): Pick<Health, 'isVoteHeld' | 'isAbandoned'> {
   if (isOnNewcomer !== undefined) return { isVoteHeld: isOnNewcomer }
-  if (awaitsVoteRequests?.() !== true) return {}
+  if (isSpaceGroup) return {}
   newcomers.observe(progress)
   return { isVoteHeld: (id) => newcomers.isVoteHeld(id), isAbandoned: (id) => newcomers.isAbandoned(id) }
 }

@@ -7,7 +7,7 @@
  * until they have moved, because only their groups know whether they can spare them.
  */
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { equalBytes, err, failure, LEVELS, needsUpgrade, ok } from '../../../platform/base/index.ts'
+import { equalBytes, err, failure, FLOOR_LEVEL, LEVELS, needsUpgrade, ok } from '../../../platform/base/index.ts'
 import { membersOf, type Config, type ConfigChange, type PeerProgress } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 import { allows, isDataServer, isInConfig, isLeaving, isMember, stateOf, type KnownMembers } from './member-states.ts'
@@ -336,10 +336,11 @@ function checkRemove(
 }
 
 /**
- * Every member must support the new feature level, even learners and members that are down: otherwise a server could no
- * longer read its own log.
+ * Every member must support a level above the floor, even learners and members that are down: otherwise a server could no
+ * longer read its own log. Up to the floor a quorum suffices, because the handshake admits no server that lacks it.
  */
 function checkLevelRaise(level: number, known: KnownMembers, { config, levelOf }: Health): Result<never> | undefined {
+  if (level <= FLOOR_LEVEL) return undefined
   const outdated = serversOf(known, config).filter((id) => (levelOf(id) ?? -1) < level)
   if (outdated.length === 0) return undefined
   const servers = outdated.map((id) => ({

@@ -41,6 +41,8 @@ export type ProposalRoutingContext = {
    * Feeds an input to the Raft core. Called from within the replica's loop, so it must not schedule another iteration.
    */
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
+  /** See `ReplicaEnvironment`. */
+  readonly floorRefusal: () => Failure | undefined
   /** The cluster time for a command that this leader appends now. */
   readonly takeTime: () => number
   /** Called before the leader appends commands that need a timestamp. `isTimed`: the first one carries the time. */
@@ -50,6 +52,8 @@ export type ProposalRoutingContext = {
 export function createProposalRouting(context: ProposalRoutingContext): ProposalRouting {
   const { transport, proposals, memberChanges, step } = context
   const { group, self, incarnation, space } = context.options
+
+  const sendable = (): readonly Pending[] => proposals.waiting(context.floorRefusal())
 
   const withTime = (command: Uint8Array): Uint8Array =>
     isTimedCommand(command) ? withCommandTime(command, context.takeTime()) : command
@@ -96,7 +100,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
 
   return {
     toOwnCore() {
-      const all = proposals.waiting()
+      const all = sendable()
       const needValidation = all.filter(({ command }) => isMemberCommand(command) || isSpaceCommand(command))
       proposeData(needValidation.length === 0 ? all : all.filter((entry) => !needValidation.includes(entry)))
       for (const entry of needValidation) {
@@ -108,7 +112,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
     },
     toLeader(leader) {
       let canSend = true
-      for (const entry of proposals.waiting()) {
+      for (const entry of sendable()) {
         const { sequence, command } = entry
         const frame = { type: 'proposal', group, server: self, incarnation, sequence, command } as const
         // Once the connection's buffer is full, all later proposals wait too, to preserve their order.

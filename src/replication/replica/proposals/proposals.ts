@@ -8,6 +8,7 @@
  * do not spin.
  */
 import { err, failure, type Failure, type Result } from '../../../platform/base/index.ts'
+import { isMemberCommand } from '../../../protocol/wire/index.ts'
 import { WINDOW_SIZE } from './dedup-window.ts'
 import type { Answer, DecodedBody } from '../types.ts'
 import type { PendingRequests } from './pending-requests.ts'
@@ -44,8 +45,11 @@ export interface Proposals extends PendingRequests {
   nextSequence(): number
   add(proposal: NewProposal): void
   decodedBody(sequence: number): DecodedBody | undefined
-  /** Takes the unsent proposals that fit the send window, oldest first. Paused ones are left out. */
-  waiting(): readonly Pending[]
+  /**
+   * Takes the unsent proposals that fit the send window, oldest first. Paused ones are left out. With `floorRefusal`, all
+   * but changes of membership are paused, and fail with it at their deadline.
+   */
+  waiting(floorRefusal?: Failure): readonly Pending[]
   /** Whether the send window has room again for proposals that it held back. */
   hasWindowOpened(): boolean
   /** Marks the proposal as sent to the current leader. */
@@ -82,6 +86,8 @@ export function createProposals(
   let nextDeadline = Number.POSITIVE_INFINITY
   /** The newest proposal that has waited for the send window. */
   let lastThrottled = 0
+  /** Why the last call of `waiting` has held proposals back. */
+  let held: Failure | undefined
 
   const markUnsent = (entry: Pending): void => {
     if (entry.flight !== undefined) window.release(entry.flight)
@@ -92,6 +98,12 @@ export function createProposals(
     markUnsent(entry)
     pending.delete(entry.sequence)
     sizeBytes -= entry.command.length
+  }
+
+  const resume = (): void => {
+    if (paused.length === 0) return
+    unsent = [...paused, ...unsent].sort((a, b) => a.sequence - b.sequence)
+    paused = []
   }
 
   const oldest = (): number => {
@@ -122,7 +134,14 @@ export function createProposals(
       if (entry.deadlineMs < nextDeadline) nextDeadline = entry.deadlineMs
       unsent.push(entry)
     },
-    waiting() {
+    waiting(floorRefusal) {
+      // A later proposal must not overtake those that were held.
+      if (held !== undefined && floorRefusal === undefined) resume()
+      held = floorRefusal
+      if (held !== undefined) {
+        paused.push(...unsent.filter(({ command, sequence }) => !isMemberCommand(command) && pending.has(sequence)))
+        unsent = unsent.filter(({ command }) => isMemberCommand(command))
+      }
       if (unsent.length === 0) return unsent
       const sendable: Pending[] = []
       let freeBytes = window.freeBytes()
@@ -147,11 +166,7 @@ export function createProposals(
     pause(entry) {
       if (pending.has(entry.sequence)) paused.push(entry)
     },
-    resume() {
-      if (paused.length === 0) return
-      unsent = [...paused, ...unsent].sort((a, b) => a.sequence - b.sequence)
-      paused = []
-    },
+    resume,
     hasPaused: () => paused.length > 0,
     rewind() {
       for (const entry of pending.values()) markUnsent(entry)
@@ -192,7 +207,10 @@ export function createProposals(
       for (const entry of overdue) remove(entry)
       failed += overdue.length
       const lastOverloaded = window.isAdvancing() ? lastThrottled : 0
-      for (const entry of overdue) entry.done(err(expired(entry, space, entry.sequence <= lastOverloaded)))
+      for (const entry of overdue) {
+        const floorRefusal = isMemberCommand(entry.command) ? undefined : held
+        entry.done(err(floorRefusal ?? expired(entry, space, entry.sequence <= lastOverloaded)))
+      }
     },
     failWithoutLeader(error) {
       // A proposal that was sent to a leader may still take effect, so it waits for its deadline.

@@ -2,11 +2,11 @@
  * Streams a point-in-time backup of a space from an engine snapshot. Each chunk is produced on demand. Source: etcd 3.4
  * `Maintenance.Snapshot`.
  */
-import { EMPTY, err, LEVELS, ok, type Result, type SpaceId } from '../../../platform/base/index.ts'
+import { EMPTY, err, ok, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
 import { isLiveVersion, revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
-import { createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire/index.ts'
+import { USERS_LEVEL, createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { readPosition, recordEnd, recordKey } from '../metadata-records.ts'
 import type { ReplicaOptions, WholeState } from '../types.ts'
@@ -112,5 +112,5 @@ function neededLevel(reader: EngineReader, space: SpaceId): number {
   const users = reader.scan(recordKey(space, 'auth', EMPTY), recordEnd(space, 'authRole'), { keysOnly: true })
   const hasUsers = users.next()
   users.close()
-  return hasUsers ? LEVELS.auth : 0
+  return hasUsers ? USERS_LEVEL : 0
 }

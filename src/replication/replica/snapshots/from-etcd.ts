@@ -9,7 +9,6 @@ import {
   EMPTY,
   failure,
   MAX_SUPPORTED_LEVEL,
-  LEVELS,
   SkeinError,
   spaceId,
   term,
@@ -21,6 +20,7 @@ import { createImport, importedCompaction, MAX_KEY_BYTES } from '../../../storag
 import { KEY_VALUE } from '../../../protocol/etcd/index.ts'
 import type { BackupPair, BoltFile, EtcdBucket, HashFunctions } from '../../../protocol/wire/index.ts'
 import {
+  USERS_LEVEL,
   createBackupEncoder,
   ETCD_LEASE,
   ETCD_USER,
@@ -99,7 +99,7 @@ export function* backupOfEtcd(
   const encoder = createBackupEncoder(hashFunctions)
   const users = pairsOf(db, 'authUsers')
   const position = { index: Math.max(1, etcdNumber(meta.get('consistent_index')) ?? 1), term: 1 }
-  const level = users.size > 0 ? LEVELS.auth : 0
+  const level = users.size > 0 ? USERS_LEVEL : 0
   yield encoder.header({
     ...HOME,
     ...position,

@@ -25,6 +25,8 @@ export type Link = {
   readonly isSingleServer: boolean
   /** Whether this process runs the server, and that has peers now. It may have gained them since it started. */
   readonly hasPeers: () => Promise<boolean>
+  /** Tells a server that this process has started as a guest that the process has called `start` since. */
+  readonly onStarted?: () => void
   readonly address: Address
   /** Where this process's client connects. */
   readonly via: Address
@@ -72,7 +74,7 @@ export async function localLink(
     const shared = { ...options, isGuest, server: { ...options.server, ...moved, ...(sharing && { sharing }) } }
     return launchServer(runtime, shared, listeners, signal)
   }
-  const { server, clusterId, condition } = await launch().catch(async (error: unknown) => {
+  const { server, clusterId, condition, onStarted } = await launch().catch(async (error: unknown) => {
     if (!options.mayChoosePort || !(error instanceof SkeinError) || error.code !== 'address-in-use') throw error
     // With port 0, the membership would name no address that a command can reach.
     const listen = await freeAddress(runtime)
@@ -91,6 +93,7 @@ export async function localLink(
     server,
     isSingleServer: !(await hasPeers()),
     hasPeers,
+    onStarted,
     address,
     via: sharing?.clients ?? address,
     clusterId,
