@@ -1,7 +1,6 @@
 /** Reads a queue's free jobs in processing order, its claims, and its next delayed jobs. */
-import { text, type SkeinError } from '../../../platform/base/index.ts'
+import { text } from '../../../platform/base/index.ts'
 import { SORT_ORDER, SORT_TARGET, type KeyValue, type RangeRequest } from '../../../protocol/etcd/index.ts'
-import { collisionError } from '../../primitives/name-collisions.ts'
 import type { ViewRange } from '../../keys/operations.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
@@ -9,6 +8,7 @@ import type { StoreCalls } from '../../store-calls.ts'
 import type { View } from '../../watches/view-types.ts'
 import { DUE_PER_PAGE, type Due } from '../delayed-jobs.ts'
 import { isUnclaimable, keyIn, priorityOf, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
+import { isNested, nestedIn } from '../nested-queues.ts'
 import { batchingIn, hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
 
 type SeenClaim = {
@@ -30,9 +30,6 @@ export type QueueSnapshot = {
   /** The mod revision of the queue's settings key, or 0 if it does not exist. */
   readonly setAt: number
 }
-
-/** Matches a job of another queue whose name lies under this queue's `jobs/` prefix. */
-const NESTED = /(^|\/)jobs\/([!~]\d)?\d{16}-[0-9a-f]{16}(-[0-9a-z]{1,10})?$/
 
 const BY_CREATION = { sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create } as const
 
@@ -102,16 +99,6 @@ type ListedJob = { readonly id: string; readonly priority: number; readonly crea
 
 function jobOf(id: string, { createRevision, lease }: KeyValue): ListedJob {
   return { id, priority: priorityOf(id), created: createRevision, lease }
-}
-
-export function isNested(id: string): boolean {
-  return NESTED.test(id)
-}
-
-/** The error for a queue whose key prefix overlaps another queue's. */
-export function nestedIn({ name }: Records, id: string): SkeinError {
-  const inner = `${name}/jobs/${id}`.replace(NESTED, '')
-  return collisionError(`the queue ${name}`, `the queue ${inner}`)
 }
 
 /** Builds a lean range read: no total count, which would scan the whole range, and no `Entry` objects. */

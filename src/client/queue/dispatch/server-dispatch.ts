@@ -18,7 +18,7 @@ import { batchingIn, changeSettings, hasFlowSettings, settingsOf, type QueueSett
 import { missing } from '../state/transition.ts'
 import { hasPackedKeys, unpackOnClient } from '../unpack.ts'
 import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
-import { isNested, nestedIn } from './read-queue.ts'
+import { isNested, nestedIn } from '../nested-queues.ts'
 
 /** How long to do without a feature that the servers have rejected. */
 const RETRY_UNSUPPORTED_MS = 60_000
