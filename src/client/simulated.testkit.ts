@@ -15,7 +15,6 @@ export type Scene = {
   readonly callsOf: (work: () => Promise<unknown>) => Promise<readonly string[]>
 }
 
-/** With `beginsAsOlder`, servers act as before a finished upgrade, which forces client-side job dispatch. */
 type Servers = Parameters<typeof createSimCluster>[2]
 
 export function clusterTest(name: string, ...scene: Parameters<typeof runScene>): void {

@@ -23,13 +23,9 @@ clusterTest(
   },
 )
 
-clusterTest(
-  'concurrent pushes keep their order under client-side dispatch',
-  async ({ clients: [client] }) => {
-    const queue = client.queue('q', codecs.text)
-    const values = Array.from('abcdef')
-    await Promise.all(values.map(async (value) => queue.push(value)))
-    for (const value of values) assert.equal((await queue.take()).value, value)
-  },
-  { beginsAsOlder: true },
-)
+clusterTest('concurrent pushes keep their order', async ({ clients: [client] }) => {
+  const queue = client.queue('q', codecs.text)
+  const values = Array.from('abcdef')
+  await Promise.all(values.map(async (value) => queue.push(value)))
+  for (const value of values) assert.equal((await queue.take()).value, value)
+})

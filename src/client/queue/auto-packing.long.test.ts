@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
 import { codecs, connectClient, type Client, type JobQueue, type PushOptions } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
-import { encodeSegment, segmentName, tableOf } from '../../protocol/wire/index.ts'
 import { numbers, queueOf, workOff } from './workers.testkit.ts'
 
 const countOf = async (client: Client, section: string): Promise<number> =>
@@ -156,21 +155,38 @@ async function narrowUser({ clients: [{ users }], simulation, cluster }: Scene):
   return connectClient(simulation.process('eve').world, { endpoints: cluster.endpoints, auth })
 }
 
-clusterTest('a worker with a narrow role gets the jobs that were packed before', async (scene) => {
-  await (await packedQueue(scene.clients[0])).pushMany(numbers(600), { attempts: 2 })
-  const eve = await narrowUser(scene)
-  const done: string[] = []
-  const worker = queueOf(eve).work(async (job) => void done.push(`${job.value} ${job.maxAttempts}`), {
-    onError: assert.ifError,
-  })
-  for (let polls = 0; done.length < 600 && polls < 300; polls++) await scene.simulation.sleep(100)
-  await worker.stop()
-  assert.deepEqual(
-    done,
-    numbers(600).map((value) => `${value} 2`),
-  )
-  eve.close()
-})
+clusterTest(
+  'a worker with a narrow role is told which permission it lacks, and resumes once it has that',
+  async (scene) => {
+    await (await packedQueue(scene.clients[0])).pushMany(numbers(600), { attempts: 2 })
+    const eve = await narrowUser(scene)
+    const need = /a worker needs permission to read and write all keys with the prefix q\//
+    await assert.rejects(queueOf(eve).take(), {
+      code: 'permission-denied',
+      message: need,
+      hint: /readwrite q\/ --prefix/,
+    })
+    await assert.rejects(queueOf(eve).tryTake(), { code: 'permission-denied', message: need })
+    const [done, errors]: [string[], unknown[]] = [[], []]
+    const worker = queueOf(eve).work(async (job) => void done.push(`${job.value} ${job.maxAttempts}`), {
+      onError: (error) => errors.push(error),
+    })
+    await scene.simulation.sleep(3_000)
+    assert.equal(done.length, 0)
+    assert.match(String(errors[0]), need)
+
+    const auth = { username: 'root', password: 'password' }
+    const root = connectClient(scene.simulation.process('root').world, { endpoints: scene.cluster.endpoints, auth })
+    await root.users.roles.allow('narrow', 'readwrite', { prefix: 'q/' })
+    for (let polls = 0; done.length < 600 && polls < 300; polls++) await scene.simulation.sleep(100)
+    await worker.stop()
+    assert.deepEqual(
+      done,
+      numbers(600).map((value) => `${value} 2`),
+    )
+    for (const client of [eve, root]) client.close()
+  },
+)
 
 clusterTest('after one denied take, the leader unpacks the whole backlog', async (scene) => {
   await (await packedQueue(scene.clients[0])).pushMany(numbers(1_000))
@@ -196,28 +212,6 @@ clusterTest('an undo returns packed jobs with their options, and leaves the pack
   assert.deepEqual(await drain(queue), ['held 1/2', 'waiting 1/2'])
   assert.equal((await ann.undo({ prefix: 'q/', revision: beforePacking })).reverted, 0)
 })
-
-clusterTest(
-  'a worker unpacks a queue that came to servers without packed jobs',
-  async ({ clients: [ann] }) => {
-    const jobs = numbers(60).map((value) => codecs.text.encode(value))
-    const record = codecs.json().encode({ attempts: 2, backoffMs: 0, backoffFactor: 1, writes: 1 })
-    const segment = {
-      timeMs: 1,
-      positions: Uint8Array.from(jobs.keys()),
-      jobs,
-      records: tableOf(jobs.map(() => record)),
-    }
-    await ann.put(`q/segments/${segmentName(2, 0, 1)}`, encodeSegment(segment))
-    await ann.put('q/settings', '{"batched":true,"autoBatched":true}')
-    await queueOf(ann).push('keyed')
-    const first = await queueOf(ann).take()
-    assert.equal(await countOf(ann, 'segments'), 0, 'a job with keys of its own does not put the unpacking off')
-    await first.requeue()
-    assert.deepEqual(await drain(queueOf(ann)), ['keyed 1/10', ...numbers(60).map((value) => `${value} 1/2`)])
-  },
-  { beginsAsOlder: true },
-)
 
 clusterTest('the oldest waiting job may have an id, a priority or a group', async ({ clients: [ann], simulation }) => {
   for (const [i, options] of [{ id: 'own' }, { priority: -3 }, { group: 'g' }, {}].entries()) {

@@ -215,20 +215,6 @@ clusterTest('a queue is not made batched over a key of the application', async (
   assert.equal((await queueOf(ann).settings()).batched, undefined)
 })
 
-clusterTest(
-  'the setting is refused below its feature level',
-  async ({ clients: [ann] }) => {
-    await assert.rejects(queueOf(ann).configure({ batched: true }), {
-      code: 'unimplemented',
-      message: /upgrade finish/,
-    })
-    await queueOf(ann).configure({ batched: false })
-    await queueOf(ann).push('a')
-    assert.deepEqual(await drain(queueOf(ann)), ['a'])
-  },
-  { beginsAsOlder: true },
-)
-
 batchedTest('quick workers share a burst in few calls, with retention and a write for each job', async (scene) => {
   const { ann, queue, clients, callsOf, simulation, warnings } = scene
   await queue.configure({ keepDone: '1h' })

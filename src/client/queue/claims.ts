@@ -1,18 +1,13 @@
-/**
- * Job claims. A worker claims a job by creating a key with its lease. One nested transaction tries several jobs and
- * claims the first free one, which saves a round trip under contention.
- */
+/** Job claims. A claim is a key with the worker's lease, or an entry of its batch, which the server writes for a `take`. */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import { isPlainAttempt, type JobDefaults } from '../../protocol/wire/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
-import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
+import type { Comparison, Operation } from '../keys/transaction.ts'
 import { stillExists } from '../locks/wait-queue.ts'
 import { attemptsOf, freeStallsOf, plainMetadata, type JobMetadata } from './job-metadata.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
-import { claiming } from './state/client-claim.ts'
 import type { StepRecord } from './steps/format.ts'
 
 /** What a worker needs of a job's key. A whole `Entry` is costly to create for every job. */
@@ -29,15 +24,6 @@ export type Taken = {
   readonly batch?: string | undefined
   /** When the job's key was created, if that was its push and the servers have reported it. */
   readonly createdMs?: number | undefined
-}
-
-export type Claimant = {
-  /** A unique marker that distinguishes this worker's job claims from others on the same lease. */
-  readonly mark: string
-  readonly lease: Lease
-  readonly nowMs: number
-  /** The mod revision of the queue's settings. The claim fails if they have changed, as the queue may be paused. */
-  readonly setAt: number
 }
 
 /** A job that this client has claimed. */
@@ -98,34 +84,6 @@ export function pushTimeField({ about, createdMs }: Claim): { readonly pushedMs?
 
 export function lost(id: string): SkeinError {
   return new SkeinError(failure('lease-lost', `the job ${id} is not this worker's any more`))
-}
-
-/** Builds an operation that claims the first of the given jobs (at least one) that still exists and is unclaimed. */
-export function claimFirst(
-  records: Records,
-  claimant: Claimant,
-  [id = '', ...others]: readonly string[],
-): Operation<Taken | undefined> {
-  const { jobs, about } = records
-  const claim = { text: claimText(claimant.mark, claimant.nowMs), lease: claimant.lease.id, setAt: claimant.setAt }
-  const next = others.length === 0 ? undefined : claimFirst(records, claimant, others)
-  return {
-    space: records.space,
-    request: { type: 'txn', txn: claiming(records, claim, id, next?.request) },
-    read(response) {
-      const { succeeded, responses } = expected(response, 'txn').txn
-      if (!succeeded) return next?.read(responses[0])
-      const [, found, counted] = responses
-      const job = jobs.op.get(id).read(found)
-      if (job === undefined) return undefined
-      const stored = { key: job.key, keyBytes: job.keyBytes, bytes: job.bytes, modRevision: job.modRevision }
-      return { job: stored, about: about.op.get(id).read(countOf(counted)) }
-    },
-  }
-}
-
-function countOf(response: ResponseOp | undefined): ResponseOp | undefined {
-  return expected(response, 'txn').txn.responses.at(-1)
 }
 
 /** How much of a worker's name goes into its claim marker. Servers reject markers longer than 256 characters. */

@@ -7,11 +7,9 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { refuseIfBullmq } from './bullmq-queues.ts'
 import { checkFlowChange, FLOW_NAMES } from './flow-settings.ts'
-import { explainRefusal } from './groups.ts'
-import { CURSOR, SETTINGS, type Records } from './key-layout.ts'
-import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from './packed.ts'
-import { hasPackedKeys, unpackOnClient } from './unpack.ts'
-import { batchingIn, changeSettings, isJitter, secondsOf, type QueueSettings } from './settings.ts'
+import { CURSOR, type Records } from './key-layout.ts'
+import { packedOperation, type Batching } from './packed.ts'
+import { changeSettings, isJitter, secondsOf, type QueueSettings } from './settings.ts'
 
 /** The settings that `JobQueue.configure` changes. */
 export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused' | 'defaults' | 'rate' | 'groups'>> & {
@@ -41,26 +39,16 @@ export async function configureQueue(
   const expiry = await prepareKeepDead(client, records, given, options)
   const change = { ...retention, ...expiry, ...(await prepareFlowChange(client, records, given, options)) }
   if (batched === undefined) return changeSettings(records, change, options)
-  // A queue that was never packed has nothing to unpack, so this also works on etcd.
-  if (!batched && batchingIn((await records.all.get(SETTINGS, options))?.bytes).stored === undefined) {
-    await changeSettings(records, { ...change, batched }, options)
-    // Unless a worker has started automatic packing meanwhile.
-    if (!(await hasPackedKeys(records, ['segments', 'held'], options))) return undefined
-  }
-  if (batched) await checkCanBatch(client, records, options)
+  if (batched) await checkCanBatch(records, options)
   await changeSettings(records, { ...change, batched }, options)
   batching.isOn = batched
   // Each step is one bounded write. In a batched queue the first only makes the servers index segments.
   const step = packedOperation(records, 'unbatch')
-  try {
-    while ((await commitUnconditionally(client, [step], options)).results[0].isChanged);
-  } catch (error) {
-    if (batched || !lacksBatches(error)) throw error
-    await unpackOnClient({ client, records }, options)
-  }
+  while ((await commitUnconditionally(client, [step], options)).results[0].isChanged);
+  batching.mayEnqueue = true
 }
 
-/** Servers delete the expired dead jobs, so this checks that they can. */
+/** Servers delete the expired dead jobs, which they find in the queue's index. */
 async function prepareKeepDead(
   client: StoreCalls,
   records: Records,
@@ -72,9 +60,7 @@ async function prepareKeepDead(
   if (secondsOf(keepDead) === undefined)
     refuse('invalid-request', `keepDead is a time such as 12h or 14d, up to ten years, not ${JSON.stringify(keepDead)}`)
   await refuseIfBullmq(records, 'removeOnFail', options)
-  await commitUnconditionally(client, [packedOperation(records, 'index')], options).catch((error: unknown) => {
-    throw explainLackOfOrder(records, 'keepDead', error)
-  })
+  await commitUnconditionally(client, [packedOperation(records, 'index')], options)
   return { keepDead }
 }
 
@@ -91,10 +77,7 @@ async function prepareFlowChange(
   const converted = { ...withWindowMs(given), defaults, groups: withWindowMs(given.groups) }
   const flow: FlowSettings = Object.fromEntries(names.map((name) => [name, converted[name]]))
   checkFlowChange(flow)
-  if (flowIn(flow) !== undefined)
-    await commitUnconditionally(client, [packedOperation(records, 'control')], options).catch((error: unknown) => {
-      throw explainRefusal(records, error)
-    })
+  if (flowIn(flow) !== undefined) await commitUnconditionally(client, [packedOperation(records, 'control')], options)
   return { flow, ...jitter }
 }
 
@@ -115,18 +98,8 @@ function splitDefaults(
   return { defaults: rest, jitter }
 }
 
-async function checkCanBatch(client: StoreCalls, records: Records, options?: CallOptions): Promise<void> {
-  // Counting the jobs ahead of the smallest id reads no segment.
-  const probe = packedOperation(records, 'count', { ids: [`${'0'.repeat(16)}-${'0'.repeat(16)}`] })
-  const { results } = await commitUnconditionally(client, [records.all.op.get(CURSOR), probe], options).catch(
-    (error: unknown) => {
-      if (!lacksBatches(error)) throw error
-      const message = `the queue ${records.name} cannot be batched: ${(error as SkeinError).message}`
-      const hint = 'Batched queues need Skein 0.5.0 or newer on every server, and a finished upgrade.'
-      throw new SkeinError({ ...failure('unimplemented', message), hint })
-    },
-  )
-  const [cursor] = results
+async function checkCanBatch(records: Records, options?: CallOptions): Promise<void> {
+  const cursor = await records.all.get(CURSOR, options)
   if (cursor === undefined || locateJob(text(cursor.bytes)) !== undefined) return
   const message = `a batched queue would overwrite the key ${records.name}/${CURSOR}`
   throw new SkeinError({ ...failure('invalid-request', message), hint: 'Move that value to another key.' })

@@ -1,14 +1,13 @@
 /** Queue edge cases: foreign keys, and jobs, times and settings at their limits. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { codecs, findJob } from '../index.ts'
 import { waitingIds } from './workers.testkit.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { DEFAULT_METADATA } from './job-metadata.ts'
 import { recordsOf } from './key-layout.ts'
-import { ServerDispatch } from './dispatch/server-dispatch.ts'
 import { secondsOf, settingsOf } from './settings.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 
@@ -81,7 +80,6 @@ clusterTest(
     const job = await queueOf(ann).take()
     assert.ok(job.attempt === 1 && simulation.process('ann').world.clock.wallMs() >= atMs - 100)
   },
-  { beginsAsOlder: true },
 )
 
 inEveryDispatchMode(
@@ -275,22 +273,3 @@ clusterTest(
     await eve.close()
   },
 )
-
-test('falls back to client-side dispatch if servers reject the wait, and passes other errors to workers', async () => {
-  for (const [code, outcome] of [
-    ['unimplemented', 'ok'],
-    ['permission-denied', 'ok'],
-    ['connection-lost', 'connection-lost'],
-  ] as const) {
-    const awaitJob = async (): Promise<void> => Promise.reject(new SkeinError(failure(code, 'no')))
-    const session = {
-      awaitJob,
-      records: {},
-      settings: {},
-      world: { clock: { monotonicMs: () => 0 } },
-    }
-    const servers = new ServerDispatch(session as never)
-    const waited = await codeOf(servers.awaitJob(new AbortController().signal, 0))
-    assert.deepEqual([waited, servers.isWorthAsking()], [outcome, outcome !== 'ok'])
-  }
-})

@@ -45,30 +45,6 @@ clusterTest('a setting stays until it is removed, and a bad one is refused', asy
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: undefined })
 })
 
-clusterTest(
-  'below their feature level, groups and limits are refused and other jobs are not',
-  async ({ clients: [ann] }) => {
-    const queue = queueOf(ann)
-    const refusal = { code: 'unimplemented', message: /cannot have defaults, groups or limits/ }
-    await assert.rejects(queue.configure({ concurrency: 1 }), refusal)
-    await Promise.all([assert.rejects(queue.push('grouped', { group: 'a' }), refusal), queue.push('plain')])
-    await assert.rejects(
-      ann
-        .txn()
-        .do(queue.op.push('grouped', { group: 'a' }))
-        .commit(),
-      { code: 'unimplemented' },
-    )
-    assert.deepEqual(await queue.groups(), [])
-    // As after a restore from a newer cluster.
-    await ann.put('q/settings', '{"flow":{"concurrency":1}}')
-    await assert.rejects(queue.tryTake(), /only servers may hand out its jobs/)
-    await queue.configure({ concurrency: undefined })
-    assert.equal(valuesOf(await takeAll(queue)), 'plain')
-  },
-  { beginsAsOlder: true },
-)
-
 clusterTest('an application keeps its own keys under groups/ and its own settings', async ({ clients: [ann] }) => {
   const queue = queueOf(ann)
   await ann.put('q/settings', '{"concurrency":1}')

@@ -1,5 +1,5 @@
-/** Groups of jobs: their names, the operation that guards their use, and their listing. */
-import { failure, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
+/** Groups of jobs: their names and their listing. */
+import { refuse, utf8 } from '../../platform/base/index.ts'
 import type { GroupSummary } from '../../protocol/etcd/index.ts'
 import type { QueueLimits } from '../../protocol/wire/index.ts'
 import { escapeGroup, isGroupName, MAX_GROUP_BYTES, MAX_GROUPED_KEY_BYTES } from '../../protocol/wire/index.ts'
@@ -8,7 +8,7 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import { keyIn, SETTINGS, storedLength, type Records } from './key-layout.ts'
-import { hintUnlessNew, lacksAction, packedOperation } from './packed.ts'
+import { packedOperation } from './packed.ts'
 import { settingsOf } from './settings.ts'
 
 /** A group and its jobs, as `JobQueue.groups` lists it. */
@@ -53,36 +53,23 @@ export function checkGroupedId({ all }: Records, id: string, group: string): voi
   refuse('invalid-request', message, 'Use a shorter id, such as a hash of this one.')
 }
 
-/** Explains a rejection of the `control` operation by servers that do not know it. Returns other errors as they are. */
-export function explainRefusal({ name }: Records, error: unknown): unknown {
-  if (!lacksAction(error)) return error
-  const message = `the queue ${name} cannot have defaults, groups or limits: ${error.message}`
-  const hint = 'They need Skein 0.6.0 or newer on every server, and a finished upgrade: skein upgrade finish.'
-  return new SkeinError({ ...failure('unimplemented', message), hint: hintUnlessNew(error, hint) }, { cause: error })
-}
-
-/** Finds no groups on servers that do not know them. `nowMs` is the cluster time. */
+/** `nowMs` is the cluster time. */
 export async function readFlowStatus(
   client: StoreCalls,
   records: Records,
   nowMs: () => number,
   options?: CallOptions,
 ): Promise<FlowStatus> {
-  try {
-    const reads = [packedOperation(records, 'groups'), records.all.op.get(SETTINGS)] as const
-    const [listed, set] = (await commitUnconditionally(client, reads, options)).results
-    const limits = settingsOf(set?.bytes).groups ?? {}
-    return {
-      groups: listed.groups.map((group) => {
-        const { name, ready: waiting, claimed: active, delayed } = group
-        return { name, waiting, active, delayed, blockedBy: blockerOf(group, limits, nowMs()) }
-      }),
-      groupCount: listed.groupCount ?? 0,
-      isThrottled: (listed.nextStartMs ?? 0) > nowMs(),
-    }
-  } catch (error) {
-    if (!lacksAction(error)) throw error
-    return NO_FLOW
+  const reads = [packedOperation(records, 'groups'), records.all.op.get(SETTINGS)] as const
+  const [listed, set] = (await commitUnconditionally(client, reads, options)).results
+  const limits = settingsOf(set?.bytes).groups ?? {}
+  return {
+    groups: listed.groups.map((group) => {
+      const { name, ready: waiting, claimed: active, delayed } = group
+      return { name, waiting, active, delayed, blockedBy: blockerOf(group, limits, nowMs()) }
+    }),
+    groupCount: listed.groupCount ?? 0,
+    isThrottled: (listed.nextStartMs ?? 0) > nowMs(),
   }
 }
 

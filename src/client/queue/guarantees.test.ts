@@ -3,12 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SkeinError } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import { codecs, connectClient, type Job, type Operation } from '../index.ts'
-import { type Scene, clusterTest } from '../simulated.testkit.ts'
-import { createFreeList } from './dispatch/free-list.ts'
+import { codecs, connectClient, type Job } from '../index.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 import { parseCron } from './schedules/cron.ts'
-import { readFreeJobs } from './dispatch/client-dispatch.ts'
-import { isAssignedTo } from './dispatch/rendezvous-hash.ts'
 import { recordsOf } from './key-layout.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 
@@ -141,47 +138,6 @@ clusterTest('queues are found with few calls among many other keys', async (scen
   const calls = await eve.callsIn(async () => assert.deepEqual(await eve.client.queues(), ['q']))
   assert.ok(calls <= 6, `${calls} calls`)
   await eve.close()
-})
-
-/** Reads the free jobs as in client-side dispatch, and returns the ids from which the reads started. */
-function reading({ simulation, clients: [client] }: Scene): () => Promise<readonly string[]> {
-  const froms: string[] = []
-  const txn = () => ({
-    do(...all: Operation<unknown>[]) {
-      const { request } = all[2] ?? assert.fail()
-      if (request.type === 'range') froms.push(new TextDecoder().decode(request.range.key).slice('q/jobs/'.length))
-      return client.txn().do(...all)
-    },
-  })
-  const { world } = simulation.process('ann')
-  const session = { client: { txn }, records: recordsOf(client, 'q'), world, batching: {} }
-  const list = createFreeList()
-  return async () => (await readFreeJobs(session as never, list), froms.splice(0))
-}
-
-clusterTest('client-side dispatch skips completed jobs, and reads the whole queue once a second', async (scene) => {
-  const queue = queueOf(scene.clients[1])
-  const read = reading(scene)
-  const [first, second] = [await queue.push('a'), await queue.push('b')]
-  assert.deepEqual([await read(), await read()], [[''], [first]])
-  await queue.cancel(first)
-  const urgent = await queue.push('urgent', { priority: 1 })
-  assert.deepEqual([await read(), await read()], [[first], [second]])
-  await scene.simulation.sleep(1_100)
-  assert.deepEqual([await read(), await read()], [[''], [urgent]])
-})
-
-test('rendezvous hashing assigns each job to exactly one client, evenly', () => {
-  const leases = [1n, 2n, 3n]
-  const owners = leases.map((own) =>
-    isAssignedTo(
-      own,
-      leases.filter((one) => one !== own),
-    ),
-  )
-  const ids = Array.from({ length: 600 }, (_, i) => `${i}`)
-  assert.ok(ids.every((id) => owners.filter((isOwn) => isOwn(id)).length === 1))
-  assert.ok(owners.every((isOwn) => Math.abs(ids.filter(isOwn).length - 200) < 50))
 })
 
 inEveryDispatchMode('a job with a date is not begun before it', async ({ simulation, clients: [client] }) => {

@@ -3,8 +3,6 @@ import assert from 'node:assert/strict'
 import { text, type SkeinError } from '../../platform/base/index.ts'
 import type { JobQueue, WorkerEvent } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
-import { readDueKey, recordsOf } from './key-layout.ts'
-import { promoteDue } from './state/unclaimed.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from './workers.testkit.ts'
 
 const HOUR_MS = 3_600_000
@@ -103,60 +101,36 @@ for (const [title, keepsTime] of [
   ['a promotion does not undo a replacement with the same time', true],
   ['a promotion does not undo a replacement with a later time', false],
 ] as const)
-  clusterTest(
-    title,
-    async ({ clients, simulation }) => {
-      const [producer, worker] = [queueOf(clients[0]), queueOf(clients[1])]
-      const outcomes = new Set<boolean>()
-      const replace = async (at: Date): Promise<boolean> =>
-        producer
-          .push('new', { id: 'a', replace: true, ...(keepsTime ? { at } : { delayMs: HOUR_MS }) })
-          .then(Boolean, (error: unknown) => {
-            assert.equal((error as SkeinError).code, 'already-exists')
-            return false
-          })
-      // The replacement moves through the worker's reads and its write.
-      for (let offsetMs = -8; offsetMs <= 8; offsetMs += 0.5) {
-        const at = new Date(simulation.process('ann').world.clock.wallMs() + 100)
-        await producer.push('old', { id: 'a', at })
-        await simulation.sleep(200)
-        const [first, isReplaced] = await Promise.all([
-          simulation.sleep(Math.max(0, -offsetMs)).then(async () => worker.tryTake()),
-          simulation.sleep(Math.max(0, offsetMs)).then(async () => replace(at)),
-        ])
-        await simulation.sleep(1_500)
-        const job = first ?? (await worker.tryTake())
-        const expected = !isReplaced ? 'old' : keepsTime ? 'new' : undefined
-        assert.equal(job?.value, expected, `at ${offsetMs} ms`)
-        const { count } = await clients[0].range({ prefix: 'q/due/', countOnly: true })
-        assert.equal(count, job === undefined ? 1 : 0, `due entries at ${offsetMs} ms`)
-        outcomes.add(isReplaced)
-        await (job?.complete() ?? producer.cancel('a'))
-      }
-      assert.equal(outcomes.size, 2)
-    },
-    { beginsAsOlder: true },
-  )
-
-clusterTest(
-  'a promotion of a value that was replaced since its read has no effect',
-  async ({ clients: [client], simulation }) => {
-    const [queue, records] = [queueOf(client), recordsOf(client, 'q')]
-    const at = new Date(simulation.process('ann').world.clock.wallMs() + 1_000)
-    const dueEntries = async () => (await records.due.scan().all()).map(({ key }) => readDueKey(key))
-    await queue.push('old', { id: 'a', at })
-    const [due = assert.fail('the job is delayed')] = await dueEntries()
-    const read = await records.later.get('a')
-    await queue.push('new', { id: 'a', at, replace: true })
-    assert.deepEqual(await dueEntries(), [due])
-    await client
-      .txn()
-      .do(promoteDue(records, due, read, due.atMs))
-      .commit()
-    assert.equal((await queue.take()).value, 'new')
-  },
-  { beginsAsOlder: true },
-)
+  clusterTest(title, async ({ clients, simulation }) => {
+    const [producer, worker] = [queueOf(clients[0]), queueOf(clients[1])]
+    const outcomes = new Set<boolean>()
+    const replace = async (at: Date): Promise<boolean> =>
+      producer
+        .push('new', { id: 'a', replace: true, ...(keepsTime ? { at } : { delayMs: HOUR_MS }) })
+        .then(Boolean, (error: unknown) => {
+          assert.equal((error as SkeinError).code, 'already-exists')
+          return false
+        })
+    // The replacement moves through the worker's reads and its write.
+    for (let offsetMs = -8; offsetMs <= 8; offsetMs += 0.5) {
+      const at = new Date(simulation.process('ann').world.clock.wallMs() + 100)
+      await producer.push('old', { id: 'a', at })
+      await simulation.sleep(200)
+      const [first, isReplaced] = await Promise.all([
+        simulation.sleep(Math.max(0, -offsetMs)).then(async () => worker.tryTake()),
+        simulation.sleep(Math.max(0, offsetMs)).then(async () => replace(at)),
+      ])
+      await simulation.sleep(1_500)
+      const job = first ?? (await worker.tryTake())
+      const expected = !isReplaced ? 'old' : keepsTime ? 'new' : undefined
+      assert.equal(job?.value, expected, `at ${offsetMs} ms`)
+      const { count } = await clients[0].range({ prefix: 'q/due/', countOnly: true })
+      assert.equal(count, job === undefined ? 1 : 0, `due entries at ${offsetMs} ms`)
+      outcomes.add(isReplaced)
+      await (job?.complete() ?? producer.cancel('a'))
+    }
+    assert.equal(outcomes.size, 2)
+  })
 
 inEveryDispatchMode(
   'a stale entry in the index of delayed jobs blocks no promotion',
@@ -281,17 +255,6 @@ clusterTest('an undo reverts a new value, a replacement and a promotion', async 
   await client.undo({ prefix: 'q/', revision })
   assert.deepEqual(await jobs(), before)
 })
-
-clusterTest(
-  'keepDead is refused until the upgrade is finished',
-  async ({ clients: [client] }) => {
-    const queue = queueOf(client)
-    await assert.rejects(queue.configure({ keepDead: '1d' }), { code: 'unimplemented', message: /keepDead/ })
-    await queue.configure({ keepDead: undefined })
-    assert.equal((await queue.settings()).keepDead, undefined)
-  },
-  { beginsAsOlder: true },
-)
 
 inEveryDispatchMode('a requeued job with a new value stays before those of the same push', async (scene) => {
   const queue = queueOf(scene.clients[0])

@@ -78,23 +78,14 @@ stepsTest('later jobs with one id have new keys', async (scene) => {
   assert.equal(new Set(ran).size, 7)
 })
 
-stepsTest(
-  'below the feature level, and for a push without a nonce, keys stay random',
-  async (scene) => {
-    const { client, queue } = scene
-    for (const push of [
-      async () => queue.push('plain'),
-      async () => client.maintenance.finishUpgrade().then(async () => client.put('q/jobs/old', '"old"')),
-    ]) {
-      await push()
-      const restore = await backUp(scene)
-      const first = await chargeAll(scene)
-      await restore()
-      assert.equal(countOf(first, await chargeAll(scene)), 2)
-    }
-  },
-  { beginsAsOlder: true },
-)
+stepsTest('for a push without a nonce, keys stay random', async (scene) => {
+  const { client } = scene
+  await client.put('q/jobs/old', '"old"')
+  const restore = await backUp(scene)
+  const first = await chargeAll(scene)
+  await restore()
+  assert.equal(countOf(first, await chargeAll(scene)), 2)
+})
 
 stepsTest('a role that lacks the metadata still pushes a job with an id', async ({ client, cluster, simulation }) => {
   const { users } = client

@@ -41,8 +41,7 @@ async function isGivenToOne({ simulation, clients: [ann, bob] }: Scene): Promise
   await waiting
   await job.complete()
 }
-clusterTest('a claimed job goes to no other worker (server-side dispatch)', isGivenToOne)
-clusterTest('a claimed job goes to no other worker (client-side dispatch)', isGivenToOne, { beginsAsOlder: true })
+clusterTest('a claimed job goes to no other worker', isGivenToOne)
 
 clusterTest('jobs run in FIFO order, also with custom ids', async ({ clients: [ann, bob] }) => {
   const pushed: string[] = []
@@ -76,10 +75,7 @@ async function isUrgentFound({ simulation, clients: [ann, bob] }: Scene): Promis
   await worker.stop()
   assert.ok(done.length < 150, `after ${done.length - 100} others`)
 }
-clusterTest('a busy worker finds a new higher-priority job (server-side dispatch)', isUrgentFound)
-clusterTest('a busy worker finds a new higher-priority job (client-side dispatch)', isUrgentFound, {
-  beginsAsOlder: true,
-})
+clusterTest('a busy worker finds a new higher-priority job', isUrgentFound)
 
 clusterTest(
   'a delayed job does not start early, and wakes a waiting worker when due',

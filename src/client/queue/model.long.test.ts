@@ -30,8 +30,6 @@ type Step =
 const CLEAR_MS = 300
 /** The tolerance between the model's and the queue's times, about one call's latency. */
 const NEAR_MS = 100
-/** The maximum age of the free-job list in client-side dispatch. */
-const LIST_MS = 1_100
 const PUT_OFF_MS = 3_000
 /** How far a take postpones a follow-up that is due. */
 const POSTPONED_MS = 1_000
@@ -118,13 +116,11 @@ class Play {
   #place = 0
   #pushed = 0
   readonly #scene: Scene
-  readonly #isServed: boolean
   readonly #name: string
   readonly #seen: Seen
 
-  constructor(scene: Scene, isServed: boolean, name: string, seen: Seen) {
+  constructor(scene: Scene, name: string, seen: Seen) {
     this.#scene = scene
-    this.#isServed = isServed
     this.#name = name
     this.#seen = seen
   }
@@ -159,7 +155,7 @@ class Play {
       case 'promote':
         return this.#promote(one.which)
       case 'take':
-        return this.#take(this.#isServed ? one.by : 1)
+        return this.#take(one.by)
       case 'lose':
         return this.#lose(one.by)
       case 'pause':
@@ -262,7 +258,7 @@ class Play {
     let lastMs = 0
     for (const kept of due.sort((a, b) => a.atMs - b.atMs)) {
       // Client-side promotion frees all due jobs at one revision.
-      if (this.#isServed && kept.atMs - lastMs > NEAR_MS) this.#place++
+      if (kept.atMs - lastMs > NEAR_MS) this.#place++
       lastMs = kept.atMs
       Object.assign(kept, { state: 'waiting', place: this.#place })
     }
@@ -274,7 +270,6 @@ class Play {
   }
 
   async #take(of: By): Promise<void> {
-    if (!this.#isServed) await this.pass(LIST_MS)
     const job = await this.queue(of).tryTake()
     if (this.isPaused) return assert.equal(job, undefined)
     for (;;) {
@@ -452,30 +447,25 @@ class Play {
   }
 }
 
-for (const isServed of [true, false])
-  clusterTest(
-    `a queue does what a list of jobs would, if ${isServed ? 'servers' : 'clients'} choose`,
-    async (scene) => {
-      const seen: Seen = { taken: 0, dead: 0, refused: 0, followUps: 0 }
-      let runs = 0
-      const run = async (steps: readonly Step[]): Promise<void> => {
-        const play = new Play(scene, isServed, `q${runs++}`, seen)
-        await play.queue(0).configure({ keepDone: '1h' })
-        // The first `take` builds the index for server-side dispatch.
-        await play.queue(0).tryTake()
-        await play.pass(CLEAR_MS)
-        for (const [i, one] of [...(runs % 2 === 1 ? FOLLOWED : []), ...steps].entries()) {
-          await play.pass(0)
-          await play.play(one)
-          await play.check(i)
-        }
-        await play.end()
-      }
-      await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 40, maxLength: 60, size: 'max' }), run), {
-        seed: SEED,
-        numRuns: 7,
-      })
-      assert.ok(Object.values(seen).every((times) => times > 0) && seen.taken > 20, JSON.stringify(seen))
-    },
-    { beginsAsOlder: !isServed },
-  )
+clusterTest('a queue does what a list of jobs would', async (scene) => {
+  const seen: Seen = { taken: 0, dead: 0, refused: 0, followUps: 0 }
+  let runs = 0
+  const run = async (steps: readonly Step[]): Promise<void> => {
+    const play = new Play(scene, `q${runs++}`, seen)
+    await play.queue(0).configure({ keepDone: '1h' })
+    // The first `take` builds the index.
+    await play.queue(0).tryTake()
+    await play.pass(CLEAR_MS)
+    for (const [i, one] of [...(runs % 2 === 1 ? FOLLOWED : []), ...steps].entries()) {
+      await play.pass(0)
+      await play.play(one)
+      await play.check(i)
+    }
+    await play.end()
+  }
+  await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 40, maxLength: 60, size: 'max' }), run), {
+    seed: SEED,
+    numRuns: 7,
+  })
+  assert.ok(Object.values(seen).every((times) => times > 0) && seen.taken > 20, JSON.stringify(seen))
+})

@@ -1,5 +1,5 @@
 /** Operations on the packed jobs of a queue, which share keys (protocol/wire/packed-jobs.ts). */
-import { failure, SkeinError, PHRASE } from '../../platform/base/index.ts'
+import { failure, PHRASE, SkeinError } from '../../platform/base/index.ts'
 import { PACKED_ACTION, type PackedRequest, type PackedResponse } from '../../protocol/etcd/index.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
@@ -12,15 +12,15 @@ export type Batching = {
   stored: boolean | undefined
   /** Whether the servers have set that field. */
   isAutomatic: boolean
-  /** Whether this client may use the feature level `jobPacking` on the queue. Undefined until a response tells. */
-  hasPacking: boolean | undefined
+  /** Whether the user's role covers the whole queue, as `enqueue` requires. Undefined until a response tells. */
+  mayEnqueue: boolean | undefined
 }
 
 export const unknownBatching = (): Batching => ({
   isOn: false,
   stored: undefined,
   isAutomatic: false,
-  hasPacking: undefined,
+  mayEnqueue: undefined,
 })
 
 export function packedOperation(
@@ -35,26 +35,14 @@ export function packedOperation(
   }
 }
 
-/** Whether the servers rejected a request because they do not know batched queues. Nothing was written then. */
-export function lacksBatches(error: unknown): boolean {
-  if (!(error instanceof SkeinError)) return false
-  // Servers of 0.3.0 and 0.4.0 know the call, and reject its new fields.
-  return error.code === 'unimplemented' || error.message.includes(PHRASE.unknownField)
+/** Explains the `unimplemented` with which etcd answers a queue operation. Returns other errors as they are. */
+export function explainLackOfQueues({ name }: Records, error: unknown): unknown {
+  if (!(error instanceof SkeinError) || error.code !== 'unimplemented') return error
+  const message = `the queue ${name} needs a Skein server, and does not work on etcd: ${error.message}`
+  const hint = 'Connect to a current release of Skein. Keys, watches and locks also work on etcd.'
+  return new SkeinError({ ...failure('unimplemented', message), hint }, { cause: error })
 }
 
-/** The same for an action that came after batched queues. */
-export function lacksAction(error: unknown): error is SkeinError {
-  return lacksBatches(error) || (error instanceof SkeinError && error.message.includes(PHRASE.unknownAction))
-}
-
-/** A new cluster needs its other servers, and no upgrade. */
-export const hintUnlessNew = (error: SkeinError, upgradeHint: string): string =>
-  error.message.includes(PHRASE.newCluster) ? error.hint : upgradeHint
-
-/** Explains a rejection of the action `index`, which guards `feature`. Returns other errors as they are. */
-export function explainLackOfOrder({ name }: Records, feature: string, error: unknown): unknown {
-  if (!lacksAction(error)) return error
-  const message = `the queue ${name} cannot have ${feature}: ${error.message}`
-  const hint = 'That needs Skein 0.7.0 or newer on every server, and a finished upgrade: skein upgrade finish.'
-  return new SkeinError({ ...failure('unimplemented', message), hint: hintUnlessNew(error, hint) }, { cause: error })
-}
+/** Whether the servers do not know the action of a packed operation. */
+export const lacksAction = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && error.message.includes(PHRASE.unknownAction)

@@ -1,22 +1,8 @@
 /** Races of claims, dead jobs, reused ids and schedules: no job is lost, run twice or overwritten. */
-import { utf8 } from '../../platform/base/index.ts'
-import { encodeSegment, segmentName } from '../../protocol/wire/index.ts'
 import type { Job } from '../index.ts'
 import type { Side } from '../races.testkit.ts'
 import { dueKey, timeText } from './key-layout.ts'
-import {
-  cancel,
-  CLIENT_DISPATCH,
-  delayOld,
-  has,
-  HOUR_MS,
-  push,
-  pushOld,
-  queue,
-  queueRace,
-  start,
-  take,
-} from './races.testkit.ts'
+import { cancel, delayOld, has, HOUR_MS, push, pushOld, queue, queueRace, start, take } from './races.testkit.ts'
 
 const kill = async (job: Job<string>): Promise<void> => job.fail(new Error('broken'), { final: true })
 const pushDead = async (side: Side): Promise<void> => kill(await start(side, 'dead'))
@@ -40,22 +26,22 @@ async function pushDue(side: Side): Promise<void> {
   await side.scene.simulation.sleep(200)
 }
 
-const clientTake = { given: pushOld, call: take, servers: CLIENT_DISPATCH }
+const taking = { given: pushOld, call: take }
 
 queueRace('a take leaves no claim on a job that is cancelled', {
-  ...clientTake,
+  ...taking,
   rival: cancel,
   outcomes: ['- | true | -', 'old | false | about/a claims/a jobs/a=old'],
 })
 
 queueRace('two takes do not get the same job', {
-  ...clientTake,
+  ...taking,
   rival: take,
   outcomes: ['- | old | about/a claims/a jobs/a=old', 'old | - | about/a claims/a jobs/a=old'],
 })
 
 queueRace('a take starts no job after a pause', {
-  ...clientTake,
+  ...taking,
   async rival(side) {
     await queue(side).pause()
     return `${(await queue(side).counts()).active} active`
@@ -64,7 +50,7 @@ queueRace('a take starts no job after a pause', {
 })
 
 queueRace('a take keeps a stale due time that gets a job', {
-  ...clientTake,
+  ...taking,
   given: async ({ client, name }) => client.put(`${name}/due/${dueKey(1, 'a')}`, ''),
   // The writes of a delayed push that arrives after its due time.
   async rival({ client, name }) {
@@ -78,14 +64,14 @@ queueRace('a take keeps a stale due time that gets a job', {
 })
 
 queueRace('two takes promote a due job once, and leave no due time', {
-  ...clientTake,
+  ...taking,
   given: pushDue,
   rival: take,
   outcomes: ['- | old | about/a claims/a jobs/a=old', 'old | - | about/a claims/a jobs/a=old'],
 })
 
 queueRace('a take does not promote a due job that is postponed', {
-  ...clientTake,
+  ...taking,
   // The take claims this job, so it would not notice that the other is early.
   async given(side) {
     await queue(side).push('urgent', { priority: 1 })
@@ -97,7 +83,7 @@ queueRace('a take does not promote a due job that is postponed', {
 })
 
 queueRace('a take does not delay a due job whose value is replaced', {
-  ...clientTake,
+  ...taking,
   given: pushDue,
   // The first write of a replacement with the same due time.
   rival: async (side) => (await has(side, 'later/a')) && Boolean(await side.client.put(`${side.name}/later/a`, 'new')),
@@ -200,20 +186,6 @@ queueRace('renaming does not overwrite a dead job that has the new id', {
   rival: async () => undefined,
   state: async ({ client, name }) => (await client.range({ prefix: `${name}/dead/` })).count,
   outcomes: ['- | - | 3'],
-})
-
-queueRace('two clients that unpack a queue do not revive a job that has run', {
-  async given({ client, name }) {
-    const segment = { timeMs: 1, positions: Uint8Array.of(0), jobs: [utf8('packed')] }
-    await client.put(`${name}/segments/${segmentName(2, 0, 1)}`, encodeSegment(segment))
-  },
-  call: async (side) => queue(side).configure({ batched: false }),
-  async rival(side) {
-    await queue(side).configure({ batched: false })
-    await (await queue(side).take()).complete()
-  },
-  servers: CLIENT_DISPATCH,
-  outcomes: ['- | - | -'],
 })
 
 const schedule =

@@ -5,7 +5,6 @@ import { raceTest, type Race, type Side } from '../races.testkit.ts'
 import { NONCE } from './producer/push-options.ts'
 
 export const HOUR_MS = 3_600_000
-export const CLIENT_DISPATCH = { beginsAsOlder: true } as const
 
 export const queue = ({ client, name }: Side): JobQueue<string> => client.queue(name, codecs.text)
 

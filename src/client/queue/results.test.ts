@@ -2,30 +2,28 @@ import assert from 'node:assert/strict'
 import { codecs } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
-for (const beginsAsOlder of [false, true])
-  clusterTest(
-    `a producer waits for a result through a retry, until it expires (${beginsAsOlder ? 'client' : 'server'} dispatch)`,
-    async ({ clients: [producer, consumer], simulation }) => {
-      const sums = producer.queue('sums', codecs.json<number[]>())
-      const log = consumer.with({ codec: codecs.text })
-      const id = await sums.push([1, 2], { keepResult: '1m', backoffMs: 100 })
-      const waiting = sums.result(id)
-      await using _ = consumer.queue('sums', codecs.json<number[]>()).work(
-        async ({ value, attempt }) => {
-          if (attempt === 1) throw new Error('not yet')
-          return [log.op.put('ran', 'yes'), { sum: value.reduce((a, b) => a + b) }]
-        },
-        { onError: () => undefined },
-      )
-      assert.deepEqual(await waiting, { sum: 3 })
-      assert.equal((await log.get('ran'))?.value, 'yes')
-      await simulation.sleep(55_000)
-      assert.deepEqual(await sums.result(id), { sum: 3 })
-      await simulation.sleep(20_000)
-      await assert.rejects(sums.result(id), { code: 'no-result' })
-    },
-    { beginsAsOlder },
-  )
+clusterTest(
+  'a producer waits for a result through a retry, until it expires',
+  async ({ clients: [producer, consumer], simulation }) => {
+    const sums = producer.queue('sums', codecs.json<number[]>())
+    const log = consumer.with({ codec: codecs.text })
+    const id = await sums.push([1, 2], { keepResult: '1m', backoffMs: 100 })
+    const waiting = sums.result(id)
+    await using _ = consumer.queue('sums', codecs.json<number[]>()).work(
+      async ({ value, attempt }) => {
+        if (attempt === 1) throw new Error('not yet')
+        return [log.op.put('ran', 'yes'), { sum: value.reduce((a, b) => a + b) }]
+      },
+      { onError: () => undefined },
+    )
+    assert.deepEqual(await waiting, { sum: 3 })
+    assert.equal((await log.get('ran'))?.value, 'yes')
+    await simulation.sleep(55_000)
+    assert.deepEqual(await sums.result(id), { sum: 3 })
+    await simulation.sleep(20_000)
+    await assert.rejects(sums.result(id), { code: 'no-result' })
+  },
+)
 
 clusterTest(
   'any JSON value is a result, and any other result still completes the job',

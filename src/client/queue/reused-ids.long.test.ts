@@ -60,23 +60,18 @@ for (const [ends, end] of Object.entries(ENDINGS)) {
   })
 }
 
-for (const beginsAsOlder of [false, true])
-  clusterTest(
-    `the largest job can be delayed, retried and dead-lettered (${beginsAsOlder ? 'client' : 'server'} dispatch)`,
-    async ({ clients: [client], simulation }) => {
-      const queue = client.queue('q', codecs.text)
-      await queue.push('x'.repeat(1_572_863), { id: 'large', attempts: 2, backoffMs: 100 })
-      const job = await queue.take()
-      await queue.push('s'.repeat(200_000), { delayMs: 50 })
-      await job.giveBack({ delayMs: 100 })
-      await simulation.sleep(1_000)
-      await (await queue.take()).complete()
-      for (let i = 0; i < 2; i++) await (await queue.take()).fail(new Error('e'.repeat(5_000)))
-      await queue.dead.retry('large')
-      assert.equal((await queue.take()).value.length, 1_572_863)
-    },
-    { beginsAsOlder },
-  )
+clusterTest('the largest job can be delayed, retried and dead-lettered', async ({ clients: [client], simulation }) => {
+  const queue = client.queue('q', codecs.text)
+  await queue.push('x'.repeat(1_572_863), { id: 'large', attempts: 2, backoffMs: 100 })
+  const job = await queue.take()
+  await queue.push('s'.repeat(200_000), { delayMs: 50 })
+  await job.giveBack({ delayMs: 100 })
+  await simulation.sleep(1_000)
+  await (await queue.take()).complete()
+  for (let i = 0; i < 2; i++) await (await queue.take()).fail(new Error('e'.repeat(5_000)))
+  await queue.dead.retry('large')
+  assert.equal((await queue.take()).value.length, 1_572_863)
+})
 
 clusterTest('a result that JSON cannot hold causes the same warning as a value', async ({ clients, warnings }) => {
   const queue = clients[0].queue('q', codecs.text)
@@ -116,22 +111,17 @@ clusterTest('a job whose id leaves no room for a due time is retried and complet
   assert.equal(await queue.size(), 0)
 })
 
-for (const beginsAsOlder of [false, true])
-  clusterTest(
-    `an id that leaves no room for a claim is refused, and blocks no job (${beginsAsOlder ? 'client' : 'server'} dispatch)`,
-    async ({ clients: [client] }) => {
-      const queue = client.queue('q', codecs.text)
-      const longest = 'x'.repeat(MAX_KEY_BYTES - 'q/claims/'.length)
-      for (const id of [`${longest}x`, `${longest}\0`])
-        await assert.rejects(queue.push('job', { id }), {
-          code: 'invalid-request',
-          message: /id of the job is too long/,
-        })
-      await client.put(`q/jobs/${longest}x`, 'from an older producer')
-      await queue.push('next', { id: longest })
-      assert.equal((await queue.take()).value, 'next')
-      assert.equal(await queue.tryTake(), undefined)
-      assert.equal(await queue.cancel(`${longest}x`), true)
-    },
-    { beginsAsOlder },
-  )
+clusterTest('an id that leaves no room for a claim is refused, and blocks no job', async ({ clients: [client] }) => {
+  const queue = client.queue('q', codecs.text)
+  const longest = 'x'.repeat(MAX_KEY_BYTES - 'q/claims/'.length)
+  for (const id of [`${longest}x`, `${longest}\0`])
+    await assert.rejects(queue.push('job', { id }), {
+      code: 'invalid-request',
+      message: /id of the job is too long/,
+    })
+  await client.put(`q/jobs/${longest}x`, 'from an older producer')
+  await queue.push('next', { id: longest })
+  assert.equal((await queue.take()).value, 'next')
+  assert.equal(await queue.tryTake(), undefined)
+  assert.equal(await queue.cancel(`${longest}x`), true)
+})

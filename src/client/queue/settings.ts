@@ -1,7 +1,4 @@
-/**
- * Queue-wide settings, stored as JSON under `QUEUE/settings`. With server-side dispatch they arrive in `take`
- * responses; otherwise clients read them with the free jobs.
- */
+/** Queue-wide settings, stored as JSON under `QUEUE/settings`. Workers get them in `take` responses. */
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import {
   flowIn,
@@ -68,9 +65,6 @@ export function batchingIn(written: Uint8Array | undefined): Pick<Batching, 'sto
   const { batched } = fields
   return { stored: typeof batched === 'boolean' ? batched : undefined, isAutomatic: isAutoBatched(fields) }
 }
-
-/** Whether only servers may hand out the queue's jobs, because it has defaults or limits. */
-export const hasFlowSettings = (settings: QueueSettings): boolean => flowIn(settings) !== undefined
 
 /** Updates the given queue settings and preserves the rest, including fields written by newer clients. */
 export async function changeSettings(

@@ -1,4 +1,4 @@
-/** Test helpers: run a test with server-side dispatch, client-side dispatch and a batched queue, and count a client's calls. */
+/** Test helpers: run a test with an ordinary and a batched queue, and count a client's calls. */
 import assert from 'node:assert/strict'
 import { messageOf } from '../../platform/base/index.ts'
 import {
@@ -13,8 +13,7 @@ import {
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
 export function inEveryDispatchMode(name: string, tell: (scene: Scene) => Promise<void>): void {
-  clusterTest(`${name}, if servers choose`, tell)
-  clusterTest(`${name}, if clients choose`, tell, { beginsAsOlder: true })
+  clusterTest(name, tell)
   clusterTest(`${name}, in a batched queue`, async (scene) => {
     await scene.clients[0].put('q/settings', '{"batched":true}')
     await tell(scene)

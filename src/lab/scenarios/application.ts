@@ -37,8 +37,6 @@ type State = {
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'application',
   summary: 'rate limits over many windows, jobs with lost responses, and contended locks, during failovers',
-  // Odd seeds run at an older feature level, as in mid-upgrade, where workers claim jobs client-side.
-  server: (seed) => ({ beginsAsOlder: seed % 2 === 1 }),
   begin: (stage) => ({ stage, calls: new Map(limitsOf(stage.seed).map((limit) => [limit, []])), problems: [] }),
   async act(turn, { calls }) {
     const [limit, seen] = Array.from(calls)[turn.integer(0, calls.size)] ?? []

@@ -46,7 +46,7 @@ const INEXACT_MS = 700
 /** Timeout of each `take` while the queue is drained at the end, when jobs may still be leased or delayed. */
 const WAIT_LIMIT_MS = 1_000
 
-/** Whether the other scenarios with jobs use a batched queue. Odd seeds of `application` run below its feature level. */
+/** Whether the other scenarios with jobs use a batched queue. */
 export const isBatchedSeed = (seed: number): boolean => seed % 6 === 0
 
 /** Real workers double the cost of a run, so of the lower seeds only every seventh has them. */

@@ -82,6 +82,8 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'lease-lost': 'The lease behind a lock, election, barrier or job has expired or was revoked.',
   'job-failed': 'The job whose result was awaited has used all its attempts, and is in the dead-letter queue.',
   'no-result': 'The job’s result was not kept or has expired, or the job was cancelled.',
+  'no-cluster-time':
+    'The servers hand out no jobs, because the cluster has never known the time: most servers’ clocks are not set.',
   'proof-invalid': 'The proof does not show that a notary with one of the given keys signed this change.',
   'history-changed':
     'The cluster’s history differs from what the notary signed, or was compacted before the notary saw it.',

@@ -96,6 +96,7 @@ export type FailureCode =
   | 'lease-lost'
   | 'job-failed'
   | 'no-result'
+  | 'no-cluster-time'
   | 'proof-invalid'
   | 'history-changed'
   | 'usage'
@@ -241,6 +242,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'lease-lost': kind(false, 'Stop the protected work, then acquire it again. A longer TTL survives longer pauses.'),
   'job-failed': kind(false, 'Fix the cause, then requeue it.'),
   'no-result': kind(false, 'Push with keepResult.'),
+  'no-cluster-time': kind(true, 'Set the clocks of most servers, for example with NTP.'),
   'proof-invalid': kind(
     false,
     'Check that key, value and revision match the write, and that the key is the notary’s. Request a new proof.',

@@ -260,19 +260,14 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'a worker takes a job that another one has',
     edits: [
       {
-        file: 'src/client/queue/state/client-claim.ts',
-        text: '      versionOf(claim, COMPARE_RESULT.equal),\n',
-        replacement: '',
-      },
-      {
-        file: 'src/client/queue/dispatch/read-queue.ts',
-        text: '.filter(({ id }) => !taken.has(id))',
-        replacement: '.filter(({ id }) => !taken.has(`not ${id}`))',
+        file: 'src/storage/mvcc/queue/queue-index.ts',
+        text: 'if (to === undefined) this.#putFree(writer, queue, id, job)\n      else this.#removeFree(writer, queue, id, job)',
+        replacement: 'this.#putFree(writer, queue, id, job)',
       },
     ],
     test: {
-      file: 'src/client/queue/job-queue.long.test.ts',
-      name: 'a claimed job goes to no other worker (client-side dispatch)',
+      file: 'src/client/queue/dispatch/dispatcher.test.ts',
+      name: 'a job that a client has claimed by itself is free once that lease expires',
     },
   },
   {

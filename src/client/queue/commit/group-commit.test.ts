@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
-import { MAX_JOBS_PER_TAKE } from '../dispatch/claim-source.ts'
+import { MAX_JOBS_PER_TAKE } from '../dispatch/server-dispatch.ts'
 import { PREFETCH_THRESHOLD } from '../dispatch/dispatcher.ts'
 import { createGroupCommit } from './group-commit.ts'
 

@@ -69,6 +69,6 @@ function successorIn(
   const given = options && (jsonObjectIn(options.value) as JobMetadata | undefined)
   const metadata = given ?? { ...DEFAULT_METADATA, fromDefaults: DEFAULT_NAMES }
   const added = addSuccessor(records, claim, { value: pushed.value, metadata }, Math.floor(world.clock.wallMs()))
-  const featureChecks = success.filter(({ type }) => type === 'packed')
-  return [...featureChecks, ...added.map(({ request }) => request)]
+  const control = success.filter(({ type }) => type === 'packed')
+  return [...control, ...added.map(({ request }) => request)]
 }

@@ -10,15 +10,12 @@ import { attemptOf, claimOf, mayPrefetch, type Claim, type ClaimRequest } from '
 import { freeStallsOf } from '../job-metadata.ts'
 import { acquireSessionLease, backoffMs, hasCode, pause, release, releaseLeaseIfIdle, retain } from '../session.ts'
 import type { Session } from '../session.ts'
-import { hasFlowSettings } from '../settings.ts'
 import { AttemptDriver, type OutcomeListener } from '../worker/attempt-driver.ts'
 import { isReleased, type FailedEnding, type Requeue } from '../worker/attempt.ts'
 import { registerIdleWorker } from '../worker/idle-workers.ts'
-import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
-import { createClientDispatch } from './client-dispatch.ts'
 import type { EagerTaker, EagerTakes } from './eager-takes.ts'
 import { OrphanedClaims } from './orphaned-claims.ts'
-import { ServerDispatch } from './server-dispatch.ts'
+import { MAX_JOBS_PER_TAKE, ServerDispatch, type Demand } from './server-dispatch.ts'
 
 /** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
 export const PREFETCH_THRESHOLD = 20
@@ -46,7 +43,6 @@ export class Dispatcher implements EagerTaker {
   readonly outcomeListeners: Set<OutcomeListener>
   readonly eagerTakes: EagerTakes
   readonly #servers: ServerDispatch
-  readonly #fallback: ClaimSource
   readonly #orphans: OrphanedClaims
   readonly #waiters = new Set<Waiter>()
   #requests = 0
@@ -65,18 +61,16 @@ export class Dispatcher implements EagerTaker {
     this.outcomeListeners = outcomeListeners
     this.eagerTakes = eagerTakes
     this.#servers = new ServerDispatch(session)
-    this.#fallback = createClientDispatch(session)
     this.#orphans = new OrphanedClaims(session)
     session.onJobFreed = () => {
       this.#servers.invalidate()
-      this.#fallback.invalidate()
       if (session.parked.size > 0) this.#sleep?.abort()
     }
   }
 
   /** How many free jobs the servers have last reported, up to a limit. */
   backlog(): number {
-    return this.#servers.isOn ? this.#servers.backlog : 0
+    return this.#servers.isReady ? this.#servers.backlog : 0
   }
 
   /** How many jobs one request may claim. */
@@ -118,24 +112,20 @@ export class Dispatcher implements EagerTaker {
   /** The claims to add to a completing transaction. Undefined if the slots should get in line instead. */
   piggyback(most: number, spare: number): ClaimRequest<Promise<Attempts>> | undefined {
     const lease = this.session.holderLease?.lease
-    if (lease === undefined || lease.signal.aborted) return undefined
+    if (lease === undefined || lease.signal.aborted || !this.#servers.isReady) return undefined
     // Waiters go first, unless there are jobs for all: quick slots would keep yielding, and never share a transaction.
     const yields = this.#waiters.size > 0 && this.backlog() < (spare > 0 ? PREFETCH_THRESHOLD : 1)
     const pushed = this.eagerTakes.followPush(this)
     if (yields && pushed === 0) return undefined
     const demand = yields ? { lease, most: Math.min(most, pushed), spare: 0 } : { lease, most, spare }
-    const source: ClaimSource = this.#servers.isOn ? this.#servers : this.#fallback
-    source.readAhead?.()
-    const request = this.#request(source, demand)
+    const request = this.#request(demand)
     // The slots' next `take` meets the same error, and reports it.
-    return (
-      request && { ...request, settle: async (results, revision) => request.settle(results, revision).catch(() => []) }
-    )
+    return { ...request, settle: async (results, revision) => request.settle(results, revision).catch(() => []) }
   }
 
   idleSlots(): number {
     // An orphan may be first in the queue.
-    if (!this.#servers.isOn || this.#orphans.mayExist) return 0
+    if (!this.#servers.isReady || this.#orphans.mayExist) return 0
     // A completing slot must not overtake a call of `take`.
     for (const { spare } of this.#waiters) if (spare === undefined) return 0
     return Math.min(this.#waiters.size, MAX_JOBS_PER_TAKE)
@@ -153,7 +143,7 @@ export class Dispatcher implements EagerTaker {
       this.#claimingEagerly = undefined
       this.#servers.invalidate()
       // An ordinary take learns the new settings, or meets the same error and reports it.
-      if (claimed === undefined || !this.#servers.isOn) this.#sleep?.abort()
+      if (claimed === undefined || !this.#servers.isReady) this.#sleep?.abort()
       // A poll without a waiter would swallow another worker's wake-up.
       if (this.#waiters.size === 0) this.#sleep?.abort()
       return (claimed ?? 0) > 0
@@ -165,8 +155,7 @@ export class Dispatcher implements EagerTaker {
   async #claimBesidePoll(most: number): Promise<number | undefined> {
     const { client, holderLease } = this.session
     if (holderLease === undefined || holderLease.lease.signal.aborted) return undefined
-    const request = this.#request(this.#servers, { lease: holderLease.lease, most, spare: 0 })
-    if (request === undefined) return undefined
+    const request = this.#request({ lease: holderLease.lease, most, spare: 0 })
     const take = client
       .txn()
       .if(this.#servers.hasSameSettings())
@@ -238,39 +227,27 @@ export class Dispatcher implements EagerTaker {
     // Another take could claim more jobs than there are waiters.
     if (this.#claimingEagerly !== undefined) return void (await this.#claimingEagerly)
     const asking = [...this.#waiters]
-    const source = this.#servers.isWorthAsking() ? this.#servers : this.#fallback
-    if (source.isEmpty() && asking.every(({ waits }) => waits)) return this.#awaitJob(source)
-    const hasJobs = await source.findJobs()
-    // Jobs with keys of their own would starve the packed ones.
-    if (source === this.#fallback && this.#servers.mustUnpack()) return this.#servers.insist()
-    if (hasJobs) {
-      if (this.eagerTakes.expectsPush()) await new Promise<void>((resolve) => this.eagerTakes.sendBehindPush(resolve))
-      // This take serves that push too.
-      this.eagerTakes.followPush(this)
-      this.#claiming = this.#claim(source)
-      await this.#claiming.finally(() => (this.#claiming = undefined))
-    }
-    // Servers that have declined to dispatch have not read the queue.
-    if (source === this.#servers && !this.#servers.isOn) return undefined
-    if (source === this.#servers && this.#servers.missesPackedJobs()) return this.#servers.unpack()
+    if (this.#servers.isEmpty() && asking.every(({ waits }) => waits)) return this.#awaitJob()
+    if (this.eagerTakes.expectsPush()) await new Promise<void>((resolve) => this.eagerTakes.sendBehindPush(resolve))
+    // This take serves that push too.
+    this.eagerTakes.followPush(this)
+    this.#claiming = this.#claim()
+    await this.#claiming.finally(() => (this.#claiming = undefined))
+    if (!this.#servers.isReady) return this.#servers.awaitReadiness()
     for (const waiter of asking) waiter.wasQueueRead = true
-    if (hasJobs && !source.isEmpty()) return undefined
-    // Only servers hand out packed jobs, and apply defaults and limits.
-    if (!hasJobs && (session.batching.stored === true || hasFlowSettings(session.settings)))
-      return this.#servers.insist()
-    if (!hasJobs && (await this.#servers.awaitsUnpacking())) return undefined
+    if (!this.#servers.isEmpty()) return undefined
     const leaving = asking.filter((waiter) => !waiter.waits && this.#remove(waiter))
     if (leaving.length > 0) await releaseLeaseIfIdle(session)
     for (const { resolve } of leaving) resolve([])
     // A waiter that came during the read needs another.
     const isAnyNew = [...this.#waiters].some(({ wasQueueRead }) => !wasQueueRead)
-    return this.#waiters.size > 0 && !isAnyNew ? this.#awaitJob(source) : undefined
+    return this.#waiters.size > 0 && !isAnyNew ? this.#awaitJob() : undefined
   }
 
-  async #awaitJob(source: ClaimSource): Promise<void> {
+  async #awaitJob(): Promise<void> {
     registerIdleWorker(this.session, () => this.#waiters.size > 0)
     this.#sleep = new AbortController()
-    await source.awaitJob(this.#sleep.signal, this.#spareBeside(1)).finally(() => (this.#sleep = undefined))
+    await this.#servers.awaitJob(this.#sleep.signal, this.#spareBeside(1)).finally(() => (this.#sleep = undefined))
   }
 
   #spareBeside(most: number): number {
@@ -281,20 +258,19 @@ export class Dispatcher implements EagerTaker {
     return least
   }
 
-  async #claim(source: ClaimSource): Promise<void> {
+  async #claim(): Promise<void> {
     const { session } = this
     // An orphan may be first in the queue.
     if (this.#orphans.mayExist) await this.#orphans.sweep()
     const { lease } = await acquireSessionLease(session)
     const most = Math.min(this.#waiters.size, MAX_JOBS_PER_TAKE)
     if (most === 0) return undefined
-    const request = this.#request(source, { lease, most, spare: this.#spareBeside(most) })
-    if (request === undefined) return pause(session.world, 1, session.closed)
+    const request = this.#request({ lease, most, spare: this.#spareBeside(most) })
     const response = await commitUnconditionally(session.client, request.operations).catch((error: unknown) => {
       request.giveUp(error)
-      if (source !== this.#servers || !this.#servers.fallBackOn(error)) throw error
+      throw this.#servers.explain(error)
     })
-    return response === undefined ? undefined : this.#handOut(await request.settle(response.results, response.revision))
+    return this.#handOut(await request.settle(response.results, response.revision))
   }
 
   /** Gives each job to the oldest waiter. The last one also gets the prefetched jobs, and any others are requeued. */
@@ -314,18 +290,13 @@ export class Dispatcher implements EagerTaker {
   }
 
   /** A request that resolves with the attempts that may start. */
-  #request(
-    source: ClaimSource,
-    { lease, most, spare }: Omit<Demand, 'mark'>,
-  ): ClaimRequest<Promise<Attempts>> | undefined {
+  #request({ lease, most, spare }: Omit<Demand, 'mark'>): ClaimRequest<Promise<Attempts>> {
     const { session } = this
     const mark = `${session.mark}-${this.#requests++}`
-    const request = source.request({ lease, mark, most, spare })
-    if (request === undefined) return undefined
+    const request = this.#servers.request({ lease, mark, most, spare })
     retain(session, request)
     this.#requestsInFlight++
     const giveUp = (error?: unknown): void => {
-      request.giveUp(error)
       const hadNoEffect = error === undefined || isTxnRejection(error) || hasCode(error, 'unreachable')
       if (!hadNoEffect) this.#orphans.add(lease, mark)
       this.#requestsInFlight--

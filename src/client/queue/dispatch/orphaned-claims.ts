@@ -55,7 +55,7 @@ export class OrphanedClaims {
 
   async #sweep(lease: Lease, marks: Map<string, number>): Promise<void> {
     const session = this.#session
-    const { client, records, world, batching } = session
+    const { client, records, world } = session
     const beganMs = world.clock.monotonicMs()
     for (const claim of await liveEntries(session, 'claims')) {
       if (claim.lease !== lease.id || !marks.has(readClaim(text(claim.bytes)).mark)) continue
@@ -71,9 +71,7 @@ export class OrphanedClaims {
       session.onJobFreed()
     }
     const prefix = `${leaseName(lease.id)}/`
-    // The lost request may itself have started automatic packing.
-    const mayBePacked = batching.hasPacking !== false || batching.isOn || batching.stored !== undefined
-    for (const { key: batch } of mayBePacked ? await liveEntries(session, 'held') : [])
+    for (const { key: batch } of await liveEntries(session, 'held'))
       if (batch.startsWith(prefix) && marks.has(batch.slice(prefix.length)))
         await client
           .txn()

@@ -1,54 +1,50 @@
-/**
- * Server-side job dispatch: servers assign free jobs in log order, so workers neither list jobs nor contend.
- *
- * etcd and clusters with an unfinished upgrade lack this. Clients then fall back to `client-dispatch.ts` and probe again
- * later.
- */
-import { EMPTY, equalBytes, failure, SkeinError, text } from '../../../platform/base/index.ts'
+/** The requests of dispatch. Servers assign free jobs in log order, so workers neither list jobs nor contend. */
+import { EMPTY, equalBytes, failure, messageOf, SkeinError, text } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, type KeyValue, type TakeResponse } from '../../../protocol/etcd/index.ts'
 import { batchName, MAX_PARKED_JOBS } from '../../../protocol/wire/index.ts'
 import { codecs, decodeValue } from '../../codec.ts'
 import { expected, type Comparison, type Operation } from '../../keys/transaction.ts'
+import type { Lease } from '../../lease-types.ts'
 import type { ClaimRequest, Taken } from '../claims.ts'
 import { hasFirstKey, type JobMetadata } from '../job-metadata.ts'
 import { keyIn, SETTINGS } from '../key-layout.ts'
-import { lacksBatches } from '../packed.ts'
+import { explainLackOfQueues } from '../packed.ts'
 import { hasCode, pause, type Session } from '../session.ts'
-import { batchingIn, changeSettings, hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
+import { batchingIn, settingsOf, type QueueSettings } from '../settings.ts'
 import { missing } from '../state/transition.ts'
-import { hasPackedKeys, unpackOnClient } from '../unpack.ts'
-import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
 import { isNested, nestedIn } from '../nested-queues.ts'
 
-/** How long to do without a feature that the servers have rejected. */
-const RETRY_UNSUPPORTED_MS = 60_000
-/** Retry delay while the servers are building the queue's index or have no cluster time yet. */
-const PREPARING_MS = 250
+/** Jobs with their own keys claimed per transaction; their values share one size-limited response. */
+export const MAX_JOBS_PER_TAKE = 16
+
+/** The retry delay while the servers have no cluster time. */
+const CLOCK_POLL_MS = 250
+/** The servers of a new cluster exchange their clocks well within this time. */
+const CLOCK_GRACE_MS = 5_000
 /** Servers wake no worker for a queue that is at its limit, even if parked claims fill that. */
 const PARKED_POLL_MS = 1_000
 const METADATA = codecs.json<JobMetadata>()
 
-export class ServerDispatch implements ClaimSource {
-  /** Whether the last response showed that the servers can dispatch jobs. */
-  isOn = false
+export type Demand = {
+  readonly lease: Lease
+  /** Unique to this request, and written into its claims. */
+  readonly mark: string
+  readonly most: number
+  /** How many more jobs may be prefetched, if they have no metadata. */
+  readonly spare: number
+}
+
+export class ServerDispatch {
+  /** Whether the last `take` has read the queue. It cannot until the servers have its index and a cluster time. */
+  isReady = false
   /** How many more free jobs it reported, up to a limit. */
   backlog = 0
   readonly #session: Session
   #isEmpty = false
-  #missesPacked = false
   /** The open long poll: what interrupts it, and how many jobs the server expects this client to prefetch. */
   #poll: { readonly signal: AbortSignal; readonly spare: number } | undefined
-  /** Whether the servers apply the queue's defaults and limits. */
-  #isControlled = false
-  /** The reason for the last fallback to client-side dispatch, and its end in monotonic time. */
-  #refusal: SkeinError | undefined
-  #notBeforeMs = 0
-  /** The same for doing without parked claims. */
-  #parkedRefusal: { readonly error: unknown; readonly untilMs: number } | undefined
-  /** The error with which the servers have rejected `autoPacks`. */
-  #packingRefusal: unknown
-  /** Whether `insist` has had the servers asked once more. */
-  #hasAskedAgain = false
+  /** The monotonic time since which the responses have had no cluster time. */
+  #clocklessSinceMs: number | undefined
   /** The queue's settings as the last response had them. */
   #parsed:
     | {
@@ -62,32 +58,24 @@ export class ServerDispatch implements ClaimSource {
     this.#session = session
   }
 
-  isWorthAsking(): boolean {
-    return this.#nowMs() >= this.#notBeforeMs
-  }
-
-  /** Only a claim can tell. */
-  async findJobs(): Promise<boolean> {
-    return true
-  }
-
+  /** Whether the last claim has shown that no job is free. */
   isEmpty(): boolean {
-    return this.isOn && this.#isEmpty
+    return this.isReady && this.#isEmpty
   }
 
+  /** Forgets that the queue is empty, because this client has freed a job. */
   invalidate(): void {
     this.#isEmpty = false
   }
 
-  request(demand: Demand): ClaimRequest<readonly Taken[]> {
+  request(demand: Demand): Omit<ClaimRequest<readonly Taken[]>, 'giveUp'> {
     const { records, batching, settings, options } = this.#session
     const { lease, mark, most } = demand
     const packs = batching.isOn
     const spare = packs ? demand.spare : Math.min(demand.spare, MAX_JOBS_PER_TAKE - most)
-    // Servers without flow control reject this field.
-    const appliesDefaults = this.#isControlled && settings.defaults !== undefined
+    const appliesDefaults = settings.defaults !== undefined
     // A batch would attach a key to the caller's own lease, and so show it as an idle worker.
-    const autoPacks = batching.hasPacking !== false && options.lease === undefined
+    const autoPacks = options.lease === undefined
     const take = {
       queue: records.nameBytes,
       lease: lease.id,
@@ -108,18 +96,10 @@ export class ServerDispatch implements ClaimSource {
     return {
       operations: [operation],
       settle: ([response]) => this.#settle(demand, response as TakeResponse),
-      giveUp: (error) => {
-        if (autoPacks && lacksBatches(error)) {
-          batching.hasPacking = false
-          this.#packingRefusal = error
-          return
-        }
-        if (ids.length > 0 && lacksBatches(error))
-          this.#parkedRefusal = { error, untilMs: this.#nowMs() + RETRY_UNSUPPORTED_MS }
-      },
     }
   }
 
+  /** Resolves when a job may be free, or the signal aborts. */
   async awaitJob(signal: AbortSignal, spare: number): Promise<void> {
     const { awaitJob, records, world } = this.#session
     // Whatever interrupts the wait, the queue can no longer be assumed empty afterwards.
@@ -129,7 +109,7 @@ export class ServerDispatch implements ClaimSource {
     try {
       await awaitJob(records.nameBytes, signal, spare)
     } catch (error) {
-      if (!this.fallBackOn(error)) throw error
+      throw this.explain(error)
     } finally {
       this.#poll = undefined
       // What a take has found during the poll is older than the wake-up.
@@ -160,83 +140,43 @@ export class ServerDispatch implements ClaimSource {
     return this.#poll?.signal.aborted === false && spare >= this.#poll.spare
   }
 
-  /** Returns true if the error means that the servers lack a feature, which the next request will do without. */
-  fallBackOn(error: unknown): boolean {
-    if (error === this.#parkedRefusal?.error || error === this.#packingRefusal) return true
-    if (!hasCode(error, 'unimplemented', 'permission-denied')) return false
-    this.isOn = false
-    this.#isControlled = false
-    this.#refusal = error as SkeinError
-    this.#notBeforeMs = this.#nowMs() + RETRY_UNSUPPORTED_MS
-    return true
+  /** Says what a worker lacks, if the servers have refused its request. Returns other errors as they are. */
+  explain(error: unknown): unknown {
+    const { records } = this.#session
+    if (!hasCode(error, 'permission-denied')) return explainLackOfQueues(records, error)
+    this.isReady = false
+    const need = `a worker needs permission to read and write all keys with the prefix ${records.name}/`
+    const hint = `Let root extend the user's role: skein role allow ROLE readwrite ${records.name}/ --prefix.`
+    const refusal = failure('permission-denied', `${need}: ${messageOf(error)}`)
+    return new SkeinError({ ...refusal, hint }, { cause: error })
   }
 
-  /** For a queue that needs the servers: waits while they prepare, or rejects with their reason to refuse. */
-  async insist(): Promise<void> {
-    const { world, records, settings, batching, closed } = this.#session
-    if (this.#notBeforeMs - this.#nowMs() <= PREPARING_MS) return pause(world, PREPARING_MS, closed)
-    this.#notBeforeMs = 0
-    if (batching.isAutomatic && !hasFlowSettings(settings)) {
-      // The refusal may be from before an upgrade, or before the servers have seen this user's role.
-      this.#hasAskedAgain = !this.#hasAskedAgain
-      if (this.#hasAskedAgain) return undefined
-      if (this.#refusal?.code === 'unimplemented') return this.unpack()
-    }
-    const hintFor = (version: string): string =>
-      `Workers need Skein ${version} on all servers, and permission to read and write ${records.name}/.`
-    if (hasFlowSettings(settings)) {
-      const { code = 'unimplemented', message: cause = 'they do not offer it' } = this.#refusal ?? {}
-      const refusal = `the queue ${records.name} has defaults or limits, so only servers may hand out its jobs: ${cause}`
-      throw new SkeinError({ ...failure(code, refusal), hint: hintFor('0.6.0') })
-    }
-    const message = `the queue ${records.name} is batched, and the servers do not hand out its jobs to this client`
-    throw new SkeinError({ ...failure('unimplemented', message), hint: hintFor('0.5.0') })
-  }
-
-  /** Whether the servers hand out jobs, but cannot see those that a newer cluster has packed. */
-  missesPackedJobs(): boolean {
-    return this.isOn && this.#missesPacked
-  }
-
-  /** The same for servers that hand out no jobs, such as etcd. */
-  mustUnpack(): boolean {
-    const { isAutomatic, stored } = this.#session.batching
-    return isAutomatic && stored === true && this.#refusal?.code === 'unimplemented'
-  }
-
-  /** Unpacks a queue that was packed automatically, on servers that cannot. */
-  async unpack(): Promise<void> {
-    await unpackOnClient(this.#session)
-    await changeSettings(this.#session.records, { batched: undefined })
-    this.#missesPacked = false
-    this.#session.onJobFreed()
-  }
-
-  /** If a user may not take, each attempt makes the servers unpack more of the backlog. Resolves with whether any is left. */
-  async awaitsUnpacking(): Promise<boolean> {
-    const { batching, records } = this.#session
-    if (
-      !batching.isAutomatic ||
-      this.#refusal?.code !== 'permission-denied' ||
-      !(await hasPackedKeys(records, ['segments']))
-    )
-      return false
-    this.#notBeforeMs = 0
-    return true
+  /**
+   * Resolves when to repeat a `take` that was not ready: at once if it has built a part of the index, since the next one
+   * continues that. Rejects whenever the servers have had no cluster time for a while.
+   */
+  async awaitReadiness(): Promise<void> {
+    const { world, records, closed } = this.#session
+    if (this.#clocklessSinceMs === undefined) return undefined
+    if (this.#nowMs() - this.#clocklessSinceMs < CLOCK_GRACE_MS) return pause(world, CLOCK_POLL_MS, closed)
+    this.#clocklessSinceMs = undefined
+    const message = `the servers hand out no jobs of the queue ${records.name}, because they have no cluster time`
+    throw new SkeinError(failure('no-cluster-time', message))
   }
 
   #settle({ lease, mark, most }: Demand, response: TakeResponse): readonly Taken[] {
     const session = this.#session
-    const { jobs, isPreparing, waiting, settings, isBatched = false, isControlled = false } = response
-    this.isOn = !isPreparing
+    const { jobs, isPreparing, waiting, settings, timeMs, isBatched = false } = response
+    const hasTime = timeMs > 0
+    this.isReady = hasTime && !isPreparing
     this.backlog = waiting
-    this.#isControlled = isControlled
     this.#isEmpty = waiting === 0 && jobs.length < most
-    if (isPreparing) this.#notBeforeMs = this.#nowMs() + PREPARING_MS
-    else this.#learn(settings, isBatched, response.knowsPacking === true)
-    if (!isPreparing) session.time.observe(response.timeMs)
-    session.batching.hasPacking = response.knowsPacking === true
-    this.#hasAskedAgain = false
+    this.#clocklessSinceMs = hasTime ? undefined : (this.#clocklessSinceMs ?? this.#nowMs())
+    if (this.isReady) {
+      this.#learn(settings, isBatched)
+      session.time.observe(timeMs)
+    }
+    session.batching.mayEnqueue = true
     const batch = batchName(lease.id, mark)
     const prefixBytes = keyIn(session.records.jobs, '').length
     // The jobs of a batch tend to have equal options, which are then parsed once.
@@ -263,20 +203,19 @@ export class ServerDispatch implements ClaimSource {
     })
   }
 
-  #learn(written: Uint8Array, isBatched: boolean, knowsPacking: boolean): void {
+  #learn(written: Uint8Array, isBatched: boolean): void {
     const session = this.#session
     if (this.#parsed === undefined || !equalBytes(written, this.#parsed.written))
       this.#parsed = { written: written.slice(), settings: settingsOf(written), batching: batchingIn(written) }
     const { settings, batching } = this.#parsed
     session.settings = settings
     Object.assign(session.batching, batching, { isOn: isBatched && !batching.isAutomatic })
-    this.#missesPacked = batching.isAutomatic && batching.stored === true && !isBatched && !knowsPacking
   }
 
   /** The jobs that would stop a limited queue from draining a full store, although no slot runs them. */
   #parkedIds(): readonly string[] {
     const { parked, settings } = this.#session
-    if (settings.concurrency === undefined || this.#nowMs() < (this.#parkedRefusal?.untilMs ?? 0)) return []
+    if (settings.concurrency === undefined) return []
     return [...parked].flatMap(([{ job }, { isStoreFull }]) => (isStoreFull ? job.key : [])).slice(0, MAX_PARKED_JOBS)
   }
 

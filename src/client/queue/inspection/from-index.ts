@@ -1,6 +1,6 @@
 /**
  * Asks the servers' index about a queue's live jobs. A scan of the keys also walks over the tombstones of all finished
- * jobs, so it is only the fallback: for etcd, older servers, narrow roles, and a queue without an index.
+ * jobs, so it is only the fallback: for narrow roles, a queue without an index, and keys that were copied to etcd.
  */
 import { EMPTY, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import {
@@ -17,7 +17,7 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { keyIn, type Records } from '../key-layout.ts'
-import { lacksAction, packedOperation } from '../packed.ts'
+import { packedOperation } from '../packed.ts'
 
 export type IndexReader = { readonly client: StoreCalls; readonly records: Records }
 type ListedSection = 'claims' | 'held' | 'workers' | 'due'
@@ -26,10 +26,10 @@ type ListedSection = 'claims' | 'held' | 'workers' | 'due'
 const MIN_INDEXED_KEYS = 1_000
 const PAGE = 256
 
-/** Whether the servers cannot answer from an index, or not this user. Older ones call an unknown list invalid. */
+/** Whether the servers cannot answer from an index, or not this user. A very long queue name is invalid for one. */
 export function lacksIndex(error: unknown): boolean {
-  const codes: readonly string[] = ['permission-denied', 'invalid-request']
-  return lacksAction(error) || (error instanceof SkeinError && codes.includes(error.code))
+  const codes: readonly string[] = ['permission-denied', 'invalid-request', 'unimplemented']
+  return error instanceof SkeinError && codes.includes(error.code)
 }
 
 /** Builds the index of a large queue, if no worker or producer has yet. Undefined if there is no index. */

@@ -11,7 +11,8 @@ import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'
 import { failureIn, type JobFailure } from '../job-failure.ts'
 import { isTick, pushedMs, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
-import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
+import { firstPackedJobs, heldJobs } from './packed-listing.ts'
+import { packedOperation } from '../packed.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { liveEntries, readSummary, type IndexReader } from './from-index.ts'
 import { batchingIn } from '../settings.ts'
@@ -103,7 +104,7 @@ export async function countReadyJobs(client: StoreCalls, records: Records, optio
     const { counts, waiting, held } = await countWithPacked(client, records, [count], options)
     return (counts[0] ?? 0) + waiting + held
   } catch (error) {
-    // A producer's role may cover only `jobs/`, which was enough in older releases.
+    // A producer's role may cover only `jobs/`.
     if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
     return (await commitUnconditionally(client, [count], options)).results[0]
   }
@@ -118,9 +119,10 @@ async function countWithPacked(
 ): Promise<{ readonly counts: readonly number[]; readonly waiting: number; readonly held: number }> {
   const [set, ...counts] = (await commitUnconditionally(client, [records.all.op.get(SETTINGS), ...reads], options))
     .results
-  const packed =
-    batchingIn(set?.bytes).stored === undefined ? undefined : await countPackedWith(client, records, reads, options)
-  return packed ?? { counts, waiting: 0, held: 0 }
+  if (batchingIn(set?.bytes).stored === undefined) return { counts, waiting: 0, held: 0 }
+  const count = packedOperation(records, 'count')
+  const [{ waiting, held }, ...own] = (await commitUnconditionally(client, [count, ...reads], options)).results
+  return { counts: own, waiting, held }
 }
 
 function countOf<T>(view: View<T>): Operation<number> {

@@ -15,9 +15,9 @@ import { attemptsOf, DEFAULT_METADATA, freeStallsOf, hasFirstKey } from '../job-
 import { CURSOR, keyIn } from '../key-layout.ts'
 import { inherited, plainMetadata } from '../job-metadata.ts'
 import { priorityOf, pushedMs, SETTINGS } from '../key-layout.ts'
-import { lacksAction, packedOperation } from '../packed.ts'
+import { packedOperation } from '../packed.ts'
 import { isSuperseded } from '../reused-ids.ts'
-import { hasCode, type Session } from '../session.ts'
+import type { Session } from '../session.ts'
 import { lacksIndex, sectionOperation } from './from-index.ts'
 import { batchingIn, settingsOf } from '../settings.ts'
 import { followUpOf, stateOf, type LiveState } from '../state/job-state.ts'
@@ -233,7 +233,7 @@ async function withCreationTimes(
     const [{ page }] = (await commitUnconditionally(client, [times], options)).results
     return jobs.map((job, i) => ({ ...job, createdMs: page?.timesMs[i] || undefined }))
   } catch (error) {
-    if (!lacksAction(error) && !hasCode(error, 'permission-denied')) throw error
+    if (!lacksIndex(error)) throw error
     return jobs
   }
 }

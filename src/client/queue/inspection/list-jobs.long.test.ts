@@ -59,20 +59,13 @@ clusterTest('a job from the front joins the back after a failure', async ({ clie
   assert.deepEqual(await drain(queue), ['plain', 'urgent'])
 })
 
-clusterTest(
-  'wide priorities and the front are refused until the upgrade is finished',
-  async ({ clients: [client] }) => {
-    const queue = queueOf(client)
-    const refusal = { code: 'unimplemented', message: /beyond ±9, or a push to the front/ }
-    await assert.rejects(queue.push('x', { priority: 10 }), refusal)
-    await assert.rejects(queue.pushMany(['x'], { front: true }), refusal)
-    await assert.rejects(queue.push('x', { priority: 2 ** 22 + 1 }), /a priority is/)
-    await assert.rejects(queue.push('x', { front: 1 as never }), /front/)
-    assert.throws(() => queue.list({ state: 'failed' as never }), /state is one of/)
-    assert.equal(await queue.size(), 0)
-  },
-  { beginsAsOlder: true },
-)
+clusterTest('an invalid priority, front or state is refused', async ({ clients: [client] }) => {
+  const queue = queueOf(client)
+  await assert.rejects(queue.push('x', { priority: 2 ** 22 + 1 }), /a priority is/)
+  await assert.rejects(queue.push('x', { front: 1 as never }), /front/)
+  assert.throws(() => queue.list({ state: 'failed' as never }), /state is one of/)
+  assert.equal(await queue.size(), 0)
+})
 
 inEveryDispatchMode('a list has each job as get reports it', async ({ clients: [client], simulation }) => {
   const queue = queueOf(client)

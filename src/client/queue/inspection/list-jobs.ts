@@ -10,11 +10,10 @@ import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readDone } from '../completed-jobs.ts'
 import { CURSOR, dueKey, readDueKey } from '../key-layout.ts'
-import { lacksAction, packedOperation } from '../packed.ts'
-import { hasCode } from '../session.ts'
+import { packedOperation } from '../packed.ts'
 import type { JobReader, JobStatus } from './job-status.ts'
 import { deadStatusOf, JOBS_PER_READ, latestStatusOf, readJobs, unfinishedStatusOf } from './job-status.ts'
-import { sectionPages } from './from-index.ts'
+import { lacksIndex, sectionPages } from './from-index.ts'
 import { heldJobs, waitingIn, type HeldJob } from './packed-listing.ts'
 
 /** The states of a job. */
@@ -176,7 +175,7 @@ async function firstPage<T>(listing: Listing<T>, state: IndexedState): Promise<J
   try {
     return await readPage(listing, state, EMPTY)
   } catch (error) {
-    if (!lacksAction(error) && !hasCode(error, 'permission-denied') && !isStoreFull(error)) throw error
+    if (!lacksIndex(error) && !isStoreFull(error)) throw error
     return undefined
   }
 }

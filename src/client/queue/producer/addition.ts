@@ -4,12 +4,12 @@ import type { DeadlineHost } from '../../keys/deadline.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
-import { checkGroupedId, explainRefusal } from '../groups.ts'
-import { isUnclaimable, isWidePlace, type Records } from '../key-layout.ts'
-import { explainLackOfOrder, packedOperation, type Batching } from '../packed.ts'
+import { checkGroupedId } from '../groups.ts'
+import { isUnclaimable, type Records } from '../key-layout.ts'
+import { packedOperation, type Batching } from '../packed.ts'
 import { branch } from '../state/transition.ts'
 import { add, addPlain, type NewJob } from '../state/unclaimed.ts'
-import type { PushOptions, PushOutcome, PushTimes } from './push-options.ts'
+import type { PushOutcome, PushTimes } from './push-options.ts'
 import { metadataOfPush, needsMetadata, NONCE } from './push-options.ts'
 
 export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
@@ -42,15 +42,11 @@ export function newJobOf(
   if (options.id !== undefined) checkClaimable(records, id)
   if (group !== undefined) checkGroupedId(records, id, group)
   const metadata = metadataOfPush(id, options, nowMs, random)
-  const { priority } = metadata
-  // Older servers would ignore the group or the priority. They reject this operation instead.
-  const featureChecks =
-    (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
-  if (isWidePlace(options)) featureChecks.push(packedOperation(records, 'index'))
+  const control = group === undefined ? [] : [packedOperation(records, 'control')]
   const hasCustomId = options.id !== undefined
   const hasNonce = hasCustomId && options[NONCE] !== false
   const metadataKey = needsMetadata(options) ? 'required' : hasNonce ? 'optional' : 'none'
-  return { id, value, metadata, featureChecks, metadataKey, hasCustomId }
+  return { id, value, metadata, control, metadataKey, hasCustomId }
 }
 
 /** A job that no worker can claim would wait for ever, although its push has succeeded. */
@@ -61,11 +57,4 @@ export function checkClaimable(records: Records, id: string): void {
     ...failure('invalid-request', message),
     hint: 'Use a shorter id, such as a hash of this one.',
   })
-}
-
-/** Names the option for which the servers have rejected a push. Returns other errors as they are. */
-export function explainRejection(records: Records, options: readonly PushOptions[], error: unknown): unknown {
-  if (options.some(isWidePlace))
-    return explainLackOfOrder(records, 'a priority beyond ±9, or a push to the front', error)
-  return options.some(({ group }) => group !== undefined) ? explainRefusal(records, error) : error
 }

@@ -80,13 +80,3 @@ clusterTest(
     await assert.rejects(queue.push('x', { id: generated, priority: 1 }), { code: 'invalid-request' })
   },
 )
-
-clusterTest(
-  'an id with a priority is refused until the upgrade is finished',
-  async ({ clients: [client] }) => {
-    const queue = client.queue('q', codecs.text)
-    await assert.rejects(queue.push('x', { id: 'a', priority: 1 }), { code: 'unimplemented' })
-    assert.equal(await queue.size(), 0)
-  },
-  { beginsAsOlder: true },
-)

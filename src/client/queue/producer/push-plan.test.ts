@@ -14,8 +14,7 @@ const KINDS = {
   huge: sized(MAX_SEGMENT_BYTES + 1),
 }
 const FORMS = {
-  etcd: { enqueues: 'none', packs: false },
-  older: { enqueues: 'plain', packs: true },
+  narrow: { enqueues: 'none', packs: false },
   unpacked: { enqueues: 'all', packs: false },
   packed: { enqueues: 'all', packs: true },
 } as const satisfies Record<string, Form>
@@ -35,10 +34,9 @@ function planned(jobs: string, form: Form, isAtomic: boolean): string {
 const FULL = MAX_SEGMENT_BYTES / MAX_PACKED_JOB_BYTES
 
 const CASES: readonly (readonly [form: keyof typeof FORMS, jobs: string, atomic: string, separate: string])[] = [
-  ['etcd', '2 plain, 1 retried', 'keys 3', 'keys 3'],
-  ['etcd', '1 plain, 2 named, 1 plain', 'keys 4', 'keys 1 | keys 1 | keys 1 | keys 1'],
-  ['etcd', '65 plain', 'keys 64 | keys 1', 'keys 64 | keys 1'],
-  ['older', '2 plain, 2 retried, 1 plain', 'segment 2 + keys 2 + segment 1', 'segment 2 | keys 2 | segment 1'],
+  ['narrow', '2 plain, 1 retried', 'keys 3', 'keys 3'],
+  ['narrow', '1 plain, 2 named, 1 plain', 'keys 4', 'keys 1 | keys 1 | keys 1 | keys 1'],
+  ['narrow', '65 plain', 'keys 64 | keys 1', 'keys 64 | keys 1'],
   ['packed', '2 plain, 2 retried, 1 largest', 'segment 5', 'segment 5'],
   ['packed', '1 plain, 2 large', 'segment 1 + keys 2', 'segment 1 | keys 1 | keys 1'],
   ['packed', '1 plain, 1 huge, 1 plain', 'segment 1 | keys 1 | segment 1', 'segment 1 | keys 1 | segment 1'],

@@ -2,8 +2,8 @@
  * Pushes jobs to a queue: immediately, delayed, or as part of a transaction. `push-plan.ts` divides them into
  * transactions, and `send` commits those.
  */
-import { refuse, SkeinError, throttleWarnings } from '../../../platform/base/index.ts'
-import { locateJob, MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
+import { SkeinError, throttleWarnings } from '../../../platform/base/index.ts'
+import { MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
 import { createBatcher } from '../../keys/batcher.ts'
 import { merged } from '../../keys/coalescing.ts'
 import { listenForSend } from '../../keys/send-listeners.ts'
@@ -15,13 +15,12 @@ import type { ClientEnvironment } from '../../wait-scope.ts'
 import { createLatestWins, type LatestWins } from '../contention.ts'
 import type { EagerTakes } from '../dispatch/eager-takes.ts'
 import { checkGroupedId } from '../groups.ts'
-import { isPacked } from '../inspection/packed-listing.ts'
 import { ascendingParts, keyIn, makeId } from '../key-layout.ts'
-import { addition, checkClaimable, explainRejection, type PushHost } from './addition.ts'
+import { addition, checkClaimable, type PushHost } from './addition.ts'
 import { enqueueOperation } from './enqueue.ts'
 import { FormFinder, isDenied, KEYS_ONLY } from './form.ts'
 import type { PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
-import { checkOptions, hasPlace, startOf } from './push-options.ts'
+import { checkOptions, startOf } from './push-options.ts'
 import { isEnqueued, planPushes, type Form, type Push, type PushStep } from './push-plan.ts'
 import { replaceJob, replacingJob } from './replace.ts'
 
@@ -78,14 +77,12 @@ export function createPusher(
   const replacements = createLatestWins<boolean>(world)
   const batcherOf = (isOrdered: boolean): ((push: Push) => Promise<Pushed>) =>
     createBatcher(async (pushes: readonly Push[]) => send(producer, pushes, { isOrdered }), MAX_JOBS_IN_FLIGHT)
-  // Grouped jobs are sent in order, and apart from the others, which must not fail if the servers lack groups.
+  // Grouped jobs are sent in order, and apart from the others, which an error must not stop.
   const [together, grouped] = [batcherOf(false), batcherOf(true)]
 
   const push = async (value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome> => {
     const { id, group, signal, timeoutMs } = options
     if (id !== undefined) checkId(producer, id, group)
-    if (id !== undefined && locateJob(id) !== undefined && (await isPackedId(producer, id, options)))
-      return { id, isNew: false }
     const isAlone = (signal ?? timeoutMs) !== undefined || value.length > MAX_PACKED_JOB_BYTES
     const batcher = group !== undefined && id === undefined ? grouped : together
     const pushed = isAlone
@@ -96,15 +93,11 @@ export function createPusher(
   }
 
   return {
-    index: async (options) => producer.forms.find(false, options),
+    index: async (options) => producer.forms.find(options),
     pushMany: async (pushes, options) => pushMany(producer, pushes, options),
     async push(value, options) {
       checkOptions(options, true)
-      try {
-        return await (options.replace === true ? replace(host, replacements, value, options) : push(value, options))
-      } catch (error) {
-        throw explainRejection(records, [options], error)
-      }
+      return options.replace === true ? replace(producer, replacements, value, options) : push(value, options)
     },
     operation(value, options) {
       checkOptions(options)
@@ -113,10 +106,6 @@ export function createPusher(
       if (batching.isOn && isEnqueued(producer.forms.known(), { value, options })) {
         const { read, ...enqueue } = segmentOperation(producer, [{ value, options }])
         return { ...enqueue, read: (response) => read(response)[0] as PushOutcome }
-      }
-      if (batching.isOn && batching.hasPacking !== true && id !== undefined && locateJob(id) !== undefined) {
-        const message = `in a batched queue, op.push cannot deduplicate the generated id ${id}`
-        refuse('invalid-request', message, 'Use push, omit the id, or give it a prefix.')
       }
       return keyedOperation(producer, id ?? makeId(world, observed().revision, options), { value, options })
     },
@@ -135,8 +124,7 @@ async function send(
   how: Sending,
   given?: Form,
 ): Promise<readonly Pushed[]> {
-  const mayEnqueue = pushes.some(({ options }) => !hasPlace(options))
-  const form = given ?? (await producer.forms.find(mayEnqueue, how.options))
+  const form = given ?? (await producer.forms.find(how.options))
   const revision = await revisionFor(producer, pushes, form, how)
   const transactions = planPushes(pushes, form, how.isOrdered)
   // Sequential transactions would time out one by one in an outage.
@@ -184,7 +172,10 @@ async function commit(
   } catch (error) {
     const again = async (some: readonly Push[]): Promise<readonly Pushed[]> =>
       send(producer, some, how, KEYS_ONLY).catch(failAll(some))
-    if (steps.some(({ type }) => type === 'segment') && forms.fallBackOn(error)) return again(pushes)
+    if (steps.some(({ type }) => type === 'segment') && isDenied(error)) {
+      forms.onRefused()
+      return again(pushes)
+    }
     // A role may cover `jobs/`, but not the metadata that another call's job has.
     if (!how.isOrdered && pushes.length > 1 && isDenied(error))
       return (await Promise.all(pushes.map(async (one) => again([one])))).flat()
@@ -193,10 +184,10 @@ async function commit(
 }
 
 function segmentOperation(
-  { records, batching, clock, forms, eagerTakes }: Producer,
+  { records, clock, forms, eagerTakes }: Producer,
   pushes: readonly Push[],
 ): Operation<readonly PushOutcome[]> {
-  const timeMs = batching.hasPacking === true ? Math.round(clock.wallMs()) : undefined
+  const timeMs = Math.round(clock.wallMs())
   const operation = enqueueOperation(records, pushes, timeMs, (response) => forms.onEnqueued(response))
   if (eagerTakes?.hasTakers() === true) listenForSend(operation, eagerTakes, pushes)
   return operation
@@ -220,8 +211,8 @@ function additionsOf(
 }
 
 /**
- * The revision for generated ids. Workers that claim jobs themselves, and a restore by value, go by the order of ids, so
- * it must include other producers' pushes. A delayed job is ordered by its due time instead.
+ * The revision for generated ids. A restore by value goes by the order of ids, so it must include other producers'
+ * pushes. A delayed job is ordered by its due time instead.
  */
 async function revisionFor(
   { client, records, clock, observed }: Producer,
@@ -237,14 +228,17 @@ async function revisionFor(
 }
 
 async function replace(
-  host: PushHost,
+  host: Producer,
   replacements: LatestWins<boolean>,
   value: Uint8Array,
   options: SinglePushOptions,
 ): Promise<PushOutcome> {
   const job = replacingJob(host, value, options, host.clock.wallMs())
   const { id } = job
-  const write = async (): Promise<boolean> => replaceJob(host, job, limitsOf(options))
+  const write = async (): Promise<boolean> => {
+    await host.forms.find(limitsOf(options))
+    return replaceJob(host, job, limitsOf(options))
+  }
   const { result: isNew, isFirst } = await replacements(id, write, options)
   return { id, isNew: isNew && isFirst }
 }
@@ -254,7 +248,7 @@ function checkId({ records }: PushHost, id: string, group: string | undefined): 
   if (group !== undefined) checkGroupedId(records, id, group)
 }
 
-/** Checks every job before the first is sent, and leaves out those whose id is taken by an earlier or a packed one. */
+/** Checks every job before the first is sent, and leaves out those whose id is taken by an earlier one. */
 async function pushMany(producer: Producer, pushes: readonly Push[], options: CallOptions): Promise<readonly string[]> {
   const seen = new Set<string>()
   const fresh: Push[] = []
@@ -262,7 +256,7 @@ async function pushMany(producer: Producer, pushes: readonly Push[], options: Ca
     const { id, group } = one.options
     checkOptions(one.options)
     if (id !== undefined) checkId(producer, id, group)
-    const isDuplicate = id !== undefined && (seen.has(id) || (await isPackedId(producer, id, options)))
+    const isDuplicate = id !== undefined && seen.has(id)
     if (id !== undefined) seen.add(id)
     if (!isDuplicate) fresh.push(one)
   }
@@ -273,25 +267,11 @@ async function pushMany(producer: Producer, pushes: readonly Push[], options: Ca
     const ids = new Map(outcomes.map((outcome, i) => [fresh[i], (outcome as PushOutcome).id]))
     return pushes.map((one) => one.options.id ?? (ids.get(one) as string))
   }
-  const error = explainRejection(
-    producer.records,
-    pushes.map((one) => one.options),
-    stopped.error,
-  )
+  const { error } = stopped
   if (!(error instanceof SkeinError) || stoppedAt === 0) throw error
   const pushed = pushes.indexOf(fresh[stoppedAt] as Push)
   const { code, hint, details } = error
   const message = `only the first ${pushed} of ${pushes.length} jobs are known to be pushed: ${error.message}`
   // Not retryable: repeating the call would push those jobs a second time.
   throw new SkeinError({ code, message, hint, retryable: false, details: { ...details, pushed } }, { cause: error })
-}
-
-/** Deduplicates against packed jobs on servers whose transactions cannot. */
-async function isPackedId({ client, records, batching }: PushHost, id: string, options: CallOptions): Promise<boolean> {
-  if (batching.hasPacking === true) return false
-  return isPacked(client, records, id, limitsOf(options)).catch((error: unknown) => {
-    // A producer of a queue without packed jobs needs no permission for these keys.
-    if (isDenied(error)) return false
-    throw error
-  })
 }

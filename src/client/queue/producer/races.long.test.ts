@@ -1,18 +1,6 @@
 /** Races of the calls that add, cancel, promote, replace and purge jobs: no job is lost, revived or overwritten. */
 import type { Side } from '../../races.testkit.ts'
-import {
-  cancel,
-  CLIENT_DISPATCH,
-  delayOld,
-  HOUR_MS,
-  legacy,
-  push,
-  pushOld,
-  queue,
-  queueRace,
-  start,
-  take,
-} from '../races.testkit.ts'
+import { cancel, delayOld, HOUR_MS, legacy, push, pushOld, queue, queueRace, start, take } from '../races.testkit.ts'
 
 const promote = async (side: Side): Promise<boolean> => queue(side).promote('a')
 const purge = async (side: Side): Promise<number> => queue(side).purge()
@@ -103,7 +91,6 @@ for (const [method, call] of [
     given: dueBehindUrgent,
     call,
     rival: runByLegacyWorker,
-    servers: CLIENT_DISPATCH,
     outcomes: ['false | true | about/a', 'true | true | about/a'],
   })
 
@@ -165,7 +152,6 @@ queueRace('replace reports a new job if the delayed one has run', {
   given: dueBehindUrgent,
   call: postpone,
   rival: runByLegacyWorker,
-  servers: CLIENT_DISPATCH,
   outcomes: ['false | false | about/a due/N-a later/a=new', 'true | true | about/a due/N-a later/a=new'],
 })
 

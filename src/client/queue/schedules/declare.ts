@@ -13,7 +13,6 @@ import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline } from '../../keys/deadline.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { Records } from '../key-layout.ts'
-import { explainRejection } from '../producer/addition.ts'
 import type { DeclaredSchedule, ScheduleOptions } from './schedule-types.ts'
 import { indexQueue, prepareSet, recordIn, tryDelete, trySet } from './stored.ts'
 import type { Definition, PreparedSet, ScheduleAttempt, ScheduleHost } from './stored.ts'
@@ -66,12 +65,7 @@ export async function declareSchedules<T>(
   const limits = (): CallOptions => deadline.limit(options)
   await host.time.synced(options)
   const retrying = { deadline, action: () => `declare the schedules of the queue ${host.records.name}` }
-  await retryConflicts(retrying, async () => tryDeclare(host, { version, schedules }, limits)).catch(
-    (error: unknown) => {
-      const all = Object.values(declared).map((one) => one.options ?? {})
-      throw explainRejection(host.records, all, error)
-    },
-  )
+  await retryConflicts(retrying, async () => tryDeclare(host, { version, schedules }, limits))
 }
 
 function checkArguments(declared: unknown, given: unknown): void {

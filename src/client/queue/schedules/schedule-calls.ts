@@ -4,7 +4,6 @@ import { decodeValue, type Codec } from '../../codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import { checkTypes } from '../../rpc/index.ts'
 import type { LatestWins } from '../contention.ts'
-import { explainRejection } from '../producer/addition.ts'
 import { declareSchedules } from './declare.ts'
 import type { Schedules, StoredSchedule } from './schedule-types.ts'
 import { deleteSchedule, prepareSet, setSchedule, type ScheduleHost } from './stored.ts'
@@ -20,9 +19,7 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>, changes: Lat
       const prepared = prepareSet(host, codec, name, { schedule, value, options })
       const callOptions = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
       const write = async (): Promise<void> => setSchedule(host, name, prepared, callOptions)
-      await changes(`the schedule ${name}`, write, callOptions).catch((error: unknown) => {
-        throw explainRejection(host.records, [options], error)
-      })
+      await changes(`the schedule ${name}`, write, callOptions)
     },
     declare: async (declared, options) => declareSchedules(host, codec, declared, options),
     async get(name, options) {

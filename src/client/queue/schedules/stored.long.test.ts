@@ -252,18 +252,6 @@ clusterTest('bad input is refused by name, and writes nothing', async ({ clients
   assert.deepEqual([await revisionOf(ann), await listed(queueOf(ann))], [revision, []])
 })
 
-clusterTest(
-  'options that the servers lack are refused by set, not at the tick',
-  async ({ clients: [ann] }) => {
-    const { schedules } = queueOf(ann)
-    await assert.rejects(schedules.set('a', SECOND, 'x', { group: 'g' }), /cannot have defaults, groups or limits/)
-    await assert.rejects(schedules.set('a', SECOND, 'x', { priority: 1 }), { code: 'unimplemented' })
-    await assert.rejects(schedules.set('a', SECOND, 'x', { front: true }), /a push to the front/)
-    assert.equal(await schedules.get('a'), undefined)
-  },
-  { beginsAsOlder: true },
-)
-
 clusterTest('a user who may not push cannot schedule, and a worker that may not fire says so', async (scene) => {
   const [root] = scene.clients
   const userWith = async (username: string, sections: readonly string[]): Promise<JobQueue<string>> => {

@@ -3,7 +3,6 @@
  * them. No other file of the client writes a job's keys, except those of the BullMQ back end.
  *
  *   unclaimed.ts     push, replace, promote and cancel
- *   client-claim.ts  a claim, where the servers do not make it
  *   claimed.ts       complete, retry, requeue and dead-letter
  *   finished.ts      dead jobs and retained records, which are no states: they stay beside a later job with their id
  *   segments.ts      packed jobs

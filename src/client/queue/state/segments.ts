@@ -1,7 +1,7 @@
 /** The transitions of jobs that wait in a segment. Busy workers keep moving the cursor, so it is never a guard. */
 import { EMPTY } from '../../../platform/base/index.ts'
 import type { Compare, EnqueueRequest, EnqueueResponse, RequestOp } from '../../../protocol/etcd/index.ts'
-import { encodeSegment, filterSegment, packedId, type PackedJob, type Segment } from '../../../protocol/wire/index.ts'
+import { encodeSegment, filterSegment, packedId, type Segment } from '../../../protocol/wire/index.ts'
 import { codecs } from '../../codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import { expected, when, type Operation } from '../../keys/transaction.ts'
@@ -29,9 +29,6 @@ export function dropCursorIn(key: Uint8Array, segment: string): RequestOp {
   const success: readonly RequestOp[] = [{ type: 'deleteRange', deleteRange: { key, rangeEnd: EMPTY, prevKv: false } }]
   return { type: 'txn', txn: { compare: cursorIsAfter(key, segment, segment), success, failure: [] } }
 }
-
-/** For a queue that has no segment left. */
-export const dropCursor = ({ all }: Records): Operation<unknown> => all.op.delete(CURSOR)
 
 /** Removes all jobs of a segment. */
 export function removeSegment({ space, all, segments }: Records, stored: Entry<Uint8Array>): JobTransition {
@@ -68,23 +65,4 @@ export function cancelInSegment(
   const rest = encodeSegment(filterSegment(segment, (i) => !ids.includes(inOrder[i] as string)))
   const isUsedUp = cursorIsAfter(keyIn(all, CURSOR), name, lastKept).map((compare) => ({ space, compare }))
   return { guards, writes: [branch(records, isUsedUp, removal, [segments.op.put(name, rest)])] }
-}
-
-/** Gives jobs of a segment or a batch keys of their own. `rest` is its value without them. */
-export function unpack(
-  records: Records,
-  section: 'held' | 'segments',
-  stored: Entry<Uint8Array>,
-  jobs: readonly Omit<PackedJob, 'revision'>[],
-  rest: Uint8Array | undefined,
-): JobTransition {
-  const [view, { key }] = [records[section], stored]
-  const puts = jobs.flatMap(({ id, value, record }) => {
-    const job = records.jobs.op.put(id, value)
-    return record === undefined ? [job] : [records.all.op.put(`about/${id}`, record), job]
-  })
-  return {
-    guards: [view.when(key).unchangedSince(stored)],
-    writes: [...puts, rest === undefined ? view.op.delete(key) : view.op.put(key, rest)],
-  }
 }

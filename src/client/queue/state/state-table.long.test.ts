@@ -129,7 +129,6 @@ type Row<Cells = AllCells> = {
   readonly calls: readonly Action[]
   /** Each is `RESULT: RUNS`, or only the result if the call changes nothing. */
   readonly cells: Cells
-  readonly needsFeatureLevel?: true
 }
 
 const commit = async <R>({ client }: Cell, operation: Operation<R>): Promise<R> =>
@@ -314,7 +313,6 @@ row('dead.delete', {
 row('undo', {
   calls: [undone(async ({ queue }) => queue.purge()), undone(pushes({ ...DEBOUNCED, delay: '2h' })[0] as Action)],
   cells: mostly('-', { suspended: '-: old' }),
-  needsFeatureLevel: true,
 })
 
 // The calls of the worker that has the job.
@@ -446,25 +444,18 @@ function row(title: string, all: Row): void {
   partialRow(title, all)
 }
 
-function partialRow(title: string, { calls, cells, needsFeatureLevel }: Row<Partial<Row['cells']>>): void {
-  for (const isServed of needsFeatureLevel === true ? [true] : [true, false])
-    clusterTest(
-      isServed ? title : `${title}, if clients choose`,
-      async (scene) => {
-        const plays = (Object.entries(withRuns(cells)) as [State, string][])
-          .filter(([state]) => isServed || (state !== 'inSegment' && state !== 'inBatch'))
-          .flatMap(([state, cell]) =>
-            STATES[state].flatMap((way, i) =>
-              calls.map(async (call, j) => {
-                const name = `${state}-${i}-${j}`
-                const wanted = cell.includes(':') ? cell : `${cell}: ${withRuns(UNCHANGED)[state]}`.trim()
-                const found = await play(scene, name, way, call).catch(String)
-                return found === wanted ? [] : [`${name}: "${found}" instead of "${wanted}"`]
-              }),
-            ),
-          )
-        assert.deepEqual((await Promise.all(plays)).flat(), [])
-      },
-      { beginsAsOlder: !isServed },
+function partialRow(title: string, { calls, cells }: Row<Partial<Row['cells']>>): void {
+  clusterTest(title, async (scene) => {
+    const plays = (Object.entries(withRuns(cells)) as [State, string][]).flatMap(([state, cell]) =>
+      STATES[state].flatMap((way, i) =>
+        calls.map(async (call, j) => {
+          const name = `${state}-${i}-${j}`
+          const wanted = cell.includes(':') ? cell : `${cell}: ${withRuns(UNCHANGED)[state]}`.trim()
+          const found = await play(scene, name, way, call).catch(String)
+          return found === wanted ? [] : [`${name}: "${found}" instead of "${wanted}"`]
+        }),
+      ),
     )
+    assert.deepEqual((await Promise.all(plays)).flat(), [])
+  })
 }

@@ -7,9 +7,6 @@ import { dueKey, type Records } from '../key-layout.ts'
 import { isLater, laterValueOf, readyValueOf, type LiveState } from './job-state.ts'
 import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
 
-/** Retry delay for promoting a value whose id is in use by another job. */
-const ID_CONFLICT_RETRY_MS = 1_000
-
 /** A job's own keys, as they were read at one revision. */
 export type ObservedJob = {
   readonly id: string
@@ -31,8 +28,8 @@ export type NewJob = {
   /** Without options, a key only serves to store a nonce, which a role that lacks `about/` does without (STEP-12). */
   readonly metadataKey: 'required' | 'optional' | 'none'
   readonly hasCustomId: boolean
-  /** Operations that servers reject if they would ignore one of the options. */
-  readonly featureChecks: Writes
+  /** For a grouped job, the operation that turns on the queue's flow control. */
+  readonly control: Writes
 }
 
 /** Adds a job with a generated id and no options. */
@@ -61,9 +58,9 @@ function putMetadata({ about }: Records, { id, metadata, metadataKey }: NewJob):
   return [metadataKey === 'optional' ? optionalPut(put) : put]
 }
 
-function beforeAdding({ results }: Records, { id, metadata, hasCustomId, featureChecks }: NewJob): Writes {
+function beforeAdding({ results }: Records, { id, metadata, hasCustomId, control }: NewJob): Writes {
   const mayHaveStaleResult = hasCustomId && metadata.keepResult !== undefined
-  return mayHaveStaleResult ? [...featureChecks, results.op.delete(id)] : featureChecks
+  return mayHaveStaleResult ? [...control, results.op.delete(id)] : control
 }
 
 export function isUnchanged({ jobs, later, about }: Records, job: ObservedJob): JobTransition['guards'] {
@@ -218,25 +215,4 @@ export function purgeWaiting(records: Records, id: string, createRevision: numbe
     guards: [missing(records.claims, id), records.jobs.when(id).createRevision.equals(createRevision)],
     writes: removeJob(records, id, ['jobs', 'about'], owned),
   }
-}
-
-/** Promotes the value that an entry of `due/` names, as a server's `take` would. */
-export function promoteDue(
-  records: Records,
-  { atMs, id }: { readonly atMs: number; readonly id: string },
-  delayed: Entry<Uint8Array> | undefined,
-  nowMs: number,
-): Operation<unknown> {
-  const { jobs, later, due } = records
-  const key = dueKey(atMs, id)
-  if (delayed === undefined) return branch(records, [missing(later, id)], [due.op.delete(key)])
-  // A follow-up waits on. If `replace` has changed the job since it was read, the entry stays for the next read, and
-  // where `replace` expects it.
-  const postponed = [due.op.delete(key), due.op.put(dueKey(nowMs + ID_CONFLICT_RETRY_MS, id), '')]
-  return branch(
-    records,
-    [exists(due, key), later.when(id).unchangedSince(delayed), missing(jobs, id)],
-    [due.op.delete(key), later.op.delete(id), jobs.op.put(id, delayed.bytes)],
-    [branch(records, [exists(due, key), exists(jobs, id)], postponed)],
-  )
 }

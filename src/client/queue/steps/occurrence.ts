@@ -10,7 +10,7 @@ import type { TransactionFunction } from '../../keys/transact/types.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { keyIn, SETTINGS } from '../key-layout.ts'
-import { lacksAction, packedOperation } from '../packed.ts'
+import { packedOperation } from '../packed.ts'
 import { pauserIn } from '../restore-pause.ts'
 import { hasCode, type Session } from '../session.ts'
 import type { Occurrence } from './event-clock.ts'
@@ -159,7 +159,7 @@ async function readTimes({ client, records }: Session, revisions: readonly numbe
     const [{ page }] = (await commitUnconditionally(client, [packedOperation(records, 'times', { query })])).results
     return page?.timesMs ?? []
   } catch (error) {
-    if (!lacksAction(error) && !hasCode(error, 'permission-denied')) throw error
+    if (!hasCode(error, 'permission-denied')) throw error
     return []
   }
 }
@@ -187,7 +187,7 @@ async function revisionAt({ records, transactions }: Session, timeMs: number): P
   try {
     return (await transactions.store.revisionAt?.(timeMs, { key: keyIn(records.about, ''), rangeEnd: EMPTY })) ?? 0
   } catch (error) {
-    if (!hasCode(error, 'permission-denied', 'unimplemented')) throw error
+    if (!hasCode(error, 'permission-denied')) throw error
     return 0
   }
 }

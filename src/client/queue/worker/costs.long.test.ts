@@ -4,8 +4,6 @@ import { getEventListeners } from 'node:events'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { codecs, type Job, type Operation } from '../../index.ts'
 import { type Scene, clusterTest } from '../../simulated.testkit.ts'
-import { readQueue } from '../dispatch/read-queue.ts'
-import { recordsOf } from '../key-layout.ts'
 import { inEveryDispatchMode, numbers, queueOf, watched } from '../workers.testkit.ts'
 
 const pushMany = async ({ clients }: Scene, count: number, value = 'a'): Promise<unknown> =>
@@ -137,21 +135,6 @@ inEveryDispatchMode('a rejected worker backs off, and resumes within seconds onc
   assert.equal(told.at(-1), 'begun')
   await worker.stop()
   for (const one of [root, eve]) await one.close()
-})
-
-clusterTest('reading a queue fetches no job values and requests no counts', async (scene) => {
-  const [client] = scene.clients
-  await pushMany(scene, 20)
-  const asked: Operation<unknown>[] = []
-  const txn = () => ({ do: (...all: Operation<unknown>[]) => (asked.push(...all), client.txn().do(...all)) })
-  const seen = await readQueue({ txn } as never, recordsOf(client, 'q'), 5, '')
-  const limited = asked.flatMap(({ request }) =>
-    request.type === 'range' && request.range.limit > 0 ? [request.range] : [],
-  )
-  assert.deepEqual(
-    [seen.free.length, limited.map((one) => one.keysOnly && one.withoutCount)],
-    [5, [true, true, true, true]],
-  )
 })
 
 clusterTest('a push takes one call, and keeps its order among another client’s pushes', async (scene) => {

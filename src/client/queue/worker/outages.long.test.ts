@@ -1,4 +1,4 @@
-/** Tests workers during server outages, with both server-side and client-side dispatch. */
+/** Tests workers during server outages. */
 import assert from 'node:assert/strict'
 import { messageOf } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
@@ -81,30 +81,6 @@ inEveryDispatchMode(
     }
     await worker.stop()
   },
-)
-
-clusterTest(
-  'a client switches to server-side dispatch after the cluster’s upgrade',
-  async ({ simulation, cluster, clients }) => {
-    let asked = 0
-    const client = connectClient(simulation.process('eve').world, {
-      endpoints: cluster.endpoints,
-      onCall: ({ method }) => void (method === 'v1.Store/Do' && asked++),
-    })
-    // A client with an active job keeps its current dispatch mode.
-    await queueOf(clients[0]).push('long')
-    await queueOf(client).take()
-    await clients[0].maintenance.finishUpgrade()
-    asked = 0
-    for (let i = 0; i < 20; i++) {
-      await queueOf(clients[0]).push(`${i}`)
-      await (await queueOf(client).take()).complete()
-      await simulation.sleep(10_000)
-    }
-    assert.ok(asked >= 10, `${asked} of 20`)
-    client.close()
-  },
-  { beginsAsOlder: true },
 )
 
 clusterTest(

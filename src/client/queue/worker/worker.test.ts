@@ -115,46 +115,41 @@ function busy(scene: Scene, at: 0 | 1, onError?: WorkOptions['onError']) {
   return { begun, reasons, worker: scene.clients[at].queue('q', codecs.text).work(work, options) }
 }
 
-for (const isServed of [true, false])
-  clusterTest(
-    `a worker that may not wait gives back what is not finished, ${isServed ? 'to servers' : 'by itself'}`,
-    async (scene) => {
-      const { simulation, clients } = scene
-      const queue = clients[1].queue('q', codecs.text)
-      for (const [value, options] of [
-        ['plain', {}],
-        ['twice', { attempts: 2 }],
-        ['once', { attempts: 1 }],
-      ] as const)
-        await queue.push(value, options)
-      await queue.push('short')
-      const errors: string[] = []
-      const first = busy(scene, 0, (error) => void errors.push((error as SkeinError).message))
-      await simulation.sleep(5_000)
-      const beganMs = simulation.nowMs
-      await first.worker.stop({ withinMs: 3_000 })
-      const tookMs = simulation.nowMs - beganMs
-      assert.ok(tookMs >= 3_000 && tookMs < 3_500, `${tookMs} ms`)
-      assert.deepEqual(first.begun.toSorted(), ['once 1', 'plain 1', 'short 1', 'twice 1'])
-      // A single-attempt job must not start twice.
-      assert.deepEqual(errors, ['its worker was stopped before the job was done'])
-      assert.deepEqual(await queue.counts(), { waiting: 2, active: 0, delayed: 0, dead: 1 })
+clusterTest('a worker that may not wait gives back what is not finished', async (scene) => {
+  const { simulation, clients } = scene
+  const queue = clients[1].queue('q', codecs.text)
+  for (const [value, options] of [
+    ['plain', {}],
+    ['twice', { attempts: 2 }],
+    ['once', { attempts: 1 }],
+  ] as const)
+    await queue.push(value, options)
+  await queue.push('short')
+  const errors: string[] = []
+  const first = busy(scene, 0, (error) => void errors.push((error as SkeinError).message))
+  await simulation.sleep(5_000)
+  const beganMs = simulation.nowMs
+  await first.worker.stop({ withinMs: 3_000 })
+  const tookMs = simulation.nowMs - beganMs
+  assert.ok(tookMs >= 3_000 && tookMs < 3_500, `${tookMs} ms`)
+  assert.deepEqual(first.begun.toSorted(), ['once 1', 'plain 1', 'short 1', 'twice 1'])
+  // A single-attempt job must not start twice.
+  assert.deepEqual(errors, ['its worker was stopped before the job was done'])
+  assert.deepEqual(await queue.counts(), { waiting: 2, active: 0, delayed: 0, dead: 1 })
 
-      const second = busy(scene, 1)
-      await simulation.sleep(2_000)
-      assert.deepEqual(second.begun.toSorted(), ['plain 1', 'twice 1'])
-      await second.worker.stop({ withinMs: 0 })
-      // For a job with two attempts, the second interruption counts as a failure.
-      assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 1, dead: 1 })
-      const third = busy(scene, 1)
-      await simulation.sleep(70_000)
-      assert.deepEqual(third.begun.toSorted(), ['plain 1', 'twice 2'])
-      await third.worker.stop({ withinMs: 1_000 })
-      assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
-      assert.deepEqual(first.reasons.length, 3)
-    },
-    { beginsAsOlder: !isServed },
-  )
+  const second = busy(scene, 1)
+  await simulation.sleep(2_000)
+  assert.deepEqual(second.begun.toSorted(), ['plain 1', 'twice 1'])
+  await second.worker.stop({ withinMs: 0 })
+  // For a job with two attempts, the second interruption counts as a failure.
+  assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 1, dead: 1 })
+  const third = busy(scene, 1)
+  await simulation.sleep(70_000)
+  assert.deepEqual(third.begun.toSorted(), ['plain 1', 'twice 2'])
+  await third.worker.stop({ withinMs: 1_000 })
+  assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
+  assert.deepEqual(first.reasons.length, 3)
+})
 
 clusterTest('stopping a worker does not wait for unresponsive servers', async (scene) => {
   const { simulation, cluster, clients } = scene

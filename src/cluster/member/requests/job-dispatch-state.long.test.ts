@@ -106,30 +106,6 @@ clusterTest(
   },
 )
 
-clusterTest(
-  'a job completed in a full store is not rerun, although the next claim fails',
-  { server: { ...SMALL, quotaBytes: 200_000, beginsAsOlder: true } },
-  async (it) => {
-    await it.leader()
-    const { client, calls } = open(it, it.cluster.endpoints)
-    const queue = client.queue('mails', codecs.text)
-    for (const value of ['first', 'second']) await queue.push(value)
-    const failed: string[] = []
-    const worker = queue.work(async () => fill({ client, calls }), {
-      onError(_error, id) {
-        if (id !== undefined) failed.push(id)
-      },
-    })
-    for (let i = 0; (await queue.size()) === 2; i++) {
-      assert.ok(i < 100, 'the job is not ended')
-      await it.simulation.sleep(100)
-    }
-    await worker.stop()
-    assert.deepEqual([failed, await queue.counts()], [[], { waiting: 1, active: 0, delayed: 0, dead: 0 }])
-    client.close()
-  },
-)
-
 clusterTest('claiming jobs needs read and write permission on the whole queue', {}, async (it) => {
   await ready(it)
   const root = open(it, it.cluster.endpoints, { username: 'root', password: 'secret' })

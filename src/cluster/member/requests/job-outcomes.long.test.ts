@@ -1,27 +1,22 @@
-/** Queue behaviour is the same whether servers dispatch the jobs or, as on etcd, clients claim them. */
+/** Tests the outcomes of jobs in a cluster. */
 import assert from 'node:assert/strict'
 import { codecs, connectClient, type Client, type JobQueue } from '../../../client/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 type Told = (it: ClusterTest, queue: JobQueue<string>, client: Client) => Promise<void>
 
-function bothWays(name: string, tell: Told): void {
-  for (const beginsAsOlder of [false, true])
-    clusterTest(
-      `${name} (${beginsAsOlder ? 'clients' : 'servers'} choose)`,
-      { server: { beginsAsOlder } },
-      async (it) => {
-        await it.leader()
-        await it.simulation.sleep(3_000)
-        const endpoints = it.cluster.servers.map(({ address }) => address)
-        const client = connectClient(it.simulation.process('worker').world, { endpoints })
-        await tell(it, client.queue('mails', codecs.text), client)
-        client.close()
-      },
-    )
+function queueTest(name: string, tell: Told): void {
+  clusterTest(name, {}, async (it) => {
+    await it.leader()
+    await it.simulation.sleep(3_000)
+    const endpoints = it.cluster.servers.map(({ address }) => address)
+    const client = connectClient(it.simulation.process('worker').world, { endpoints })
+    await tell(it, client.queue('mails', codecs.text), client)
+    client.close()
+  })
 }
 
-bothWays('a job that is given back with a delay lets the others pass', async (it, queue) => {
+queueTest('a job that is given back with a delay lets the others pass', async (it, queue) => {
   for (const value of ['a', 'b', 'c']) await queue.push(value, value === 'b' ? { attempts: 1 } : {})
   const first = await queue.take()
   await first.giveBack()
@@ -41,7 +36,7 @@ bothWays('a job that is given back with a delay lets the others pass', async (it
   assert.ok(it.simulation.nowMs > 0)
 })
 
-bothWays('a job that takes longer than its limit is stopped, and has failed', async (it, queue) => {
+queueTest('a job that takes longer than its limit is stopped, and has failed', async (it, queue) => {
   await queue.push('slow', { id: 'slow', timeLimitMs: 1_000, attempts: 2, backoffMs: 100 })
   await queue.push('quick', { timeLimitMs: 1_000 })
   const told: unknown[] = []
@@ -77,7 +72,7 @@ bothWays('a job that takes longer than its limit is stopped, and has failed', as
   await assert.rejects(queue.push('x', { timeLimitMs: 0 }), /timeLimitMs is above 0/)
 })
 
-bothWays('finished jobs are kept for as long as the queue says', async (it, queue, client) => {
+queueTest('finished jobs are kept for as long as the queue says', async (it, queue, client) => {
   await queue.push('not kept', { id: 'a' })
   await (await queue.take()).complete()
   assert.equal(await queue.done.get('a'), undefined)
@@ -111,7 +106,7 @@ bothWays('finished jobs are kept for as long as the queue says', async (it, queu
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: undefined })
 })
 
-bothWays('queues are found among other keys, with their oldest job and their ticks', async (it, mails, client) => {
+queueTest('queues are found among other keys, with their oldest job and their ticks', async (it, mails, client) => {
   const names = ['mails', 'mails/urgent', 'reports', 'later', 'dead']
   const [, urgent, reports, later, dead] = names.map((name) => client.queue(name, codecs.text))
   for (let i = 0; i < 40; i++) {

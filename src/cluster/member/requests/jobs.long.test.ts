@@ -6,7 +6,6 @@ import type { SimServer } from '../../../lab/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const HOUR = 3_600_000
-const OLDER = { server: { beginsAsOlder: true } }
 
 /** A client with a count of its calls per RPC. */
 function clientOf(it: ClusterTest, name: string): { readonly client: Client; readonly calls: Map<string, number> } {
@@ -30,30 +29,6 @@ async function doNext(client: Client): Promise<string | undefined> {
   await job?.complete()
   return job?.value
 }
-
-clusterTest('a queue works before and after the upgrade is finished', OLDER, async (it) => {
-  await it.leader()
-  const before = clientOf(it, 'before')
-  const queue = before.client.queue('mails', codecs.text)
-  for (const value of ['a', 'b', 'c', 'd']) await queue.push(value)
-  assert.equal(await doNext(before.client), 'a')
-  assert.equal(await doNext(before.client), 'b')
-  // The first push and the first take each ask once.
-  assert.deepEqual([before.calls.get('v1.Store/Do'), it.cluster.servers[0]?.running?.status().level], [2, 0])
-  await before.client.maintenance.finishUpgrade()
-  await atLevel(it, MAX_SUPPORTED_LEVEL)
-  const after = clientOf(it, 'after')
-  // Until the members have exchanged clocks, workers claim jobs client-side.
-  assert.equal(await doNext(after.client), 'c')
-  await it.simulation.sleep(2_000)
-  const taken = after.calls.get('KV/Txn') ?? 0
-  assert.equal(await doNext(after.client), 'd')
-  assert.equal(await doNext(after.client), undefined)
-  // Only the completion is a plain transaction.
-  assert.equal(after.calls.get('KV/Txn'), taken + 1)
-  before.client.close()
-  after.client.close()
-})
 
 clusterTest('a leader with a clock an hour ahead neither starts jobs early nor delays them', {}, async (it) => {
   const leader = await it.leader()
@@ -139,47 +114,41 @@ clusterTest('a job wakes one of many idle workers', {}, async (it) => {
   client.close()
 })
 
-for (const beginsAsOlder of [false, true])
-  clusterTest(
-    `a paused queue hands out nothing, ${beginsAsOlder ? 'if workers choose' : 'if servers choose'}`,
-    { server: { beginsAsOlder } },
-    async (it) => {
-      await it.leader()
-      if (!beginsAsOlder) await atLevel(it, MAX_SUPPORTED_LEVEL)
-      await it.simulation.sleep(2_000)
-      const [ann, bob] = [clientOf(it, 'ann'), clientOf(it, 'bob')]
-      const queue = ann.client.queue('mails', codecs.text)
-      for (const value of ['a', 'b', 'c', 'd', 'e', 'f']) await queue.push(value)
-      await queue.push('later', { delayMs: 1_000 })
-      // bob now has a cached list of ready jobs.
-      assert.equal(await doNext(bob.client), 'a')
-      await queue.pause()
-      assert.equal(await doNext(bob.client), undefined)
-      let isTaken = false
-      const waiting = bob.client
-        .queue('mails', codecs.text)
-        .take()
-        .then((job) => {
-          isTaken = true
-          return job
-        })
-      await it.simulation.sleep(5_000)
-      await queue.push('g')
-      const callsMade = (): number => [...bob.calls.values()].reduce((sum, count) => sum + count, 0)
-      const before = callsMade()
-      await it.simulation.sleep(10_000)
-      assert.equal(isTaken, false)
-      assert.ok(callsMade() - before <= 5, `${callsMade() - before} calls while nothing could be had`)
-      const resumedMs = it.simulation.nowMs
-      await queue.resume()
-      const job = await waiting
-      assert.equal(job.value, 'b')
-      assert.ok(it.simulation.nowMs - resumedMs < 1_500)
-      await job.complete()
-      const rest = new Set<string>()
-      for (let next = await doNext(bob.client); next !== undefined; next = await doNext(bob.client)) rest.add(next)
-      assert.deepEqual(rest, new Set(['c', 'd', 'e', 'f', 'g', 'later']))
-      ann.client.close()
-      bob.client.close()
-    },
-  )
+clusterTest('a paused queue hands out nothing', {}, async (it) => {
+  await it.leader()
+  await atLevel(it, MAX_SUPPORTED_LEVEL)
+  await it.simulation.sleep(2_000)
+  const [ann, bob] = [clientOf(it, 'ann'), clientOf(it, 'bob')]
+  const queue = ann.client.queue('mails', codecs.text)
+  for (const value of ['a', 'b', 'c', 'd', 'e', 'f']) await queue.push(value)
+  await queue.push('later', { delayMs: 1_000 })
+  assert.equal(await doNext(bob.client), 'a')
+  await queue.pause()
+  assert.equal(await doNext(bob.client), undefined)
+  let isTaken = false
+  const waiting = bob.client
+    .queue('mails', codecs.text)
+    .take()
+    .then((job) => {
+      isTaken = true
+      return job
+    })
+  await it.simulation.sleep(5_000)
+  await queue.push('g')
+  const callsMade = (): number => [...bob.calls.values()].reduce((sum, count) => sum + count, 0)
+  const before = callsMade()
+  await it.simulation.sleep(10_000)
+  assert.equal(isTaken, false)
+  assert.ok(callsMade() - before <= 5, `${callsMade() - before} calls while nothing could be had`)
+  const resumedMs = it.simulation.nowMs
+  await queue.resume()
+  const job = await waiting
+  assert.equal(job.value, 'b')
+  assert.ok(it.simulation.nowMs - resumedMs < 1_500)
+  await job.complete()
+  const rest = new Set<string>()
+  for (let next = await doNext(bob.client); next !== undefined; next = await doNext(bob.client)) rest.add(next)
+  assert.deepEqual(rest, new Set(['c', 'd', 'e', 'f', 'g', 'later']))
+  ann.client.close()
+  bob.client.close()
+})
