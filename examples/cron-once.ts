@@ -3,21 +3,22 @@ import { codecs, Skein } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 
 const fired: string[] = []
-const machines = ['ann', 'bob', 'eve'].map((name) => {
+const machines = ['ann', 'bob', 'eve'].map(async (name) => {
   const client = Skein.connect({ endpoints, strict: true })
   const reports = client.queue('example-reports', codecs.text)
-  // The schedule can be a cron expression or, as here, a function. This one fires five times a second.
-  const repetition = reports.repeat('report', (afterMs) => (Math.floor(afterMs / 200) + 1) * 200, 'the report')
+  // The schedule can be a cron expression or, as here, an interval.
+  await reports.schedules.set('report', { every: '1s' }, 'the report')
   const worker = reports.work(async (job) => {
     fired.push(job.id)
     console.log(`${name} makes the report of tick ${job.id.split('-')[1]}`)
   })
   return async () => {
-    repetition.stop()
+    await reports.schedules.delete('report')
     await worker.stop()
     client.close()
   }
 })
-while (fired.length < 5) await new Promise((resolve) => setTimeout(resolve, 10))
-await Promise.all(machines.map(async (stop) => stop()))
+const stops = await Promise.all(machines)
+while (fired.length < 3) await new Promise((resolve) => setTimeout(resolve, 10))
+await Promise.all(stops.map(async (stop) => stop()))
 console.log(`${fired.length} reports, ${new Set(fired).size} ticks`)

@@ -71,12 +71,11 @@ export async function openShop(instance: string, client: Client): Promise<Shop> 
     async (job) => sent.op.put(`${job.value.about}/${job.token}`, `${instance} to ${job.value.to}`),
     { concurrency: 5, ttlSeconds: 5 },
   )
-  const reports = mails.repeat('report', '0 6 * * *', { to: 'the owner', about: 'report' })
+  await mails.schedules.set('report', '0 6 * * *', { to: 'the owner', about: 'report' })
 
   return {
     app,
     async close() {
-      reports.stop()
       settings.close()
       await worker.stop()
       client.close()

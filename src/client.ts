@@ -176,8 +176,6 @@ export type {
   Relations,
   ReorderedGroup,
   RepeatedJob,
-  RepeatOptions,
-  Repetition,
   ReplicaInfo,
   ReplicaLag,
   ResultsOf,

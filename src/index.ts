@@ -217,8 +217,6 @@ export type {
   Relations,
   ReorderedGroup,
   RepeatedJob,
-  RepeatOptions,
-  Repetition,
   ReplicaInfo,
   ReplicaLag,
   RequestOp,

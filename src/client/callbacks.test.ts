@@ -62,7 +62,7 @@ clusterTest('a worker continues if its onError throws', async ({ simulation, cli
 })
 
 clusterTest('calls and follow continue if their callbacks throw', async (it) => {
-  const { simulation, cluster, clients, warnings } = it
+  const { simulation, cluster, warnings } = it
   const warn = (code: string, message: string): void => void (warnings as string[]).push(`${code}: ${message}`)
   for (const thrown of unreadable()) {
     const { endpoints } = cluster
@@ -80,10 +80,6 @@ clusterTest('calls and follow continue if their callbacks throw', async (it) => 
     theme.close()
     client.close()
   }
-  const repeated = clients[0]
-    .queue('jobs', codecs.text)
-    .repeat('tick', () => 1e15, 'x', { onError: thrower(undefined) })
-  repeated.stop()
 })
 
 clusterTest('a codec may throw anything, and the error names the key', async ({ clients: [client] }) => {

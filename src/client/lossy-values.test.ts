@@ -71,7 +71,7 @@ clusterTest('a promise is rejected as a value everywhere, before anything is wri
     () => client.put(none(), 'x'),
     () => texts.put('account/ann', none()),
     () => jobs.push(none()),
-    () => jobs.repeat('daily', '0 0 * * *', none()),
+    () => jobs.schedules.set('daily', '0 0 * * *', none()),
     () => client.counter('account/ann').add(none()),
     () => stored({ cookie: {}, user: Promise.resolve({ id: 7 }) }),
   ]

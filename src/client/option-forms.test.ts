@@ -78,7 +78,6 @@ clusterTest(
     const id = await queue.push(0, { keepResult: '1h30m' })
     await (await queue.take()).completeWith(7)
     assert.equal(await queue.result(id), 7)
-    queue.repeat('r', { every: '1h30m' }, 0).stop()
     const limiter = client.rateLimiter('limit', { limit: 1, window: '1h30m' })
     await limiter.take('a')
     assert.equal(Math.round((await limiter.take('a')).retryAfterMs / 60_000), 90)

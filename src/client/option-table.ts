@@ -191,7 +191,6 @@ const QUEUE: Table<JobQueue<unknown>> = {
   take: [0, HOLD],
   tryTake: [0, HOLD],
   work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true, onEvent: true }],
-  repeat: [3, { ...ATTEMPTS, onError: true, catchUpMs: true, catchUp: true, makeUpMs: true }],
   pause: [0, CALL],
   resume: [0, CALL],
   configure: [1, CALL],

@@ -17,7 +17,7 @@ clusterTest('a schedule with an unknown field is rejected', async (it) => {
     [{ every: 5_000 }, 'everyMs'],
   ]
   for (const [schedule, meant] of schedules)
-    assert.throws(() => jobs.repeat('a', schedule as never, 'a'), {
+    await assert.rejects(jobs.schedules.set('a', schedule as never, 'a'), {
       code: 'invalid-request',
       message: new RegExp(`did you mean ${meant as string}`),
     })
@@ -56,10 +56,10 @@ clusterTest('every kind of method suggests the intended option', async ({ client
     [
       async () => {
         await jobs.push('a')
-        await (await jobs.take()).giveBack(wrong({ delay: 5 }))
+        await (await jobs.take()).requeue(wrong({ delay: 5 }))
         await jobs.cancel((await jobs.take()).id)
       },
-      /job.giveBack has .* delayMs/,
+      /job.requeue has .* delayMs/,
     ],
     [() => client.with(wrong({ codec: codecs.text, prefx: 'a/' })), /client.with has .* prefix/],
     [() => users.with(wrong({ codec: codecs.text, prefixes: 'a/' })), /space.with has .* prefix/],

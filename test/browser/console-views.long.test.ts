@@ -12,14 +12,14 @@ const YEARLY = distantCron()
 describe('the console’s queue and lock views', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
 
-  test('an empty queue is listed with its idle workers and repeating jobs', async (t) => {
+  test('an empty queue is listed with its idle workers and schedules', async (t) => {
     const { client, opened } = stage
     const queue = client.queue(`idle ${MARKUP}`, codecs.text)
-    const repetition = queue.repeat(MARKUP, { cron: YEARLY, zone: 'Europe/Berlin' }, 'x')
+    await queue.schedules.set(MARKUP, { cron: YEARLY, zone: 'Europe/Berlin' }, 'x')
     const worker = queue.work(async () => undefined)
     // A worker that outlives a failure would show in the views of later tests.
     t.after(async () => {
-      repetition.stop()
+      await queue.schedules.delete(MARKUP)
       await worker.stop()
     })
     const all = await opened('#queues')

@@ -24,7 +24,7 @@ export const EXAMPLES: Readonly<Record<string, Shown>> = {
   'cron-once'(lines) {
     const [, reports, ticks] = /^(\d+) reports, (\d+) ticks$/.exec(lines.at(-1) ?? '') ?? []
     assert.equal(reports, ticks, 'each tick fires once')
-    assert.ok(Number(ticks) >= 5)
+    assert.ok(Number(ticks) >= 3)
     assert.equal(lines.length - 1, Number(ticks))
   },
   'leader-election'(lines) {

@@ -70,12 +70,6 @@ const CALLS: Readonly<Record<string, (probe: Probe) => unknown>> = {
   'a worker’s onEvent': async (probe) => work(probe, nothing, { onEvent: probe.see }),
   'a worker’s onError': async (probe) => work(probe, () => assert.fail(), { onError: probe.see }),
   'pushMany’s each': async ({ see }) => client.queue('idle').pushMany([1], { each: see }),
-  async 'a schedule'({ name, see }) {
-    const queue = client.queue(`ticks-${name}`)
-    const repeated = queue.repeat('tick', (afterMs) => see() ?? (Math.floor(afterMs / 500) + 1) * 500, 1)
-    await (await queue.take()).complete()
-    repeated.stop()
-  },
   async 'follow’s onError'({ name, see, seen }) {
     const following = data.follow(name, { onError: see })
     await following.ready

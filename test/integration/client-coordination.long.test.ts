@@ -264,7 +264,7 @@ const STORIES: Readonly<Record<string, TestBody>> = {
     const late = await codeOf(slow.complete(results.op.put('by', 'slow')))
     await queue.push('second')
     const given = await queue.take()
-    await given.giveBack()
+    await given.requeue()
     const again = await queue.take()
     await again.complete()
     return [late, (await results.get('by'))?.value, quick.value, given.value === again.value, await queue.size()]

@@ -12,7 +12,7 @@ function simulated(name: string, body: (world: Scene) => Promise<void>): void {
   test(name, () => lab.simulate(body, { seeds: 1, limitMs: 400_000 }))
 }
 
-simulated('a reload replaces workers and repeated jobs, and stops removed ones', async (world) => {
+simulated('a reload replaces workers, and stops removed ones', async (world) => {
   const ran: string[] = []
   const old = await start()
   await old.setUp(async () => old.client.spaces.create('other'))
@@ -21,18 +21,15 @@ simulated('a reload replaces workers and repeated jobs, and stops removed ones',
     .space('other')
     .queue('removed')
     .work(async () => void ran.push('removed'))
-  old.client.queue('ticks').repeat('tick', '* * * * *', 'old')
   await world.sleep(100)
   const { client, signal } = await start()
   assert.deepEqual([old.signal.aborted, signal.aborted], [true, false])
   client.queue('mails').work(async () => void ran.push('new'))
-  const ticks = await client.queue('ticks').size()
   // Requests that are under way still have the old handle.
   await old.client.queue('mails').pushMany([1, 2, 3])
   await client.space('other').queue('removed').push(1)
   await world.sleep(61_000)
   assert.deepEqual(ran, ['new', 'new', 'new'])
-  assert.equal(await client.queue('ticks').size(), ticks)
   await old.stop()
   assert.ok(signal.aborted)
 })

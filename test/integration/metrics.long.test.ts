@@ -85,7 +85,7 @@ async function scrapeWithQueue(endpoints: readonly string[]): Promise<Families> 
   try {
     for (;;) {
       // Servers track a queue only after dispatching one of its jobs.
-      await (await queue.tryTake())?.giveBack()
+      await (await queue.tryTake())?.requeue()
       for (const endpoint of endpoints) {
         const text = await scrape(endpoint)
         if (/^skein_queue_waits_seconds\{.*queue="mails".*\} (?!0$)/m.test(text)) return familiesOf(text)

@@ -144,8 +144,6 @@ clusterTest('rejects mistyped options, and accepts absent ones', async ({ client
     () => queue.take({ timeoutMs: number }),
     () => queue.work(async () => undefined, { concurrency: number }),
     () => queue.work(async () => undefined, { concurrency: Number.POSITIVE_INFINITY }),
-    () => queue.repeat('a', '* * * * *', 'a', { onError: number as never }),
-    () => queue.repeat('a', '* * * * *', 'a', { makeUpMs: number }),
     () => client.with({ codec: codecs.text }).follow('a', { onError: number as never }),
     () => client.queue('x', {} as Codec<string>),
     () => client.spaces.create('x', { kind: 'availabel' as 'available' }),

@@ -108,9 +108,9 @@ batchedTest(
     const ids = await pushAll(queue, names(5))
     await queue.push('ordinary', { attempts: 3 })
     const [a, b, c] = [await queue.take(), await queue.take(), await queue.take()]
-    await c.giveBack()
+    await c.requeue()
     await b.fail(new Error('no'))
-    await a.giveBack()
+    await a.requeue()
     await simulation.sleep(1_500)
     const jobs: Job<string>[] = []
     for (let i = 0; i < 6; i++) jobs.push(await queue.take())

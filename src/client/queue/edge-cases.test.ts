@@ -139,7 +139,7 @@ inEveryDispatchMode('a job that takes too long fails once, whatever its function
       reasons.push((job.signal.reason as SkeinError | undefined)?.code)
       if (job.id === 'throws') throw new Error('late')
       if (job.id === 'fails') await job.fail(new Error('late'))
-      if (job.id === 'gives back') await job.giveBack()
+      if (job.id === 'gives back') await job.requeue()
     },
     { onError: (error) => errors.push(messageOf(error)) },
   )
@@ -240,36 +240,5 @@ clusterTest(
     assert.deepEqual(await waitingIds(other, 1), [ids[1]])
     const found = await Promise.all(['', 'r/', 'r/s', 'r/s/', 'p'].map(async (prefix) => client.queues({ prefix })))
     assert.deepEqual(found, [['a', 'q', 'r/s'], ['r/s'], ['r/s'], [], []])
-  },
-)
-
-clusterTest(
-  'all missed ticks of the last minute are pushed, and a finished schedule is not called again',
-  async (scene) => {
-    const { simulation } = scene
-    const eve = watched(scene)
-    const nowMs = (): number => simulation.process('eve').world.clock.wallMs()
-    await simulation.sleep(25_000 - (nowMs() % 20_000))
-    const first = eve.queue.repeat('often', { everyMs: 20_000 }, 'a')
-    await simulation.sleep(1_000)
-    first.stop()
-    await simulation.sleep(200_000)
-    const lastMs = nowMs() - (nowMs() % 20_000)
-    let asked = 0
-    const schedule = (afterMs: number): number | undefined => {
-      asked++
-      return afterMs >= lastMs ? undefined : afterMs - (afterMs % 20_000) + 20_000
-    }
-    const errors: unknown[] = []
-    eve.queue.repeat('often', schedule, 'a', { onError: (error) => errors.push(error) })
-    await simulation.sleep(1_000)
-    const ids = (await waitingIds(eve.queue, 20)).map((id) => lastMs - Number(id.slice(6)))
-    assert.deepEqual(
-      [ids, await eve.queue.repeated()],
-      [[40_000, 20_000, 0], [{ name: 'often', lastMs, nextMs: undefined }]],
-    )
-    asked = 0
-    assert.deepEqual([await eve.callsIn(async () => simulation.sleep(120_000)), asked, errors], [0, 0, []])
-    await eve.close()
   },
 )

@@ -37,7 +37,7 @@ clusterTest('a setting stays until it is removed, and a bad one is refused', asy
   for (const [settings, message] of bad) await assert.rejects(queue.configure(settings), message)
   for (const group of ['', 7, 'x'.repeat(257), '\ud83d']) {
     await assert.rejects(queue.push('a', { group: group as string }), { code: 'invalid-request', message: /group/ })
-    assert.throws(() => queue.repeat('r', '* * * * *', 'a', { group: group as string }), /group/)
+    await assert.rejects(queue.schedules.set('r', '* * * * *', 'a', { group: group as string }), /group/)
   }
   await assert.rejects(queue.push('a', { group: 'g'.repeat(200), id: 'i'.repeat(1_700) }), /exceed 1800 bytes/)
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: undefined, ...flow })

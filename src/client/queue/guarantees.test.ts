@@ -30,7 +30,7 @@ inEveryDispatchMode(
     const [given, done] = [await other.take(), await other.take(), await other.take({ lease })]
     await other.pause()
     await takenAfter(async () => other.resume())
-    await takenAfter(async () => given.giveBack())
+    await takenAfter(async () => given.requeue())
     await takenAfter(async () => lease.revoke())
     // Other workers' progress and completions must not trigger a `take`.
     const waiting = codeOf(eve.queue.take({ timeoutMs: 4_000 }))
@@ -59,20 +59,6 @@ clusterTest('a delay uses cluster time, even in the first call of a client with 
   eve.close()
 })
 
-clusterTest('a missed tick is caught up within an hour, and not later', async ({ simulation, clients: [client] }) => {
-  const { ticks } = recordsOf(client, 'q')
-  const nowMs = Math.round(simulation.process('ann').world.clock.wallMs())
-  for (const [name, agoMs] of [
-    ['recent', HOUR_MS - 60_000],
-    ['old', HOUR_MS + 60_000],
-  ] as const) {
-    await ticks.put(name, `${nowMs - 5 * HOUR_MS}`)
-    queueOf(client).repeat(name, (afterMs) => (afterMs < nowMs - agoMs ? nowMs - agoMs : nowMs + 9 * HOUR_MS), name)
-  }
-  await simulation.sleep(1_000)
-  assert.deepEqual([await queueOf(client).size(), (await queueOf(client).take()).value], [1, 'recent'])
-})
-
 inEveryDispatchMode(
   'a job whose writes are refused for good fails, and its worker goes on',
   async ({ simulation, clients: [client], warnings }) => {
@@ -95,11 +81,10 @@ inEveryDispatchMode(
     const { simulation, cluster, clients } = scene
     await queueOf(clients[1]).push('a')
     const job = await queueOf(clients[0]).take()
-    for (const delayMs of [-1, 'soon' as never])
-      assert.equal(await codeOf(job.giveBack({ delayMs })), 'invalid-request')
+    for (const delayMs of [-1, 'soon' as never]) assert.equal(await codeOf(job.requeue({ delayMs })), 'invalid-request')
     assert.equal(job.signal.aborted, false)
     for (const { name } of cluster.servers) simulation.partition('ann', name)
-    const giving = codeOf(job.giveBack())
+    const giving = codeOf(job.requeue())
     await simulation.sleep(1)
     assert.ok(job.signal.reason instanceof SkeinError)
     for (const { name } of cluster.servers) simulation.heal('ann', name)

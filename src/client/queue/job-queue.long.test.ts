@@ -197,17 +197,6 @@ clusterTest('stopped workers finish their active jobs', async ({ simulation, cli
   assert.deepEqual([waiting + done, active, (await results.scan().all()).length], [50, 0, done])
 })
 
-clusterTest(
-  'a repeated job is pushed once per tick, however many clients schedule it',
-  async ({ simulation, clients }) => {
-    const ticks = clients.map((client) => client.queue('q', codecs.text).repeat('report', '*/10 * * * * *', 'make it'))
-    await simulation.sleep(60_000)
-    for (const tick of ticks) tick.stop()
-    await simulation.sleep(20_000)
-    assert.equal((await drain(clients[0], 'q')).length, 6)
-  },
-)
-
 clusterTest('a job pushed in a transaction exists only if the transaction succeeds', async ({ clients: [client] }) => {
   const queue = client.queue('q', codecs.text)
   const users = client.with({ codec: codecs.text, prefix: 'user/' })
@@ -287,7 +276,7 @@ clusterTest(
     const queue = ann.queue('q', codecs.text)
     await queue.push('later', { attempts: 2 })
     await queue.push('usual')
-    for (let i = 0; i < 30; i++) await (await (i % 2 === 0 ? ann : bob).queue('q', codecs.text).take()).giveBack()
+    for (let i = 0; i < 30; i++) await (await (i % 2 === 0 ? ann : bob).queue('q', codecs.text).take()).requeue()
     for (const value of ['later', 'usual']) {
       const job = await queue.take()
       assert.deepEqual([job.value, job.attempt], [value, 1])

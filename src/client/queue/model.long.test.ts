@@ -13,7 +13,7 @@ type By = 0 | 1
 type Step =
   | { readonly type: 'push'; readonly by: By; readonly inTransaction: boolean; readonly options: PushOptions }
   | { readonly type: 'take' | 'lose'; readonly by: By }
-  | { readonly type: 'complete' | 'fail' | 'giveBack' | 'putOff'; readonly which: number }
+  | { readonly type: 'complete' | 'fail' | 'requeue' | 'putOff'; readonly which: number }
   | { readonly type: 'cancel' | 'retry' | 'forget'; readonly which: number }
   | { readonly type: 'promote'; readonly which: number }
   | {
@@ -59,7 +59,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 10, arbitrary: fc.record({ type: fc.constant('take'), by }) },
   {
     weight: 10,
-    arbitrary: fc.record({ type: fc.constantFrom('complete', 'fail', 'fail', 'fail', 'giveBack', 'putOff'), which }),
+    arbitrary: fc.record({ type: fc.constantFrom('complete', 'fail', 'fail', 'fail', 'requeue', 'putOff'), which }),
   },
   { weight: 3, arbitrary: fc.record({ type: fc.constantFrom('cancel', 'retry', 'retry', 'forget'), which }) },
   { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('promote', 'promote', 'cancel'), which }) },
@@ -170,7 +170,7 @@ class Play {
         return this.#lookAfter(one)
       case 'complete':
       case 'fail':
-      case 'giveBack':
+      case 'requeue':
       case 'putOff':
         return this.#end(one)
       default:
@@ -327,7 +327,7 @@ class Play {
   async #end({
     type,
     which: drawn,
-  }: Extract<Step, { type: 'complete' | 'fail' | 'giveBack' | 'putOff' }>): Promise<void> {
+  }: Extract<Step, { type: 'complete' | 'fail' | 'requeue' | 'putOff' }>): Promise<void> {
     const held = [...this.jobs.values()].filter(({ state }) => state === 'active')
     const late = this.lost.pop()
     if (late !== undefined) {
@@ -352,7 +352,7 @@ class Play {
       this.#yieldToFollowUp(kept)
     } else {
       const isPutOff = type === 'putOff'
-      await holder.job.giveBack(isPutOff ? { delayMs: PUT_OFF_MS } : {})
+      await holder.job.requeue(isPutOff ? { delayMs: PUT_OFF_MS } : {})
       const [state, atMs] = isPutOff ? ['delayed', nowMs + PUT_OFF_MS] : ['waiting', 0]
       Object.assign(kept, { state, atMs, tries: tries - 1, holder: undefined })
       if (isPutOff) this.#yieldToFollowUp(kept)
@@ -443,7 +443,7 @@ class Play {
       assert.equal(await codeOf(job.complete()), 'lease-lost')
       this.#seen.refused++
     }
-    for (const { holder } of this.jobs.values()) await holder?.job.giveBack()
+    for (const { holder } of this.jobs.values()) await holder?.job.requeue()
   }
 }
 

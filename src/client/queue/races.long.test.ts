@@ -206,37 +206,3 @@ queueRace('deleting a schedule that changes leaves no entry in the timetable', {
   rival: schedule(2),
   outcomes: ['true | - | -', 'true | - | schedules/s timetable/N-s'],
 })
-
-/** A repeated job that has missed its only tick. */
-const missedTick = {
-  async given(side: Side): Promise<number> {
-    const tickMs = nowMs(side) - 5_000
-    await side.client.put(`${side.name}/ticks/r`, timeText(tickMs - 5_000))
-    await side.client.put(`${side.name}/next/r`, timeText(tickMs))
-    return tickMs
-  },
-  async call(side: Side, tickMs: number): Promise<void> {
-    const repetition = queue(side).repeat('r', (afterMs) => (afterMs < tickMs ? tickMs : undefined), 'tick')
-    await side.scene.simulation.sleep(1_000)
-    repetition.stop()
-  },
-  state: async (side: Side): Promise<string> => `${await queue(side).size()} pushed`,
-}
-
-queueRace('repeat skips a tick that a client before 0.3.0 has pushed', {
-  ...missedTick,
-  async rival(side, tickMs) {
-    await side.client.put(`${side.name}/ticks/r`, timeText(tickMs))
-    return missedTick.state(side)
-  },
-  outcomes: ['- | 0 pushed | 0 pushed', '- | 1 pushed | 1 pushed'],
-})
-
-queueRace('repeat does not catch up on a schedule that another has replaced', {
-  ...missedTick,
-  async rival(side, tickMs) {
-    await side.client.put(`${side.name}/next/r`, timeText(tickMs + HOUR_MS))
-    return missedTick.state(side)
-  },
-  outcomes: ['- | 0 pushed | 0 pushed', '- | 1 pushed | 1 pushed'],
-})

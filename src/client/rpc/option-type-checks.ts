@@ -32,7 +32,6 @@ const TYPES: ReadonlyMap<string, Type> = new Map<string, Type>([
       'maxBackoffMs',
       'jitter',
       'catchUpMs',
-      'makeUpMs',
       'timeLimitMs',
     ] as const
   ).map((name) => [name, NUMBER] as const),

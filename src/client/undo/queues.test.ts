@@ -77,7 +77,7 @@ for (const batched of [false, true]) {
       const revision = await now(client)
       await client.deleteRange({ prefix: deleted })
       assert.deepEqual((await client.undo({ prefix: 'q/', revision })).failed, [])
-      await active.giveBack()
+      await active.requeue()
       await scene.simulation.sleep(2_500)
       assert.deepEqual((await drain(queue)).toSorted(), [...named('a', 6).slice(1), 'delayed'])
       assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 0 })
@@ -147,7 +147,7 @@ clusterTest('a job that changes after the last revision of an undo keeps all its
   const jobs = [await queue.take(), await queue.take()]
   const { reverted, conflicts } = await client.undo({ prefix: 'q/', revision, untilRevision })
   assert.deepEqual([reverted, conflicts.length], [0, 3])
-  for (const job of jobs) await job.giveBack()
+  for (const job of jobs) await job.requeue()
   assert.deepEqual(await drain(queue), ['new', 'plain'])
 })
 

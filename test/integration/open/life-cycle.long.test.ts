@@ -18,7 +18,6 @@ import { createSite, linesOf } from './processes.testkit.ts'
 const DECLARES = `
   const jobs = client.queue('jobs')
   jobs.work(async (job) => console.log('ran', job.value))
-  client.queue('ticks').repeat('tick', { everyMs: 3_600_000 }, 1)
   skein.onStart(() => console.log('hook'))`
 const NEXT = { NEXT_RUNTIME: 'nodejs' }
 const HERE = { options: { thread: false } }

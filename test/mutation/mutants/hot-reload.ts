@@ -9,7 +9,7 @@ export const HOT_RELOAD_MUTANTS: readonly Mutant[] = [
     name: 'reload-keeps-removed-worker',
     bug: 'a worker that an edit has removed keeps running',
     edits: [{ file: ACTIVITIES, text: '      stopActivities()\n', replacement: '' }],
-    test: { file, name: 'a reload replaces workers and repeated jobs, and stops removed ones' },
+    test: { file, name: 'a reload replaces workers, and stops removed ones' },
   },
   {
     name: 'overtaken-evaluation-works',

@@ -82,7 +82,7 @@ clusterTest(
     for (const { name } of cluster.servers) simulation.heal('ann', name)
     const job = await waiting
     assert.equal(job.value, 'a')
-    assert.equal(await codeOf(job.giveBack({ delayMs: -1 })), 'invalid-request')
+    assert.equal(await codeOf(job.requeue({ delayMs: -1 })), 'invalid-request')
     assert.equal((await queueOf(bob).counts()).active, 1, 'what was refused has changed nothing')
     await job.complete()
   },

@@ -237,31 +237,6 @@ async function oldestUnpacked({ jobs, claims }: Records, options: CallOptions): 
   return undefined
 }
 
-/** A job that is pushed on a schedule. */
-export type RepeatedJob = {
-  /** The name that was given to `repeat`. */
-  readonly name: string
-  /** The scheduled time of the repeated job's last push, or 0 before the first. */
-  readonly lastMs: number
-  /**
-   * The repeated job's next scheduled time. Undefined if there is none, or a client before 0.3.0 pushed the last job.
-   */
-  readonly nextMs: number | undefined
-}
-
-export async function repeatedJobs(
-  client: StoreCalls,
-  { ticks, next }: Records,
-  options?: CallOptions,
-): Promise<readonly RepeatedJob[]> {
-  const { results } = await commitUnconditionally(client, [ticks.op.list(), next.op.list()], options)
-  const announced = new Map(results[1].entries.map(({ key, value }) => [key, Number(value)]))
-  return results[0].entries.map(({ key, value }) => {
-    const [notedMs, nextMs = 0] = [Number(value), announced.get(key)]
-    return { name: key, lastMs: isTick(value) ? notedMs : 0, nextMs: nextMs > notedMs ? nextMs : undefined }
-  })
-}
-
 type RetryHost = Pick<Session, 'client' | 'records' | 'warnSparingly'>
 
 /** Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found` if missing. */

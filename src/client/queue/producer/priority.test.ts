@@ -53,7 +53,7 @@ clusterTest('a custom id keeps its priority through a requeue, a retry and the d
     assert.equal(job.id, 'u')
     return job
   }
-  await (await urgent()).giveBack()
+  await (await urgent()).requeue()
   await (await urgent()).fail(new Error('once'))
   await (await urgent()).fail(new Error('twice'))
   await queue.dead.retry('u')

@@ -92,7 +92,7 @@ clusterTest('a job can be cancelled until it is claimed', async ({ simulation, c
   await queue.push('c', { id: 'taken' })
   const job = await queue.take()
   assert.deepEqual([await others.cancel('taken'), await others.cancel('never')], [false, false])
-  await job.giveBack()
+  await job.requeue()
   assert.equal(await others.cancel('taken'), true)
   await simulation.sleep(2_000)
   const left = await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all()

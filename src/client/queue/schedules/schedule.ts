@@ -1,4 +1,4 @@
-/** Schedules of repeated jobs. All instances of an application compute the same run times (ticks) from them. */
+/** Schedules. All instances of an application compute the same run times (ticks) from them. */
 import { failure, SkeinError, unknownOption } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { inMilliseconds, type Duration } from '../../durations.ts'
@@ -9,20 +9,18 @@ import { nextTick, parseCron } from './cron.ts'
 import { nextTickIn } from './time-zone.ts'
 
 /**
- * The schedule of a repeated job. Times are Unix milliseconds.
+ * When a schedule ticks.
  *
  * - `'0 6 * * *'`: a cron expression in UTC.
  * - `{ cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }`: cron in a time zone. With fixed hours, a time that DST
  *   skips fires right after the gap, and a repeated time fires once.
  * - `{ every: '1m30s' }` or `{ everyMs: 90_000 }`: every multiple of an interval from a second to a year.
- * - A function from the previous tick (at first, the start time) to the next one, or undefined to stop.
  */
 export type Schedule =
   | string
   | { readonly cron: string; readonly zone?: string }
   | { readonly everyMs: number }
   | { readonly every: Duration }
-  | ((afterMs: number) => number | undefined)
 
 export type TickAfter = (afterMs: number) => number | undefined
 
@@ -37,7 +35,6 @@ const MAX_INTERVAL_MS = 31_622_400_000
 
 /** Compiles a schedule. Throws `invalid-request` if it is malformed. */
 export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickAfter {
-  if (typeof schedule === 'function') return (afterMs) => checked(schedule(afterMs), afterMs)
   if (typeof schedule === 'string') return tickOf({ cron: schedule }, {})
   const given: { readonly cron?: unknown; readonly zone?: string; readonly everyMs?: unknown } = inMilliseconds<object>(
     schedule ?? {},
@@ -58,7 +55,7 @@ export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickA
   }
   const { everyMs } = given
   if (given.cron !== undefined || typeof everyMs !== 'number')
-    return reject('a schedule is a cron expression, { cron, zone }, { everyMs } or, for queue.repeat, a function')
+    return reject('a schedule is a cron expression, { cron, zone } or { everyMs }')
   if (!Number.isInteger(everyMs) || everyMs < MIN_INTERVAL_MS || everyMs > MAX_INTERVAL_MS)
     return reject(`everyMs is a whole number from ${MIN_INTERVAL_MS} to ${MAX_INTERVAL_MS} (a year), not ${everyMs}`)
   return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs
@@ -94,12 +91,6 @@ export function tickOfJob(id: string): Date | undefined {
   if (scheduleOfJob(id) === undefined) return undefined
   const atMs = Number(id.slice(id.lastIndexOf('-') + 1))
   return new Date(atMs)
-}
-
-function checked(atMs: unknown, afterMs: number): number | undefined {
-  if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
-  const given = typeof atMs === 'number' ? String(atMs) : atMs === null ? 'null' : `another ${typeof atMs}`
-  return reject(`a schedule returns the next tick after ${afterMs}, in milliseconds, or undefined, not ${given}`)
 }
 
 function reject(message: string): never {

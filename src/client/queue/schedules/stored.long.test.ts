@@ -23,11 +23,10 @@ function record(queue: JobQueue<string>, runs: (readonly [string, number])[]): W
   return queue.work(async ({ id, value }) => void runs.push([value, tickIn(id)]))
 }
 
-/** Starts a stored schedule and a `repeat` just after a multiple of `SLOW`. Resolves with their first tick. */
-async function startSlowSchedules(scene: Scene, queue: JobQueue<string>): Promise<number> {
+/** Starts a schedule just after a multiple of `SLOW`. Resolves with its first tick. */
+async function startSlowSchedule(scene: Scene, queue: JobQueue<string>): Promise<number> {
   await scene.simulation.sleep(SLOW.everyMs - (nowOf(scene) % SLOW.everyMs) + 100)
   await queue.schedules.set('stored', SLOW, 'stored')
-  queue.repeat('repeated', SLOW, 'repeated')
   await ticks(scene, 0)
   return Math.ceil(nowOf(scene) / SLOW.everyMs) * SLOW.everyMs
 }
@@ -304,15 +303,19 @@ clusterTest('an undo reverts a schedule together with its entry in the timetable
   assert.deepEqual(new Set(runs.map(([value]) => value)), new Set(['changed', 'deleted']))
 })
 
-clusterTest('deleteRepeated removes what a stopped repeat has left', async (scene) => {
-  const [ann] = scene.clients
-  const queue = queueOf(ann)
-  const repetition = queue.repeat('a', '@yearly', 'x')
-  await ticks(scene, 1)
-  repetition.stop()
-  assert.deepEqual([await queue.deleteRepeated('a'), await queue.deleteRepeated('a')], [true, false])
-  assert.equal((await ann.range({ prefix: 'q/' })).count, 0)
-})
+clusterTest(
+  'stored ticks of repeat are listed, return with an undo, and can be deleted',
+  async ({ clients: [ann] }) => {
+    const queue = queueOf(ann)
+    await ann.put('q/ticks/a', '001700000000000')
+    const { revision } = await ann.put('q/next/a', '001700000060000')
+    await queue.deleteRepeated('a')
+    await ann.undo({ prefix: 'q/', revision })
+    assert.deepEqual(await queue.repeated(), [{ name: 'a', lastMs: 1_700_000_000_000, nextMs: 1_700_000_060_000 }])
+    assert.deepEqual([await queue.deleteRepeated('a'), await queue.deleteRepeated('a')], [true, false])
+    assert.equal((await ann.range({ prefix: 'q/' })).count, 0)
+  },
+)
 
 clusterTest('a schedule under the name of a deleted one does not fire for the past', async (scene) => {
   const queue = queueOf(scene.clients[0])
@@ -342,7 +345,7 @@ for (const [title, mistake] of MISTAKES)
   clusterTest(title, async (scene) => {
     const [ann] = scene.clients
     const [queue, runs]: [JobQueue<string>, [string, number][]] = [queueOf(ann), []]
-    const firstMs = await startSlowSchedules(scene, queue)
+    const firstMs = await startSlowSchedule(scene, queue)
     const revision = await revisionOf(ann)
     record(queue, runs)
     await ticks(scene, 12)
@@ -352,27 +355,26 @@ for (const [title, mistake] of MISTAKES)
     assert.deepEqual([failed, conflicts], [[], []])
     assert.equal((await ann.undo({ prefix: 'q/', revision })).reverted, 0)
     await ticks(scene, 10)
-    for (const value of ['stored', 'repeated']) {
-      const fired = runs.flatMap((run) => (run[0] === value ? run[1] : []))
-      assert.deepEqual(fired, [firstMs, firstMs + SLOW.everyMs], value)
-    }
+    assert.deepEqual(
+      runs.flatMap(([value, atMs]) => (value === 'stored' ? atMs : [])),
+      [firstMs, firstMs + SLOW.everyMs],
+    )
   })
 
 clusterTest('an undo keeps the waiting job of the latest tick, unless it reverts its schedule', async (scene) => {
   const [ann] = scene.clients
   const queue = queueOf(ann)
   await queue.pause()
-  const firstMs = await startSlowSchedules(scene, queue)
+  const firstMs = await startSlowSchedule(scene, queue)
   await queue.schedules.set('changed', SLOW, 'right')
   const revision = await revisionOf(ann)
   await queue.schedules.set('changed', SLOW, 'mistake')
   const runs: [string, number][] = []
   record(queue, runs)
   await ticks(scene, 22)
-  assert.equal(await queue.size(), 4)
+  assert.equal(await queue.size(), 2)
   await ann.undo({ prefix: 'q/', revision })
   await queue.resume()
   await ticks(scene, 2)
-  assert.deepEqual(Object.fromEntries(runs), { stored: firstMs, repeated: firstMs + SLOW.everyMs })
-  assert.equal(runs.length, 2)
+  assert.deepEqual(runs, [['stored', firstMs]])
 })

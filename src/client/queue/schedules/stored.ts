@@ -48,7 +48,7 @@ function checkName(name: unknown): void {
 function definitionOf(schedule: Schedule, value: Uint8Array, options: ScheduleOptions): Definition {
   if (typeof schedule !== 'string' && (typeof schedule !== 'object' || (schedule as unknown) === null)) {
     const message = 'a stored schedule is a cron expression, { cron, zone } or { everyMs }'
-    refuse('invalid-request', message, 'Only queue.repeat takes a function.')
+    refuse('invalid-request', message)
   }
   if (
     typeof schedule === 'object' &&

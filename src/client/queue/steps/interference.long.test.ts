@@ -6,7 +6,7 @@ import { stepsTest, type Handler } from './steps.testkit.ts'
 const CHANGES: Readonly<Record<string, Handler>> = {
   fail: (job) => job.fail('lost', { final: true }),
   requeue: (job) => job.requeue({ delay: '1d' }),
-  giveBack: (job) => job.giveBack({ delayMs: 86_400_000 }),
+  requeue: (job) => job.requeue({ delayMs: 86_400_000 }),
   setValue: (job) => job.setValue('lost'),
   progress: (job) => job.progress('lost'),
 }

@@ -47,7 +47,7 @@ inEveryDispatchMode(
     const eve = watched(scene)
     await eve.queue.push('a', { timeLimitMs: 60_000 })
     await eve.queue.push('later', { delayMs: 600_000 })
-    eve.queue.repeat('daily', '@daily', 'a')
+    await eve.queue.schedules.set('daily', '@daily', 'a')
     const work = async ({ signal }: Job<string>): Promise<unknown> =>
       new Promise((resolve) => signal.addEventListener('abort', resolve))
     const errors: unknown[] = []

@@ -234,7 +234,7 @@ clusterTest('a schedule whose run hangs takes one slot, whatever its attempts', 
   await worker.stop()
 })
 
-clusterTest('a repeated job that hangs without a time limit takes one slot', async ({ clients, simulation }) => {
+clusterTest('a scheduled job that hangs without a time limit takes one slot', async ({ clients, simulation }) => {
   const queue = clients[0].queue('q', codecs.text)
   const started: string[] = []
   let release = (): void => undefined
@@ -244,9 +244,9 @@ clusterTest('a repeated job that hangs without a time limit takes one slot', asy
     if (value === 'sync') await hang
   }
   const worker = queue.work(handle, { concurrency: 2, onError: assert.ifError })
-  const repetition = queue.repeat('sync', { everyMs: 1_000 }, 'sync', { attempts: 1 })
+  await queue.schedules.set('sync', { everyMs: 1_000 }, 'sync', { attempts: 1, overlap: true })
   await simulation.sleep(6_000)
-  repetition.stop()
+  await queue.schedules.delete('sync')
   await queue.push('mail')
   await simulation.sleep(500)
   assert.deepEqual(started, ['sync', 'mail'])

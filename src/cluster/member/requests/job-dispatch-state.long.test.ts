@@ -94,7 +94,7 @@ clusterTest(
       async (job) => {
         seen.push(`${job.value} ${job.attempt}`)
         if (job.value === 'bad' && job.attempt === 1) throw new Error('no such address')
-        if (job.value === 'given back' && seen.length === 2) await job.giveBack()
+        if (job.value === 'given back' && seen.length === 2) await job.requeue()
       },
       { onError: (error) => errors.push(error instanceof SkeinError ? error.code : (error as Error).message) },
     )
@@ -157,7 +157,7 @@ clusterTest('a server that got its state by a snapshot hands out the same jobs a
   const isLevel = (): boolean => new Set(it.cluster.servers.map((one) => one.running?.status().revision)).size === 1
   await it.until('it has caught up', isLevel)
   assert.equal(it.count('snapshot-sent', { success: true }), 1)
-  await held.giveBack()
+  await held.requeue()
   assert.deepEqual(await drain(worker), ['c', 'd', 'e'])
   await it.until('all are level', isLevel)
   const hashes = it.cluster.endpoints.map(async (one) => (await worker.client.maintenance.hashKv(one, 0)).hash)

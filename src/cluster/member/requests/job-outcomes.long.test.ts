@@ -19,16 +19,16 @@ function queueTest(name: string, tell: Told): void {
 queueTest('a job that is given back with a delay lets the others pass', async (it, queue) => {
   for (const value of ['a', 'b', 'c']) await queue.push(value, value === 'b' ? { attempts: 1 } : {})
   const first = await queue.take()
-  await first.giveBack()
+  await first.requeue()
   assert.equal((await queue.take()).value, 'a', 'it keeps its place without a delay')
-  await assert.rejects(first.giveBack({ delayMs: -1 }), /delayMs is from 0/)
-  await queue.tryTake().then(async (job) => job?.giveBack({ delayMs: 0 }))
+  await assert.rejects(first.requeue({ delayMs: -1 }), /delayMs is from 0/)
+  await queue.tryTake().then(async (job) => job?.requeue({ delayMs: 0 }))
   const order: string[] = []
   for (let left = 6; left > 0; left--) {
     const job = await queue.take()
     assert.equal(job.attempt, 1)
     order.push(job.value)
-    if (left > 2) await job.giveBack({ delayMs: 500 })
+    if (left > 2) await job.requeue({ delayMs: 500 })
     else await job.complete()
   }
   assert.deepEqual(order, ['c', 'b', 'c', 'b', 'c', 'b'])
@@ -106,7 +106,7 @@ queueTest('finished jobs are kept for as long as the queue says', async (it, que
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: undefined })
 })
 
-queueTest('queues are found among other keys, with their oldest job and their ticks', async (it, mails, client) => {
+queueTest('queues are found among other keys, with their oldest job and their ticks', async (_, mails, client) => {
   const names = ['mails', 'mails/urgent', 'reports', 'later', 'dead']
   const [, urgent, reports, later, dead] = names.map((name) => client.queue(name, codecs.text))
   for (let i = 0; i < 40; i++) {
@@ -118,9 +118,8 @@ queueTest('queues are found among other keys, with their oldest job and their ti
   await later?.push('a', { delayMs: 1e6 })
   await dead?.push('a', { attempts: 1 })
   await (await dead?.take())?.fail(new Error('no'))
-  const repetition = reports?.repeat('report', '* * * * *', 'make it')
-  await it.simulation.sleep(60_500)
-  repetition?.stop()
+  await client.put('reports/ticks/report', '001700000000000')
+  await client.put('reports/next/report', '001700000060000')
   assert.deepEqual(await client.queues(), names.toSorted())
   assert.deepEqual(await client.queues({ prefix: 'mails/' }), ['mails/urgent'])
   const [tick] = (await reports?.repeated()) ?? []

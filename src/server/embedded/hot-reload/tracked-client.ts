@@ -62,17 +62,6 @@ function trackedQueue<T, R>(queue: JobQueue<T, R>, evaluation: Evaluation, name:
       worker.stopped.then(remove, remove)
       return worker
     },
-    repeat(...given) {
-      const repetition = queue.repeat(...given)
-      const stop = (): void => repetition.stop()
-      const remove = evaluation.add({ name: `the repeated job ${given[0]} of ${name}`, stop })
-      return {
-        stop() {
-          stop()
-          remove()
-        },
-      }
-    },
     take: async (options) => untilRetired(evaluation, options, async (limits) => queue.take(limits)),
   }
 }

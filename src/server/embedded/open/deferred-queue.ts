@@ -1,5 +1,5 @@
-/** A queue whose workers and repeated jobs wait for `skein.start()`, so that a script or a build may import them. */
-import type { JobQueue, Repetition, Worker } from '../../../client/index.ts'
+/** A queue whose workers wait for `skein.start()`, so that a script or a build may import them. */
+import type { JobQueue, Worker } from '../../../client/index.ts'
 import type { OpenHost } from './host.ts'
 
 const JOB = { type: 'job' } as const
@@ -32,18 +32,6 @@ export function deferredQueue<T, R>(
       }
       defer({ begin: bind(begin), cancel: () => void stop() })
       return { stop, stopped, [Symbol.asyncDispose]: stop }
-    },
-    repeat(...given) {
-      let repetition: Repetition | 'deferred' | 'cancelled' = 'deferred'
-      const stop = (): void => {
-        if (typeof repetition === 'object') repetition.stop()
-        repetition = 'cancelled'
-      }
-      const begin = (): void => {
-        if (repetition === 'deferred') repetition = queue.repeat(...given)
-      }
-      defer({ begin: bind(begin), cancel: stop })
-      return { stop }
     },
   }
 }
