@@ -6,7 +6,6 @@ export { FAILURES, SkeinError, type Failure, type FailureCode, type FailureKind 
 export type { Address, TlsOptions } from './platform/world/index.ts'
 export type {
   AccessKeyInfo,
-  ActiveJob,
   AddListener,
   AddOptions,
   Allowance,
@@ -52,8 +51,6 @@ export type {
   Cookie,
   CoordinationCalls,
   Counter,
-  DeadJob,
-  DelayedJob,
   DeleteObjectOptions,
   DeleteOptions,
   Deletion,

@@ -19,7 +19,6 @@ import { openOnNode, startOnNode } from './server/embedded/node/index.ts'
 
 export type {
   AccessKeyInfo,
-  ActiveJob,
   AddListener,
   AddOptions,
   Address,
@@ -73,8 +72,6 @@ export type {
   CoordinationCalls,
   CopyDistance,
   Counter,
-  DeadJob,
-  DelayedJob,
   DeleteObjectOptions,
   DeleteOptions,
   DeleteRangeRequest,

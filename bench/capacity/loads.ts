@@ -176,13 +176,20 @@ async function openQueue({ client, count, insist }: LoadContext): Promise<OpenLo
     async list(target) {
       const listed = target.client.queue(QUEUE, codecs.text)
       assert.deepEqual(await listed.counts(LINEAR_READ), { waiting: count - delayed, active: 0, delayed, dead })
-      assert.equal((await listed.delayed()).length, delayed)
-      let deadJobs = 0
-      for await (const { id } of listed.dead.list()) assert.equal(id, `dead-${padded(deadJobs++)}`)
-      assert.equal(deadJobs, dead)
+      assert.equal((await idsOf(listed.list({ state: 'delayed' }))).length, delayed)
+      const deadIds = (await idsOf(listed.list({ state: 'dead' }))).toSorted()
+      assert.deepEqual(
+        deadIds,
+        Array.from({ length: dead }, (_, n) => `dead-${padded(n)}`),
+      )
     },
     browse: async () =>
-      Promise.all([client.queues(), queue.counts(), queue.waitingSince(), queue.delayed({ limit: 100 })]),
+      Promise.all([
+        client.queues(),
+        queue.counts(),
+        queue.waitingSince(),
+        idsOf(queue.list({ state: 'delayed', limit: 100 })),
+      ]),
     async delete() {
       await queue.purge()
       await inParallel(dead, 64, async (n) => insist(async () => queue.dead.delete(`dead-${padded(n)}`)))
@@ -248,3 +255,9 @@ export const LOADS: readonly Load[] = [
   { name: 'queue', count: 1_000_000, diskBytes: 2 * GIB, inodes: 0, open: openQueue },
   { name: 'clients', count: 5_000, diskBytes: 0, inodes: 0, isEphemeral: true, open: openClients },
 ]
+
+async function idsOf(jobs: AsyncIterable<{ readonly id: string }>): Promise<readonly string[]> {
+  const ids: string[] = []
+  for await (const { id } of jobs) ids.push(id)
+  return ids
+}

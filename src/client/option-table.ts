@@ -197,11 +197,9 @@ const QUEUE: Table<JobQueue<unknown>> = {
   settings: [0, CALL],
   size: [0, CALL],
   counts: [0, CALL],
-  active: [0, CALL],
   waitingSince: [0, CALL],
   repeated: [0, CALL],
   deleteRepeated: [1, CALL, 'rejects'],
-  delayed: [0, { ...CALL, limit: true }],
 }
 const RATE: OptionNames<RateLimit & { window: unknown }> = {
   limit: true,
@@ -374,12 +372,11 @@ const MAINTENANCE: Table<Client['maintenance']> = {
   hashKv: [2, CALL],
 }
 const DEAD: Table<JobQueue<unknown>['dead']> = {
-  list: [0, CALL],
   retry: [1, { ...CALL, value: true, from: true, dryRun: true }],
   retryAll: [0, CALL, 'rejects'],
   delete: [1, CALL],
 }
-const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
+const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL] }
 const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
   set: [3, { ...CALL, ...SCHEDULE_OPTIONS }, 'rejects'],
   get: [1, CALL, 'rejects'],

@@ -36,7 +36,7 @@ clusterTest('rejects writes, locks and limits whose names have a lone surrogate'
     () => client.queue(ANN, codecs.text).push('a'),
     () => client.queue(ANN, codecs.text).op.push('a'),
     () => jobs.push('a', { id: ANN }),
-    () => jobs.repeat(ANN, '* * * * *', 'a'),
+    () => jobs.schedules.set(ANN, '* * * * *', 'a'),
     () => client.users.add(ANN, 'secret'),
     () => client.users.roles.add(ANN),
     () => carts.register(ANN).put('a'),

@@ -5,6 +5,7 @@ import { codecs } from '../../src/client/index.ts'
 import { consoleStage, isSound, shows } from './console.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { distantCron } from '../support/distant-cron.testkit.ts'
+import { jobsIn } from '../../src/client/queue/listing.testkit.ts'
 
 const MARKUP = '<script>alert(1)</script>'
 const YEARLY = distantCron()
@@ -41,7 +42,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const job = await queue.take()
     await queue.push('later', { id: 'tomorrow', delayMs: 86_400_000 })
     const last = [await queue.push('next'), await queue.push('last')][1] ?? ''
-    const [{ worker = '' } = {}] = await queue.active()
+    const [{ worker = '' } = {}] = await jobsIn(queue, 'active')
 
     const all = await opened('#queues')
     await shows(all.page, MARKUP)
@@ -198,7 +199,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await page.getByRole('button', { name: 'Delete 2 jobs' }).click()
     await page.getByLabel(`Select ${ids[1]}`).waitFor({ state: 'detached' })
     const left: string[] = []
-    for await (const { value } of queue.dead.list()) left.push(value)
+    for await (const { value } of queue.list({ state: 'dead' })) left.push(value)
     assert.deepEqual(left, ['to Dan'])
     await isSound(tab)
   })

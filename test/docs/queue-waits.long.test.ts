@@ -7,6 +7,7 @@ import { codecs, Skein, type Client } from '../../src/index.ts'
 import { lab, type Scene } from '../../src/lab.ts'
 import { examineUnattendedQueues } from '../../src/ops/health/unattended-queues.ts'
 import { parseMetrics } from '../../src/ops/health/prometheus.ts'
+import { jobsIn } from '../../src/client/queue/listing.testkit.ts'
 
 const DAY_MS = 86_400_000
 
@@ -78,7 +79,7 @@ simulated(
     await world.sleep(1_000)
     const waiting: string[] = []
     for await (const { id } of queue.list({ state: 'waiting' })) waiting.push(id)
-    assert.deepEqual([waiting, await queue.delayed()], [[kept, 'b', 'c'], []])
+    assert.deepEqual([waiting, await jobsIn(queue, 'delayed')], [[kept, 'b', 'c'], []])
   },
 )
 
@@ -104,7 +105,7 @@ for (const ending of ['completes', 'fails', 'dies', 'requeues'])
     await assert.rejects(queue.push(9, { id: 'page', replace: true }), { code: 'already-exists', hint: /afterActive/ })
     await world.sleep(15_000)
     assert.deepEqual(runs, ['1 begins 1/4', '1 ends', '3 begins 1/4', '3 ends'])
-    assert.deepEqual([await queue.size(), await queue.delayed()], [0, []])
+    assert.deepEqual([await queue.size(), await jobsIn(queue, 'delayed')], [0, []])
   })
 
 simulated('a handler’s successor yields to the latest value', 1, async (client, world) => {

@@ -286,7 +286,7 @@ const STORIES: Readonly<Record<string, TestBody>> = {
     await until(() => seen.length === 5)
     await worker.stop()
     const errors: string[] = []
-    for await (const { error } of queue.dead.list()) errors.push(error)
+    for await (const { error = '' } of queue.list({ state: 'dead' })) errors.push(error)
     return [seen[0], seen.toSorted(), errors, await queue.counts()]
   },
   'a queue: replace, promote, a new value, a final failure, a listing and a schedule': async (client) => {

@@ -54,7 +54,7 @@ describe('imports at the limits', { skip: missing('redis-server') }, () => {
     await lease.revoke()
     await (await queue.tryTake())?.fail(new Error('its own failure'))
     const errors: string[] = []
-    for await (const { error } of queue.dead.list()) errors.push(error)
+    for await (const { error = '' } of queue.list({ state: 'dead' })) errors.push(error)
     assert.deepEqual(errors, ['its own failure'])
   })
 

@@ -22,6 +22,7 @@ import { run } from '../docs/examples.testkit.ts'
 import { pause } from '../support/processes.testkit.ts'
 import { repository } from '../architecture/sources.ts'
 import { distantCron } from '../support/distant-cron.testkit.ts'
+import { jobsIn } from '../../src/client/queue/listing.testkit.ts'
 
 const PATIENCE_MS = 120_000
 
@@ -112,7 +113,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
         /^\d+ jobs moved\nrecreate this job scheduler with queue\.schedules\.set\("report", \{"cron":"(.*?)"/
       assert.equal(advice.exec(said)?.[1], pattern, said)
       await until(() => done.size === JOBS)
-      const [next, ...others] = await mails.delayed()
+      const [next, ...others] = await jobsIn(mails, 'delayed')
       assert.ok(next !== undefined && others.length === 0, 'the mail of the next hour waits')
       assert.deepEqual(
         [...done].filter(([, by]) => by.length > 1),

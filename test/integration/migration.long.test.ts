@@ -15,6 +15,7 @@ import { named } from '../support/migration.testkit.ts'
 import { missingPostgres, type Postgres, startPostgres } from '../support/postgres.testkit.ts'
 import { pause } from '../support/processes.testkit.ts'
 import { distantCron } from '../support/distant-cron.testkit.ts'
+import { jobsIn } from '../../src/client/queue/listing.testkit.ts'
 
 const PATIENCE_MS = 120_000
 const DAY_MS = 86_400_000
@@ -149,7 +150,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
       'priority 10',
       'priority 20',
     ])
-    const delayed = await client.queue('ordered', codecs.json()).delayed()
+    const delayed = await jobsIn(client.queue('ordered', codecs.json()), 'delayed')
     assert.deepEqual(
       delayed.map(({ id }) => id),
       [...ids, postponed.id, 'once'],

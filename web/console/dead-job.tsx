@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { fromHex, text, toHex, utf8 } from '../../src/platform/base/index.ts'
-import { codecs, type DeadJob, type RetryPlan, type StepStatus } from '../../src/client/index.ts'
+import { codecs, type JobDetails, type RetryPlan, type StepStatus } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { editableText } from './format.ts'
@@ -16,7 +16,7 @@ import { count, formatTimestamp } from './units.ts'
 const MAX_COMMAND_VALUE_BYTES = 1_000
 const MAX_LISTED_STEPS = 20
 
-export type Dead = DeadJob<Uint8Array>
+export type Dead = JobDetails<Uint8Array>
 
 type RowProps = {
   readonly queue: string
@@ -27,7 +27,7 @@ type RowProps = {
 }
 
 export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): JSX.Element {
-  const { id, value, attempts, error, failedMs } = job
+  const { id, value, attempts, error = '' } = job
   const checkbox = (
     <input
       type="checkbox"
@@ -47,7 +47,7 @@ export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): 
       id={id}
       value={value}
       detail={detail}
-      time={formatTimestamp(failedMs)}
+      time={job.failure ? formatTimestamp(job.failure.failedMs) : ''}
       failure={job.failure}
       before={checkbox}
     >

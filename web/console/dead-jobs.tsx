@@ -21,20 +21,13 @@ const CONCURRENCY = { Retry: 1, Delete: 8 } as const
 
 type Props = { readonly queue: string; readonly total: number; readonly onDone: () => void }
 
-/** Newest first, or in id order for a role that covers only the dead-letter queue. */
 async function readDeadJobs(
-  queue: Pick<JobQueue<Uint8Array>, 'list' | 'dead'>,
+  queue: Pick<JobQueue<Uint8Array>, 'list'>,
   limit: number,
   options: CallOptions,
 ): Promise<readonly Dead[]> {
   const found: Dead[] = []
-  try {
-    for await (const job of queue.list({ ...options, state: 'dead', limit }))
-      found.push({ ...job, error: job.error ?? '', failedMs: job.failure?.failedMs ?? 0 })
-  } catch (error) {
-    if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
-    for await (const job of queue.dead.list(options)) if (found.push(job) === limit) break
-  }
+  for await (const job of queue.list({ ...options, state: 'dead', limit })) found.push(job)
   return found
 }
 
@@ -152,5 +145,3 @@ function BulkActions({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Elemen
     </div>
   )
 }
-
-/** Ignores `not-found`: another client has already retried or deleted the job. */

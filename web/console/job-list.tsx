@@ -25,19 +25,17 @@ const TABS = {
 } as const
 
 async function readJobs(
-  queue: Pick<JobQueue<Uint8Array>, 'active' | 'list'>,
+  queue: Pick<JobQueue<Uint8Array>, 'list'>,
   state: Job['state'],
   { limit, ...options }: CallOptions & { readonly limit: number },
 ): Promise<readonly ListedJob[]> {
-  const active = state === 'active' ? await queue.active(options) : []
-  const claimedMs = new Map(active.map(({ id, sinceMs }) => [id, sinceMs]))
   const jobs: ListedJob[] = []
   for await (const job of queue.list({ ...options, state, limit }))
-    jobs.push({ id: job.id, value: job.value, note: noteOf(job), ...cellsOf(job, claimedMs.get(job.id)) })
+    jobs.push({ id: job.id, value: job.value, note: noteOf(job), ...cellsOf(job) })
   return jobs
 }
 
-function cellsOf(job: Job, claimedMs: number | undefined): Omit<JobSummary, 'id' | 'value'> {
+function cellsOf(job: Job): Omit<JobSummary, 'id' | 'value'> {
   if (job.state === 'done') return { detail: count(job.attempts, 'attempt'), time: formatTimestamp(job.doneMs) }
   if (job.state === 'active') {
     const progress = job.progress === undefined ? undefined : JSON.stringify(job.progress).slice(0, MAX_PROGRESS_LENGTH)
@@ -47,7 +45,7 @@ function cellsOf(job: Job, claimedMs: number | undefined): Omit<JobSummary, 'id'
         {progress !== undefined && <small>Progress: {escapeText(progress)}</small>}
       </>
     )
-    return { detail, time: ageOf(claimedMs) }
+    return { detail, time: ageOf(job.sinceMs) }
   }
   if (job.state !== 'delayed') return { time: ageOf(job.pushedMs) }
   const { failure, atMs, run } = job

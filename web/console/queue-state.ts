@@ -1,13 +1,16 @@
 /** Reads the state of one queue, and describes its workers. */
 import { formatDuration } from '../../src/ops/health/index.ts'
 import {
-  type ActiveJob,
   type AdminClient,
+  type CallOptions,
   codecs,
   type FlowStatus,
   flowStatus,
   type IdleWorker,
+  type JobClaim,
   type JobCounts,
+  type JobQueue,
+  listClaims,
   type QueueSettings,
   type WaitReason,
   waitReason,
@@ -42,7 +45,7 @@ export type QueueFacts = {
   readonly reason: WaitReason | undefined
   readonly oldestMs: number | undefined
   /** Jobs being processed. Empty if there are more than `MAX_ACTIVE_JOBS`. */
-  readonly active: readonly ActiveJob[]
+  readonly active: readonly JobClaim[]
   /** Idle workers. Empty if there are more than `MAX_ACTIVE_JOBS` active jobs. */
   readonly idle: readonly IdleWorker[]
 }
@@ -52,15 +55,15 @@ export async function readQueue(client: AdminClient, name: string, signal: Abort
   const queue = client.queue(name, codecs.bytes)
   const [counts, settings] = await Promise.all([queue.counts(options), queue.settings(options)])
   const { paused, keepDone } = settings
-  const [oldestMs, active, idle, flow, [nextDelayed]] = await Promise.all([
+  const [oldestMs, active, idle, flow, dueMs] = await Promise.all([
     counts.waiting > 0 ? queue.waitingSince(options) : undefined,
-    counts.active > 0 && counts.active <= MAX_ACTIVE_JOBS ? queue.active(options) : [],
+    counts.active > 0 && counts.active <= MAX_ACTIVE_JOBS ? listClaims(client, name, options) : [],
     counts.active <= MAX_ACTIVE_JOBS ? queue.idle(options) : [],
     flowStatus(client, name, Date.now(), options),
-    counts.delayed > 0 && counts.waiting + counts.active === 0 ? queue.delayed({ ...options, limit: 1 }) : [],
+    counts.delayed > 0 && counts.waiting + counts.active === 0 ? firstDueMs(queue, options) : undefined,
   ])
   // A due job counts as delayed until a worker asks for jobs.
-  const isOverdue = idle.length === 0 && nextDelayed !== undefined && nextDelayed.atMs < Date.now()
+  const isOverdue = idle.length === 0 && dueMs !== undefined && dueMs < Date.now()
   const reason = waitReason(counts, settings, flow, idle.length) ?? (isOverdue ? 'no-worker' : undefined)
   return {
     name,
@@ -74,6 +77,14 @@ export async function readQueue(client: AdminClient, name: string, signal: Abort
     active,
     idle,
   }
+}
+
+async function firstDueMs(
+  queue: Pick<JobQueue<Uint8Array>, 'list'>,
+  options: CallOptions,
+): Promise<number | undefined> {
+  for await (const { atMs } of queue.list({ ...options, state: 'delayed', limit: 1 })) return atMs
+  return undefined
 }
 
 export function ageOf(sinceMs: number | undefined): string {

@@ -5,6 +5,7 @@ import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { codecs, type Client } from '../../client/index.ts'
 import { toHex } from '../../platform/base/index.ts'
 import { ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
+import { jobsIn } from '../../client/queue/listing.testkit.ts'
 
 type Cluster = { readonly client: Client; readonly endpoint: string }
 type Item = { set(cluster: Cluster): Promise<unknown>; get(cluster: Cluster): Promise<unknown> }
@@ -41,7 +42,7 @@ function replicatedState(): Readonly<Record<string, Item>> {
         leases: await space.leaseHolders(),
         auth: (await space.users.status()).enabled,
         users: [await space.users.list(), await space.users.get('ann'), await space.users.roles.get('reader')],
-        queue: [await queue.settings(), await queue.delayed()],
+        queue: [await queue.settings(), await jobsIn(queue, 'delayed')],
       }
     },
   })

@@ -72,7 +72,7 @@ export async function forDeadJobs(
     report()
     return EXIT.ok
   }
-  for (const id of await idsInOrderOfDeath(jobs.dead.list())) {
+  for (const id of await idsInOrderOfDeath(jobs.list({ state: 'dead' }))) {
     try {
       if ((await act(id)) !== false) ids.push(id)
     } catch (error) {

@@ -1,22 +1,12 @@
 /** `skein queue list` and `show`: the state of all queues, and of one. */
 import { describeSuspension } from '../../client/index.ts'
-import { SkeinError, text } from '../../platform/base/index.ts'
-import type {
-  ActiveJob,
-  Client,
-  DeadJob,
-  DelayedJob,
-  IdleWorker,
-  JobGroup,
-  JobQueue,
-  RepeatedJob,
-} from '../../client/index.ts'
-import { codecs, describeFlow, flowStatus, WAIT_REASONS, waitReason } from '../../client/index.ts'
+import type { Client, IdleWorker, JobClaim, JobGroup, JobStatus, RepeatedJob } from '../../client/index.ts'
+import { codecs, describeFlow, flowStatus, listClaims, WAIT_REASONS, waitReason } from '../../client/index.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { table, type Column } from '../table.ts'
-import { printLatestFailure } from './queue-failure.ts'
+import { jobJson, printLatestFailure } from './queue-failure.ts'
 import { scheduleCells, scheduleJson, SCHEDULES, timeOf } from './queue-listings.ts'
 
 const LISTED = 20
@@ -103,11 +93,11 @@ export async function showQueue(client: Client, name: string, output: Output): P
   const status = await flowStatus(client, name, Date.now())
   const sinceMs = await jobs.waitingSince()
   const repeated = await jobs.repeated()
-  const active = await jobs.active()
+  const active = await listClaims(client, name)
   const schedules = await firstOf(jobs.schedules.list(), LISTED)
   const idle = await jobs.idle()
-  const delayed = await jobs.delayed({ limit: LISTED })
-  const dead = await firstOf(jobs.dead.list(), LISTED)
+  const delayed = await firstOf(jobs.list({ state: 'delayed', limit: LISTED }), LISTED)
+  const dead = await firstOf(jobs.list({ state: 'dead', limit: LISTED }), LISTED)
   const reason = waitReason(counts, settings, status, idle.length)
   const largest = status.groups.slice(0, LISTED)
   if (output.json) {
@@ -129,8 +119,8 @@ export async function showQueue(client: Client, name: string, output: Output): P
       ...(schedules.length > 0 && { schedules: schedules.map(scheduleJson) }),
       atWork: shown,
       idle: idlers,
-      later: delayed,
-      failed: dead.map(deadJson),
+      later: delayed.map(jobJson),
+      failed: dead.map((job) => ({ ...jobJson(job), failedMs: job.failure?.failedMs })),
     })
   }
   const { waiting } = counts
@@ -148,25 +138,17 @@ export async function showQueue(client: Client, name: string, output: Output): P
   print(output, GROUPS, largest.map(rowOf))
   print(output, SCHEDULES, schedules.map(scheduleCells))
   printJobs(output, { active, idle, delayed, repeated, dead })
-  printLatestFailure(output, [...delayed, ...dead, ...(counts.dead > LISTED ? await newestDead(jobs) : [])])
+  printLatestFailure(output, [...delayed, ...dead])
 }
 
-/** `dead.list` begins with the oldest. A role that covers only a part of the queue gets no other order. */
-async function newestDead(jobs: JobQueue<Uint8Array>): Promise<readonly Pick<DeadJob<Uint8Array>, 'id' | 'failure'>[]> {
-  return firstOf(jobs.list({ state: 'dead', limit: 1 }), 1).catch((error: unknown) => {
-    if (error instanceof SkeinError && error.code === 'permission-denied') return []
-    throw error
-  })
-}
-
-const deadJson = (job: DeadJob<Uint8Array>): object => ({ ...job, value: text(job.value) })
+type JobIn<State> = JobStatus<Uint8Array> & { readonly state: State }
 
 type Listings = {
-  readonly active: readonly ActiveJob[]
+  readonly active: readonly JobClaim[]
   readonly idle: readonly IdleWorker[]
-  readonly delayed: readonly DelayedJob[]
+  readonly delayed: readonly JobIn<'delayed'>[]
   readonly repeated: readonly RepeatedJob[]
-  readonly dead: readonly DeadJob<Uint8Array>[]
+  readonly dead: readonly JobIn<'dead'>[]
 }
 
 function printJobs(output: Output, { active, idle, delayed, repeated, dead }: Listings): void {
@@ -174,11 +156,10 @@ function printJobs(output: Output, { active, idle, delayed, repeated, dead }: Li
     output,
     ACTIVE,
     active.slice(0, LISTED).map(({ id, worker, lease, sinceMs, progress }) => {
-      const since = sinceMs === undefined ? '' : timeOf(sinceMs)
       return [
         id,
         worker ?? `lease ${lease.toString(16)}`,
-        since,
+        timeOrBlank(sinceMs),
         progress === undefined ? '' : JSON.stringify(progress),
       ]
     }),
@@ -191,35 +172,35 @@ function printJobs(output: Output, { active, idle, delayed, repeated, dead }: Li
   print(
     output,
     DELAYED,
-    delayed.flatMap(({ id, atMs, failure, run }) => ((failure ?? run) === undefined ? [[id, timeOf(atMs)]] : [])),
+    delayed.flatMap(({ id, atMs, failure, run }) => ((failure ?? run) === undefined ? [[id, timeOrBlank(atMs)]] : [])),
   )
   print(
     output,
     SUSPENDED,
-    delayed.flatMap(({ id, atMs, run }) => (run === undefined ? [] : [[id, timeOf(atMs), describeSuspension(run)]])),
+    delayed.flatMap(({ id, atMs, run }) =>
+      run === undefined ? [] : [[id, timeOrBlank(atMs), describeSuspension(run)]],
+    ),
   )
   print(
     output,
     RETRYING,
     delayed.flatMap(({ id, atMs, failure }) =>
-      failure === undefined ? [] : [[id, String(failure.attempt ?? ''), timeOf(atMs), failure.error]],
+      failure === undefined ? [] : [[id, String(failure.attempt ?? ''), timeOrBlank(atMs), failure.error]],
     ),
   )
   print(
     output,
     REPEATED,
-    repeated.map(({ name, lastMs, nextMs }) => [
-      name,
-      lastMs === 0 ? 'never' : timeOf(lastMs),
-      nextMs === undefined ? '' : timeOf(nextMs),
-    ]),
+    repeated.map(({ name, lastMs, nextMs }) => [name, lastMs === 0 ? 'never' : timeOf(lastMs), timeOrBlank(nextMs)]),
   )
   print(
     output,
     DEAD,
-    dead.map(({ id, attempts, failedMs, error }) => [id, String(attempts), timeOf(failedMs), error]),
+    dead.map(({ id, attempts, failure, error = '' }) => [id, String(attempts), timeOrBlank(failure?.failedMs), error]),
   )
 }
+
+const timeOrBlank = (atMs: number | undefined): string => (atMs === undefined ? '' : timeOf(atMs))
 
 function print(output: Output, columns: readonly Column[], rows: readonly (readonly string[])[]): void {
   if (rows.length === 0) return

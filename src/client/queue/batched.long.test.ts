@@ -5,6 +5,7 @@ import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import { findJob } from './inspection/find-job.ts'
 import { waitingIds } from './workers.testkit.ts'
 import { queueOf, watched } from './workers.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `j${i}`)
 const pushAll = async (queue: JobQueue<string>, values: readonly string[]): Promise<string[]> =>
@@ -91,7 +92,7 @@ batchedTest('held is true until its own job is completed, also once unpacked', a
   await c.progress({ percent: 50 })
   assert.deepEqual(await held(), [true, false, true])
   assert.deepEqual(
-    (await queue.active()).map(({ id, progress }) => [id, progress]),
+    (await jobsIn(queue, 'active')).map(({ id, progress }) => [id, progress]),
     [
       [a.id, undefined],
       [c.id, { percent: 50 }],
@@ -160,7 +161,7 @@ batchedTest('operators see packed jobs', async (scene) => {
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: '1h', batched: true })
   assert.deepEqual([await queue.counts(), await queue.size()], [{ waiting: 4, active: 1, delayed: 0, dead: 0 }, 5])
   assert.deepEqual(
-    (await queue.active()).map(({ id, worker }) => [id, worker]),
+    (await jobsIn(queue, 'active')).map(({ id, worker }) => [id, worker]),
     [[ids[1], 'eve']],
   )
   assert.deepEqual(await waitingIds(queue, 3), ids.slice(2, 5))

@@ -15,10 +15,9 @@ import {
   type JobTimeline,
   type RetainedTimeline,
 } from './inspection/timeline.ts'
-import { pushedMs, type Records } from './key-layout.ts'
+import { pushedMs } from './key-layout.ts'
 import { revisionOf } from './reused-ids.ts'
 import type { Session } from './session.ts'
-import { resumingPages } from './resuming-scan.ts'
 
 /** A completed job that the queue retains. */
 export type DoneJob<T> = JobTimeline & {
@@ -72,14 +71,6 @@ export async function doneJob<T>(
     },
   )
   return entry === undefined || readyAt + delayedAt > 0 ? undefined : readDone(codec, entry, { withSteps: true })
-}
-
-export async function* doneJobs<T>(
-  { done }: Records,
-  codec: Codec<T>,
-  options: CallOptions = {},
-): AsyncGenerator<DoneJob<T>, void, void> {
-  for await (const page of resumingPages(done, options)) yield* page.flatMap((entry) => readDone(codec, entry) ?? [])
 }
 
 /** Parses a `done/` record. Returns undefined if the key holds unrelated data. */

@@ -10,6 +10,7 @@ import { DEFAULT_METADATA } from './job-metadata.ts'
 import { recordsOf } from './key-layout.ts'
 import { secondsOf, settingsOf } from './settings.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 async function all<T>(each: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = []
@@ -55,11 +56,11 @@ inEveryDispatchMode(
       await (await queue.take()).complete()
     }
     const kept = async (): Promise<unknown> =>
-      (await all(queue.done.list())).map(({ id, value, attempts }) => [id, value?.length, attempts])
+      (await all(queue.list({ state: 'done' }))).map(({ id, value, attempts }) => [id, value?.length, attempts])
     await simulation.sleep(19_000)
     assert.deepEqual(await kept(), [
-      ['of 262144', 262_144, 1],
       ['of 262145', undefined, 1],
+      ['of 262144', 262_144, 1],
     ])
     await simulation.sleep(10_000)
     assert.deepEqual(await kept(), [])
@@ -75,7 +76,11 @@ clusterTest(
       .txn()
       .do(jobs.op.put('early', utf8('a')), about.op.put('early', { ...DEFAULT_METADATA, writes: 1, atMs }))
       .commit()
-    assert.deepEqual([await queueOf(ann).tryTake(), await queueOf(ann).delayed()], [undefined, [{ id: 'early', atMs }]])
+    assert.equal(await queueOf(ann).tryTake(), undefined)
+    assert.deepEqual(
+      (await jobsIn(queueOf(ann), 'delayed')).map((job) => [job.id, job.atMs]),
+      [['early', atMs]],
+    )
     assert.deepEqual(await ann.leases(), [])
     const job = await queueOf(ann).take()
     assert.ok(job.attempt === 1 && simulation.process('ann').world.clock.wallMs() >= atMs - 100)
@@ -99,7 +104,7 @@ inEveryDispatchMode(
       values.push(job.value)
       await job.complete()
     }
-    assert.deepEqual([values, await queue.delayed()], [['old', 'delayed'], []])
+    assert.deepEqual([values, await jobsIn(queue, 'delayed')], [['old', 'delayed'], []])
   },
 )
 
@@ -148,7 +153,7 @@ inEveryDispatchMode('a job that takes too long fails once, whatever its function
   const late = (id: string): string => `the job ${id} took longer than its limit of 1000 ms`
   assert.deepEqual([errors, reasons], [ends.map(late), [...ends.map(() => 'timed-out'), undefined]])
   assert.deepEqual(
-    (await all(eve.queue.dead.list())).map(({ error }) => error),
+    (await all(eve.queue.list({ state: 'dead' }))).map(({ error = '' }) => error).toSorted(),
     ends.toSorted().map(late),
   )
   await eve.close()
@@ -191,7 +196,7 @@ inEveryDispatchMode(
     const job = await queueOf(ann).take({ lease })
     const waiting = codeOf(queueOf(ann).take({ lease }))
     await simulation.sleep(500)
-    assert.equal((await queueOf(bob).active())[0]?.lease, lease.id)
+    assert.equal((await jobsIn(queueOf(bob), 'active'))[0]?.lease, lease.id)
     // Only a batch of packed jobs puts a worker's key on the caller's lease.
     const { batched } = await queueOf(bob).settings()
     assert.equal((await recordsOf(bob, 'q').workers.scan().all()).length, batched === true ? 1 : 0)
@@ -228,9 +233,9 @@ clusterTest(
           .commit(),
       ),
     )
-    const listed = await all(queueOf(client).dead.list())
+    const listed = await all(queueOf(client).list({ state: 'dead' }))
     assert.deepEqual(
-      listed.map(({ attempts, failedMs }) => [attempts, failedMs]),
+      listed.toSorted((a, b) => a.attempts - b.attempts).map(({ attempts, failure }) => [attempts, failure?.failedMs]),
       numbers.map((i) => [i, i]),
     )
     await client.queue('a', codecs.text).push('a', { delayMs: 60_000 })

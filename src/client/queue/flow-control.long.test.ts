@@ -4,6 +4,7 @@ import { text } from '../../platform/base/index.ts'
 import { type Client, codecs, type Job, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { queueOf, watched } from './workers.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 /** Claims every job that may start now. */
 async function takeAll(queue: JobQueue<string>): Promise<Job<string>[]> {
@@ -96,7 +97,7 @@ clusterTest('with one attempt by default, a lost worker loses only the job that 
   await new Promise<void>((stuck) => {
     eve.queue.work(async ({ value }) => (value === '5' ? new Promise(() => stuck()) : undefined))
   })
-  const [active, ...prefetched] = await queue.active()
+  const [active, ...prefetched] = await jobsIn(queue, 'active')
   assert.deepEqual(prefetched, [])
   await clients[0].revokeLease(active?.lease ?? 0n)
   eve.client.close()

@@ -8,6 +8,7 @@ import { clusterTest } from '../simulated.testkit.ts'
 import { parseCron } from './schedules/cron.ts'
 import { recordsOf } from './key-layout.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -54,7 +55,7 @@ clusterTest('a delay uses cluster time, even in the first call of a client with 
   }
   const eve = connectClient({ ...world, clock }, { endpoints: scene.cluster.endpoints })
   await queueOf(eve).push('a', { delayMs: 60_000 })
-  const atMs = (await queueOf(eve).delayed())[0]?.atMs ?? 0
+  const atMs = (await jobsIn(queueOf(eve), 'delayed'))[0]?.atMs ?? 0
   assert.ok(Math.abs(atMs - world.clock.wallMs() - 60_000) < 2_000, `${atMs - world.clock.wallMs()} ms`)
   eve.close()
 })

@@ -4,6 +4,7 @@ import { text, type SkeinError } from '../../platform/base/index.ts'
 import type { JobQueue, WorkerEvent } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from './workers.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -78,7 +79,7 @@ inEveryDispatchMode('replace debounces, and rejects an active job', async ({ cli
     (await queue.push(value, { id: 'a', replace: true, withOutcome: true, ...(delayMs && { delayMs }) })).isNew
   assert.deepEqual([await replace('1'), await replace('2', HOUR_MS)], [true, false])
   await Promise.all(numbers(5).map(async (value) => replace(value, 2 * HOUR_MS)))
-  assert.equal((await queue.delayed()).length, 1)
+  assert.equal((await jobsIn(queue, 'delayed')).length, 1)
   await replace('3')
   await queue.push('other', { id: 'b' })
   await replace('4')

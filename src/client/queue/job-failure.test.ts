@@ -6,6 +6,7 @@ import { clusterTest } from '../simulated.testkit.ts'
 import { describeThrown, failureIn } from './job-failure.ts'
 import { DEFAULT_METADATA } from './job-metadata.ts'
 import { numbers, queueOf } from './workers.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 clusterTest(
   'the first failure warns once, and its job has the stack and cause',
@@ -18,7 +19,7 @@ clusterTest(
     while ((await queue.counts()).delayed < 3) await simulation.sleep(100)
     await worker.stop()
     assert.match(warnings.join('\n'), /^.*failing job.*fetch failed.*ECONNREFUSED.*attempt 1.*$/)
-    const [job, [listed]] = [await queue.get(id), await queue.delayed()]
+    const [job, [listed]] = [await queue.get(id), await jobsIn(queue, 'delayed')]
     assert.ok(job?.state === 'delayed')
     assert.deepEqual(
       [listed?.failure, job.failure?.attempt, job.failure?.cause],

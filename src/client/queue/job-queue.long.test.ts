@@ -1,8 +1,9 @@
 /** Tests queues in a simulated cluster: ordering, delays, attempts, and compatibility with 0.1.0 workers. */
 import assert from 'node:assert/strict'
-import { codecs, type Client, type DeadJob, type JobQueue } from '../index.ts'
+import { codecs, type Client } from '../index.ts'
 import { oldPush, oldTake } from './legacy-worker.testkit.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 /** Takes all free jobs with one worker, and returns their values in order. */
 async function drain(client: Client, name: string): Promise<string[]> {
@@ -13,12 +14,6 @@ async function drain(client: Client, name: string): Promise<string[]> {
     await job.complete()
   }
   return values
-}
-
-async function deadOf(queue: JobQueue<string>): Promise<DeadJob<string>[]> {
-  const dead: DeadJob<string>[] = []
-  for await (const job of queue.dead.list()) dead.push(job)
-  return dead
 }
 
 clusterTest('concurrent workers on one lease get different jobs', async ({ clients: [client] }) => {
@@ -119,7 +114,7 @@ clusterTest('a failing job is retried with backoff, then dead-lettered, and can 
     ['bad', 2, 1],
     ['bad', 3, 3],
   ])
-  const [dead] = await deadOf(queue)
+  const [dead] = await jobsIn(queue, 'dead')
   assert.ok(dead)
   assert.deepEqual([dead.value, dead.error, dead.attempts], ['bad', 'no such address', 3])
   await queue.dead.retry(dead.id)
@@ -152,7 +147,7 @@ clusterTest('an attempt counts even if its worker crashes', async ({ clients: [a
   }
   assert.equal(await queue.tryTake(), undefined)
   assert.deepEqual(
-    (await deadOf(queue)).map((job) => job.id),
+    (await jobsIn(queue, 'dead')).map((job) => job.id),
     [id],
   )
 })
@@ -219,7 +214,7 @@ clusterTest('job listings show progress and workers', async ({ clients: [ann, bo
   // Progress that is not valid JSON would break the listing for everyone.
   for (const odd of [() => 40, Symbol('40'), 40n, Promise.resolve(40), { percent: Promise.resolve(40) }])
     await assert.rejects(job.progress(odd), { code: 'codec-failed' })
-  const [active] = await bob.queue('q', codecs.text).active()
+  const [active] = await jobsIn(bob.queue('q', codecs.text), 'active')
   assert.deepEqual([active?.id, active?.progress], [id, { percent: 40 }])
   await job.complete()
 })
@@ -266,7 +261,7 @@ clusterTest('a poison job is dead-lettered after ten attempts', async ({ clients
     await ann.revokeLease(lease.id)
   }
   assert.deepEqual(attempts, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
-  const dead = (await deadOf(queue)).map((job) => [job.id, job.attempts])
+  const dead = (await jobsIn(queue, 'dead')).map((job) => [job.id, job.attempts])
   assert.deepEqual(dead, [[id, 10]])
 })
 

@@ -8,6 +8,7 @@ import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { codecs, findJob, type FoundJob, type Job, type JobQueue, type Operation, type PushOptions } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
+import { jobsIn } from './listing.testkit.ts'
 
 type By = 0 | 1
 type Step =
@@ -297,7 +298,7 @@ class Play {
   /** Expires a client's lease, and with it all its claims. */
   async #lose(of: By): Promise<void> {
     const held = [...this.jobs.values()].filter(({ holder }) => holder?.by === of)
-    const active = await this.queue(0).active()
+    const active = await jobsIn(this.queue(0), 'active')
     const lease = active.find(({ id }) => id === held[0]?.id)?.lease
     if (lease === undefined) return
     await this.#scene.clients[0].revokeLease(lease)
@@ -413,7 +414,7 @@ class Play {
       others.some(({ pushedMs }) => pushedMs - 1_500 < sinceMs)
     assert.ok(isNear(sinceMs, datedMs) || isOfOther, `${sinceMs}`)
     const delayed = delayedIn(all).toSorted((a, b) => a.atMs - b.atMs)
-    const told = await this.queue(0).delayed()
+    const told = await jobsIn(this.queue(0), 'delayed')
     assert.ok(told.length === delayed.length && told.every(({ atMs }, i) => isNear(atMs, delayed[i]?.atMs)))
   }
 
@@ -432,7 +433,7 @@ class Play {
 
   async end(): Promise<void> {
     const dead: unknown[] = []
-    for await (const { id, value, error, attempts } of this.queue(1).dead.list())
+    for await (const { id, value, error, attempts } of this.queue(1).list({ state: 'dead' }))
       dead.push([id, value, error, attempts])
     const expected = [...this.dead.values()].map(({ id, value, error, tries }) => [id, value, error, tries])
     assert.deepEqual(

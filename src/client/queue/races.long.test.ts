@@ -1,14 +1,13 @@
-/** Races of claims, dead jobs, reused ids and schedules: no job is lost, run twice or overwritten. */
+/** Races of claims, dead jobs and reused ids: no job is lost, run twice or overwritten. */
 import type { Job } from '../index.ts'
 import type { Side } from '../races.testkit.ts'
-import { dueKey, timeText } from './key-layout.ts'
+import { dueKey } from './key-layout.ts'
 import { cancel, delayOld, has, HOUR_MS, push, pushOld, queue, queueRace, start, take } from './races.testkit.ts'
 
 const kill = async (job: Job<string>): Promise<void> => job.fail(new Error('broken'), { final: true })
 const pushDead = async (side: Side): Promise<void> => kill(await start(side, 'dead'))
 const retry = async (side: Side): Promise<void> => queue(side).dead.retry('a')
 const deleteDead = async (side: Side): Promise<boolean> => queue(side).dead.delete('a')
-const nowMs = ({ scene }: Side): number => Math.floor(scene.simulation.process('ann').world.clock.wallMs())
 
 /** Takes an active job from its worker. */
 async function takeOver(side: Side): Promise<string | undefined> {
@@ -31,13 +30,13 @@ const taking = { given: pushOld, call: take }
 queueRace('a take leaves no claim on a job that is cancelled', {
   ...taking,
   rival: cancel,
-  outcomes: ['- | true | -', 'old | false | about/a claims/a jobs/a=old'],
+  outcomes: ['- | true | -', 'old | false | claims/a jobs/a=old'],
 })
 
 queueRace('two takes do not get the same job', {
   ...taking,
   rival: take,
-  outcomes: ['- | old | about/a claims/a jobs/a=old', 'old | - | about/a claims/a jobs/a=old'],
+  outcomes: ['- | old | claims/a jobs/a=old', 'old | - | claims/a jobs/a=old'],
 })
 
 queueRace('a take starts no job after a pause', {
@@ -46,7 +45,7 @@ queueRace('a take starts no job after a pause', {
     await queue(side).pause()
     return `${(await queue(side).counts()).active} active`
   },
-  outcomes: ['- | 0 active | jobs/a=old', 'old | 1 active | about/a claims/a jobs/a=old'],
+  outcomes: ['- | 0 active | jobs/a=old', 'old | 1 active | claims/a jobs/a=old'],
 })
 
 queueRace('a take keeps a stale due time that gets a job', {
@@ -60,7 +59,7 @@ queueRace('a take keeps a stale due time that gets a job', {
       .do(op.put('later/a', 1), op.put(`due/${dueKey(1, 'a')}`, 0))
       .commit()
   },
-  outcomes: ['- | - | due/N-a later/a=1', '1 | - | about/a claims/a jobs/a=1'],
+  outcomes: ['- | - | due/N-a later/a=1', '1 | - | claims/a jobs/a=1'],
 })
 
 queueRace('two takes promote a due job once, and leave no due time', {
@@ -88,7 +87,7 @@ queueRace('a take does not delay a due job whose value is replaced', {
   // The first write of a replacement with the same due time.
   rival: async (side) => (await has(side, 'later/a')) && Boolean(await side.client.put(`${side.name}/later/a`, 'new')),
   state: take,
-  outcomes: ['- | true | new', 'new | true | -', 'old | false | -'],
+  outcomes: ['new | true | -', 'old | false | -'],
 })
 
 queueRace('a requeue leaves the claim of the next worker alone', {

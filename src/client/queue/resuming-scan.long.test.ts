@@ -30,6 +30,6 @@ clusterTest('a listing of dead jobs outlasts compactions', async ({ clients: [cl
   await queue.pushMany(ids, { each: (id) => ({ id, attempts: 1 }) })
   for (const _ of ids) await (await queue.take()).fail(new Error('poison'))
   const listed: string[] = []
-  for await (const { id } of queue.dead.list()) if (listed.push(id) % 50 === 1) await compactAll(client)
-  assert.deepEqual(listed, ids)
+  for await (const { id } of queue.list({ state: 'dead' })) if (listed.push(id) % 50 === 1) await compactAll(client)
+  assert.deepEqual(listed, ids.toReversed())
 })

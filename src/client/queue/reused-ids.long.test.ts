@@ -16,7 +16,7 @@ clusterTest('dead jobs with one id are all kept, and the id names the latest', a
   for (const value of ['first', 'second', 'third']) await kill(queue, value)
   await assert.rejects(queue.result('a'), { code: 'job-failed', message: /third failed/ })
   const dead: string[] = []
-  for await (const { id, value, error } of queue.dead.list()) {
+  for await (const { id, value, error } of queue.list({ state: 'dead' })) {
     dead.push(`${id.replace(/\d+$/, 'N')} ${value}: ${error}`)
     await queue.dead.retry(id)
   }

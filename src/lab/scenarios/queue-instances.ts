@@ -116,7 +116,7 @@ async function settle(client: Client, state: State): Promise<void> {
   for (const process of instances.keys()) await shutDown(state, process)
   const done = new Map((await doneOf(client).scan().all()).map((entry) => [entry.key, entry]))
   const dead = new Set<string>()
-  for await (const { value } of queueOf(client).dead.list()) dead.add(value.name)
+  for await (const { value } of queueOf(client).list({ state: 'dead' })) dead.add(value.name)
   problems.push(...checkQueueWork({ jobs, done, dead, winners: new Set(), excusedAttempts: Infinity, isCalm: false }))
 }
 

@@ -224,7 +224,7 @@ async function drain(client: Client, run: WorkRun, phase: WorkPhase, hungJobs = 
   const done = new Map((await keysOf(DONE_PREFIX)).map((entry) => [entry.key, entry]))
   const winners = new Set((await keysOf(WINNER_PREFIX)).map(({ key }) => key))
   const dead = new Set<string>()
-  for await (const { value } of queue.dead.list()) dead.add(value.name)
+  for await (const { value } of queue.list({ state: 'dead' })) dead.add(value.name)
   run.completed = done.size
   problems.push(...checkQueueWork({ ...phase, done, winners, dead, isCalm: phase !== run.underFaults }))
 }

@@ -151,7 +151,7 @@ async function drain(client: Client): Promise<void> {
 }
 
 async function readOutcomes(client: Client, { results, dead }: State): Promise<void> {
-  for await (const { value } of queueOf(client).dead.list()) dead.add(value)
+  for await (const { value } of queueOf(client).list({ state: 'dead' })) dead.add(value)
   const written = client.with({ codec: codecs.text, prefix: 'result/' })
   for await (const { key, version } of written.scan()) results.set(key, version)
 }

@@ -33,7 +33,7 @@ async function clearUnder({ client, firstScope, scope }: WindowContext, prefix: 
 }
 
 async function deleteDeadJobs<T>(queue: JobQueue<T>): Promise<void> {
-  for await (const { id } of queue.dead.list()) await queue.dead.delete(id)
+  for await (const { id } of queue.list({ state: 'dead' })) await queue.dead.delete(id)
 }
 
 /** `queue.work`, with the handlers and the checker of the scenario `queue`. */
@@ -66,7 +66,7 @@ export const WORKERS: SoakWorkload = {
         const winners = new Set((await keysOf(WINNER_PREFIX)).map(({ key }) => key))
         const dead = new Set<string>()
         const problems: string[] = []
-        for await (const { value, attempts, error } of tasksOf(client).dead.list()) {
+        for await (const { value, attempts, error } of tasksOf(client).list({ state: 'dead' })) {
           dead.add(value.name)
           // A job that never throws has more attempts than a window has faults.
           if (!value.behaviour.startsWith('throw') || attempts !== RETRIES.attempts)

@@ -110,7 +110,7 @@ test("a job's last failure shows with its stack, while it waits for a retry and 
   await fail(`second ${'x'.repeat(20_000)}`)
   assert.match(await show('mail'), /^mail is dead\n\nmail failed in attempt 2:\n {2}Error: second x{900,}\n +at fail /)
   const failedMs: unknown[] = []
-  for await (const { failure } of client.queue('bull:flaky').dead.list()) failedMs.push(failure?.failedMs)
+  for await (const { failure } of client.queue('bull:flaky').list({ state: 'dead' })) failedMs.push(failure?.failedMs)
   assert.deepEqual(failedMs, [(await queue.getJob('mail'))?.finishedOn ?? assert.fail('the job has not finished')])
   assert.match(await show(), /mail failed in attempt 2:/)
 })

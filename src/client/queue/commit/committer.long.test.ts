@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { codecs, type Job, type Operation } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from '../workers.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 inEveryDispatchMode('conditions see the writes of the completions before them', async (scene) => {
   const [ann] = scene.clients
@@ -154,7 +155,7 @@ inEveryDispatchMode('calls that a handler does not await commit in their order',
   await queue.pushMany(['taken', 'worked'])
   const job = await queue.take()
   await Promise.all(numbers(50).map(async (i) => job.progress(i)))
-  assert.equal((await queue.active())[0]?.progress, '49')
+  assert.equal((await jobsIn(queue, 'active'))[0]?.progress, '49')
   await Promise.all([job.progress('last'), job.complete(), assert.rejects(job.complete(), { code: 'lease-lost' })])
   const reports: Promise<void>[] = []
   assert.deepEqual(await workOff(scene, async (one) => void reports.push(one.progress(1), one.progress(2))), [])

@@ -1,22 +1,21 @@
-/** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
+/** Queue inspection for operators: counts by state, the workers' claims, and the dead-letter queue. */
 import { failure, refuse, SkeinError, text } from '../../../platform/base/index.ts'
-import { codecs, type Codec } from '../../codec.ts'
-import { entryOf, type Entry } from '../../keys/entry.ts'
-import { bullmqTraceIn, mayHaveBullmqTrace, refuseIfBullmq } from '../bullmq-queues.ts'
+import type { Bytes } from '../../bytes.ts'
+import { type Entry } from '../../keys/entry.ts'
+import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
-import { checkTypes, type CallOptions } from '../../rpc/index.ts'
+import { type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'
-import { failureIn, type JobFailure } from '../job-failure.ts'
-import { isTick, pushedMs, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
+import { type JobFailure } from '../job-failure.ts'
+import { pushedMs, recordsOf, SETTINGS, type Records } from '../key-layout.ts'
 import { firstPackedJobs, heldJobs } from './packed-listing.ts'
 import { packedOperation } from '../packed.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { liveEntries, readSummary, type IndexReader } from './from-index.ts'
 import { batchingIn } from '../settings.ts'
-import { resumingPages } from '../resuming-scan.ts'
 import { hasCode, type Session } from '../session.ts'
 import { removeDead, revive } from '../state/finished.ts'
 import { txnOf } from '../state/transition.ts'
@@ -24,10 +23,6 @@ import { readOwned } from '../steps/cleanup.ts'
 import { runNamedBy } from '../steps/format.ts'
 import { planRewind, type RetryPlan } from '../steps/rewind.ts'
 import { checkBoolean } from '../producer/push-options.ts'
-import { suspensionIn, type RunStatus } from './timeline.ts'
-
-/** Jobs per page. A page's failure reasons are read in one transaction. */
-const PAGE = 100
 
 /** The number of a queue's jobs in each state. */
 export type JobCounts = {
@@ -41,46 +36,13 @@ export type JobCounts = {
   readonly dead: number
 }
 
-/** A job that a worker has claimed. */
-export type ActiveJob = {
-  /** The job's id. */
+/** A worker's claim of a job. */
+export type JobClaim = {
   readonly id: string
-  /** The lease of the worker that claimed the job. */
   readonly lease: bigint
-  /** The name of the worker's client, if it has one. Clients before 0.3.0 have none. */
   readonly worker: string | undefined
-  /** When the job was claimed, by the worker's clock. Undefined for 0.1.0 clients. */
   readonly sinceMs: number | undefined
-  /** The value last passed to `Job.progress`. */
   readonly progress: unknown
-}
-
-/** A job that is scheduled for later. */
-export type DelayedJob = {
-  /** The job's id. */
-  readonly id: string
-  /** When the job is due, in Unix milliseconds. */
-  readonly atMs: number
-  /** Present if the job has begun its steps. */
-  readonly run?: RunStatus
-  /** The last failed attempt, with its stack and cause. Absent if there is none. */
-  readonly failure?: JobFailure
-}
-
-/** A job in the dead-letter queue. */
-export type DeadJob<T> = {
-  /** The job's id. */
-  readonly id: string
-  /** The job's value. Throws `codec-failed` if decoding fails. */
-  readonly value: T
-  /** The last attempt's error. */
-  readonly error: string
-  /** When the last attempt failed, in Unix milliseconds. */
-  readonly failedMs: number
-  /** The number of attempts that were made. */
-  readonly attempts: number
-  /** The last failed attempt, with its stack and cause. Absent if there is none. */
-  readonly failure?: JobFailure
 }
 
 /** Counts a queue's jobs by state, without reading their values. */
@@ -134,9 +96,15 @@ function countOf<T>(view: View<T>): Operation<number> {
   }
 }
 
-export async function activeJobs(host: IndexReader, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
+/** Reads no job, so that a view can poll who works on a queue with large values. */
+export async function listClaims(
+  client: StoreCalls,
+  queue: Bytes,
+  options: CallOptions = {},
+): Promise<readonly JobClaim[]> {
+  const host = { client, records: recordsOf(client, queue) }
   // By id, because a job may be unpacked between the two reads.
-  const all = new Map<string, ActiveJob>()
+  const all = new Map<string, JobClaim>()
   for (const { id, lease, worker, sinceMs } of await heldJobs(host, options))
     all.set(id, { id, lease, worker, sinceMs, progress: undefined })
   for (const { key, bytes, lease } of await liveEntries(host, 'claims', options)) {
@@ -144,68 +112,6 @@ export async function activeJobs(host: IndexReader, options: CallOptions = {}): 
     all.set(key, { id: key, lease, worker, sinceMs, progress })
   }
   return [...all.values()]
-}
-
-/** Lists delayed jobs with their due times, earliest first. */
-export async function delayedJobs(
-  client: StoreCalls,
-  records: Records,
-  options: CallOptions & { readonly limit?: number } = {},
-): Promise<readonly DelayedJob[]> {
-  const { limit: _, ...callOptions } = options
-  const { name, about, later } = records
-  checkTypes(options)
-  const keys = await liveEntries({ client, records }, 'due', options)
-  const jobs: DelayedJob[] = []
-  while (jobs.length < keys.length) {
-    const page = keys.slice(jobs.length, jobs.length + PAGE).map(({ key }) => readDueKey(key))
-    const reads = page.map(({ id }) => about.op.get(id))
-    const read = await commitUnconditionally(client, reads, callOptions).catch(skipIfDenied)
-    const withFailure = async (job: DelayedJob, i: number): Promise<DelayedJob> => {
-      const metadata = metadataIn(read?.results[i])
-      const known = { ...failureIn(metadata), ...suspensionIn(metadata) }
-      if (!mayHaveBullmqTrace(name, known.failure)) return { ...job, ...known }
-      const value = await later.get(job.id, callOptions).catch(skipIfDenied)
-      return { ...job, ...known, ...bullmqTraceIn(name, known.failure, value?.bytes) }
-    }
-    jobs.push(...(await Promise.all(page.map(withFailure))))
-  }
-  return jobs
-}
-
-/** A role may cover only `due/`. */
-function skipIfDenied(error: unknown): undefined {
-  if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
-}
-
-export async function* deadJobs<T>(
-  client: StoreCalls,
-  { name, dead, why }: Records,
-  codec: Codec<T>,
-  options: CallOptions = {},
-): AsyncGenerator<DeadJob<T>, void, void> {
-  for await (const page of resumingPages(dead, { ...options, pageSize: PAGE })) {
-    const reasons = await commitUnconditionally(
-      client,
-      page.map(({ key }) => why.op.get(key)),
-      options,
-    )
-    for (const [i, job] of page.entries()) {
-      const reason = metadataIn(reasons.results[i])
-      const decoded = entryOf(codec, 0, { ...job, key: job.keyBytes, value: job.bytes })
-      yield {
-        id: job.key,
-        get value() {
-          return decoded.value
-        },
-        error: reason?.error ?? '',
-        failedMs: reason?.failedMs ?? 0,
-        attempts: reason?.tries ?? 0,
-        ...failureIn(reason),
-        ...bullmqTraceIn(name, failureIn(reason).failure, job.bytes),
-      }
-    }
-  }
 }
 
 /**
@@ -294,22 +200,22 @@ function notRequeued(id: string, readyAt: number, delayedAt: number): SkeinError
 export const isErrorOfOneJob = (error: unknown): error is SkeinError =>
   hasCode(error, 'not-found', 'already-exists', 'request-too-large', 'invalid-request')
 
-type Death = Pick<DeadJob<unknown>, 'id' | 'failedMs'>
+type Death = { readonly id: string; readonly failure?: Pick<JobFailure, 'failedMs'> }
 
 /** Lists all before the first is retried, or a job that dies again meanwhile could be retried twice. */
 export async function idsInOrderOfDeath(jobs: AsyncIterable<Death> | Iterable<Death>): Promise<readonly string[]> {
-  const deaths: Death[] = []
-  for await (const { id, failedMs } of jobs) deaths.push({ id, failedMs })
+  const deaths: { readonly id: string; readonly failedMs: number }[] = []
+  for await (const job of jobs) deaths.push({ id: job.id, failedMs: job.failure?.failedMs ?? 0 })
   return deaths.toSorted((a, b) => a.failedMs - b.failedMs || (a.id < b.id ? -1 : 1)).map(({ id }) => id)
 }
 
 export async function retryDeadJobs(
   host: RetryHost,
+  dead: AsyncIterable<Death>,
   options?: CallOptions,
 ): Promise<Readonly<Record<'retried' | 'left', readonly string[]>>> {
-  const { client, records } = host
   const [retried, left]: [string[], string[]] = [[], []]
-  for (const id of await idsInOrderOfDeath(deadJobs(client, records, codecs.bytes, options)))
+  for (const id of await idsInOrderOfDeath(dead))
     try {
       await retryDeadJob(host, { id }, options)
       retried.push(id)

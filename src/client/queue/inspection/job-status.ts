@@ -21,7 +21,7 @@ import type { Session } from '../session.ts'
 import { lacksIndex, sectionOperation } from './from-index.ts'
 import { batchingIn, settingsOf } from '../settings.ts'
 import { followUpOf, stateOf, type LiveState } from '../state/job-state.ts'
-import { metadataIn } from './inspect.ts'
+import { metadataIn, type JobClaim } from './inspect.ts'
 import { heldJobsIn, waitingIn, type HeldJob, type WaitingPackedJob } from './packed-listing.ts'
 import { suspensionIn, type JobTimeline } from './timeline.ts'
 
@@ -60,6 +60,8 @@ export type JobStatus<T> =
       readonly worker: string | undefined
       /** The worker's lease. */
       readonly lease: bigint
+      /** When the worker claimed the job, in Unix milliseconds. Undefined if its claim has no time. */
+      readonly sinceMs: number | undefined
       /** The value last passed to `Job.progress`. */
       readonly progress: unknown
     })
@@ -277,10 +279,10 @@ export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobS
   }
 }
 
-function holderOf({ held, claim }: StoredJobKeys): { worker: string | undefined; lease: bigint; progress: unknown } {
-  if (held !== undefined) return { worker: held.worker, lease: held.lease, progress: undefined }
-  const { worker, progress } = readClaim(claim?.value ?? '')
-  return { worker, lease: claim?.lease ?? 0n, progress }
+function holderOf({ held, claim }: StoredJobKeys): Omit<JobClaim, 'id'> {
+  if (held !== undefined) return { worker: held.worker, lease: held.lease, sinceMs: held.sinceMs, progress: undefined }
+  const { worker, sinceMs, progress } = readClaim(claim?.value ?? '')
+  return { worker, lease: claim?.lease ?? 0n, sinceMs, progress }
 }
 
 /** The same, but of the job's follow-up if it has one. Only `due/` has that one's time. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { JobQueue, ListJobsOptions, PushOptions } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, watched } from '../workers.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 async function listed(queue: JobQueue<string>, options?: ListJobsOptions): Promise<readonly (string | undefined)[]> {
   const values = []
@@ -120,7 +121,7 @@ inEveryDispatchMode('promote runs a delayed job now, and counts no attempt', asy
   const id = await queue.push('x', { delayMs: 3_600_000, backoffMs: 3_600_000 })
   for (const attempt of [1, 2]) {
     assert.deepEqual([await queue.promote(id), await queue.promote(id)], [true, false])
-    assert.deepEqual(await queue.delayed(), [])
+    assert.deepEqual(await jobsIn(queue, 'delayed'), [])
     const job = await queue.take({ timeoutMs: 5_000 })
     assert.deepEqual([job.value, job.attempt, await queue.promote(id)], ['x', attempt, false])
     await job.fail('again')

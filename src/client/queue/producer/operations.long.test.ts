@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { codecs, type Client, type JobQueue, type Operation } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { numbers, queueOf, workOff } from '../workers.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 const commit = async (client: Client, ...operations: readonly Operation<unknown>[]): Promise<readonly unknown[]> =>
   (
@@ -102,7 +103,7 @@ clusterTest('handlers that complete together move the same deadline', async (sce
   await queueOf(client).pushMany(numbers(8))
   const move = async () => deadlines.op.push('', { id: 'a', replace: true, delay: '1d' })
   assert.deepEqual(await workOff(scene, move, { concurrency: 4 }), [])
-  assert.equal((await deadlines.delayed()).length, 1)
+  assert.equal((await jobsIn(deadlines, 'delayed')).length, 1)
 })
 
 clusterTest('dead jobs are retried in the order of their deaths', async ({ clients: [client] }) => {

@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../../platform/base/index.ts'
 import { codecs, type Client, type Job, type JobQueue, type Operation, type PushOptions } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 type Cell = {
   readonly client: Client
@@ -401,9 +402,9 @@ async function listed({ queue }: Cell): Promise<readonly string[]> {
   for (const { state } of jobs) counts[state]++
   assert.deepEqual(await queue.counts(), counts)
   assert.equal(await queue.size(), counts.waiting + counts.active)
-  assert.equal((await queue.active()).length, counts.active)
+  assert.equal((await jobsIn(queue, 'active')).length, counts.active)
   assert.deepEqual(
-    (await queue.delayed()).map(({ atMs }) => atMs),
+    (await jobsIn(queue, 'delayed')).map(({ atMs }) => atMs),
     jobs.flatMap((job) => (job.state === 'delayed' ? Math.ceil(job.atMs ?? 0) : [])),
   )
   return jobs.map(describe)

@@ -5,6 +5,7 @@ import { connectClient, type Client } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { queueOf } from '../workers.testkit.ts'
 import { Shop } from './orders.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 const FULL = { memberId: 1n, alarm: ALARM_TYPE.nospace }
 const EMPTY = { waiting: 0, active: 0, delayed: 0, dead: 0 }
@@ -69,7 +70,7 @@ clusterTest('only the option active cancels an active run, also in a full store'
   await bob.maintenance.disarm()
   shop.isOpen = true
   await shop.stop()
-  assert.deepEqual([await shop.stored(), await orders.counts(), await orders.delayed()], [[], EMPTY, []])
+  assert.deepEqual([await shop.stored(), await orders.counts(), await jobsIn(orders, 'delayed')], [[], EMPTY, []])
 })
 
 for (const [title, batched] of [
@@ -100,7 +101,7 @@ for (const active of [false, true])
   clusterTest(`cancelling its last child wakes a parent, with active ${active}`, async ({ clients, simulation }) => {
     const shop = new Shop(clients[0], simulation)
     await shop.begin('a', { pause: 'map' })
-    for (const { id } of await shop.parts.delayed()) await shop.parts.cancel(id, { active })
+    for (const { id } of await jobsIn(shop.parts, 'delayed')) await shop.parts.cancel(id, { active })
     await shop.work()
     assert.match(shop.log.join(), /made,the child was cancelled.*after0/)
   })

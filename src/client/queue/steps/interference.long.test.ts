@@ -6,7 +6,6 @@ import { stepsTest, type Handler } from './steps.testkit.ts'
 const CHANGES: Readonly<Record<string, Handler>> = {
   fail: (job) => job.fail('lost', { final: true }),
   requeue: (job) => job.requeue({ delay: '1d' }),
-  requeue: (job) => job.requeue({ delayMs: 86_400_000 }),
   setValue: (job) => job.setValue('lost'),
   progress: (job) => job.progress('lost'),
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import type { Simulation } from '../../../lab/index.ts'
 import { text } from '../../../platform/base/index.ts'
 import type { Client, Job, JobQueue, Worker } from '../../index.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 export type Order = {
   /** How many steps come before the pause, and again after it. Default: 1. */
@@ -60,7 +61,8 @@ export class Shop {
   /** Ends the current sleeps, and resolves with what the log has gained. */
   async resume(): Promise<readonly string[]> {
     const before = this.log.length
-    for (const queue of [this.parts, this.orders]) for (const { id } of await queue.delayed()) await queue.promote(id)
+    for (const queue of [this.parts, this.orders])
+      for (const { id } of await jobsIn(queue, 'delayed')) await queue.promote(id)
     await this.work()
     return this.log.slice(before)
   }

@@ -38,10 +38,6 @@ stepsTest('listings say what a run waits for', async ({ queue, work, push, reach
   const listed = []
   for await (const job of queue.list({ state: 'delayed' })) listed.push(job.run)
   assert.deepEqual(listed, [{ waitsFor: [{ name: 'event', kind: 'waitFor' }] }, undefined])
-  assert.deepEqual(
-    (await queue.delayed()).map(({ run }) => run),
-    listed,
-  )
 })
 
 stepsTest('operations on one run combine while it waits', async (scene) => {

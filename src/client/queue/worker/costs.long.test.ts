@@ -5,6 +5,7 @@ import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { codecs, type Job, type Operation } from '../../index.ts'
 import { type Scene, clusterTest } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, watched } from '../workers.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 const pushMany = async ({ clients }: Scene, count: number, value = 'a'): Promise<unknown> =>
   Promise.all(Array.from({ length: count }, async () => queueOf(clients[1]).push(value)))
@@ -30,7 +31,7 @@ inEveryDispatchMode('idle workers make no calls, and stopped ones leave no lease
   const leases = new Set<bigint | undefined>()
   for (let i = 0; i < 2; i++) {
     const job = await eve.queue.take({ signal })
-    leases.add((await eve.queue.active())[0]?.lease)
+    leases.add((await jobsIn(eve.queue, 'active'))[0]?.lease)
     await job.complete()
     assert.equal(job.signal.aborted, true)
   }

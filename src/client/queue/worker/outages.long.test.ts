@@ -5,6 +5,7 @@ import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { connectClient } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, queueOf } from '../workers.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 inEveryDispatchMode('a job is begun although the answer was lost by which a worker got it', async (scene) => {
   const { simulation, cluster, clients } = scene
@@ -68,7 +69,7 @@ inEveryDispatchMode(
     ] as const) {
       const id = await queueOf(bob).push(value)
       await simulation.sleep(2_000)
-      const [active] = await queueOf(bob).active()
+      const [active] = await jobsIn(queueOf(bob), 'active')
       await bob.revokeLease(active?.lease ?? 0n)
       const job = await queueOf(bob).take()
       assert.equal(job.attempt, 2)

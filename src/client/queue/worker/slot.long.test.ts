@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import type { Job } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from '../workers.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 const never = async (): Promise<never> => new Promise(() => undefined)
 
@@ -23,7 +24,7 @@ for (const cause of ['time limit', 'lost lease', 'own fail', 'own requeue'])
     const worker = queueOf(ann).work(handle, { concurrency: 2, onError: () => undefined })
     await queueOf(bob).push('hung', { attempts: 2, backoffMs: 10, ...(cause === 'time limit' && { timeLimitMs: 100 }) })
     await simulation.sleep(1_000)
-    if (cause === 'lost lease') await bob.revokeLease((await queueOf(bob).active())[0]?.lease ?? 0n)
+    if (cause === 'lost lease') await bob.revokeLease((await jobsIn(queueOf(bob), 'active'))[0]?.lease ?? 0n)
     await simulation.sleep(5_000)
     await queueOf(bob).pushMany(numbers(3))
     await simulation.sleep(2_000)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { codecs, connectClient, type Job, type JobQueue, type WorkOptions } from '../../index.ts'
 import { type Scene, clusterTest } from '../../simulated.testkit.ts'
+import { jobsIn } from '../listing.testkit.ts'
 
 /** Asserts that the queue has no jobs left, failed ones included. */
 async function assertAllDone(queue: JobQueue<string>): Promise<void> {
@@ -196,7 +197,7 @@ clusterTest('an empty queue with idle workers is listed, along with those worker
   await assertAllDone(mails)
   await mails.push('to ann')
   await simulation.sleep(1_000)
-  assert.deepEqual([await mails.idle(), (await mails.active()).length], [[], 1])
+  assert.deepEqual([await mails.idle(), (await jobsIn(mails, 'active')).length], [[], 1])
   await simulation.sleep(10_000)
   assert.equal((await mails.idle()).length, 1)
 

@@ -91,10 +91,10 @@ queueTest('finished jobs are kept for as long as the queue says', async (it, que
   await queue.push(large, { id: 'large' })
   await (await queue.take()).complete()
   const found: unknown[] = []
-  for await (const { id, value, attempts } of queue.done.list()) found.push([id, value, attempts])
+  for await (const { id, value, attempts } of queue.list({ state: 'done' })) found.push([id, value, attempts])
   assert.deepEqual(found, [
-    ['a', 'second', 1],
     ['large', undefined, 1],
+    ['a', 'second', 1],
   ])
   assert.equal((await texts.get('result'))?.value, 'second')
   await it.simulation.sleep(50_000)

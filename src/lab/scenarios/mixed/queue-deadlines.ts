@@ -79,10 +79,11 @@ async function promote({ client, id }: DeadlineTurn, { problems, reached }: Stat
   const queue = queueOf(client)
   const { results } = await commit(client, queue.op.promote(id))
   if (results[0] === true) reached.promotions++
-  const after = (await queue.delayed()).findLast((job) => job.id === id)
+  let dueMs: number | undefined
+  for await (const job of queue.list({ state: 'delayed' })) if (job.id === id) dueMs = job.atMs
   const pushedMs = (await queue.get(id))?.pushedMs ?? Infinity
   // More of these would crowd a lost job out of the report.
-  if (problems.length === 0 && after !== undefined && after.atMs > pushedMs + FAR_MS / 2)
+  if (problems.length === 0 && dueMs !== undefined && dueMs > pushedMs + FAR_MS / 2)
     problems.push(`queue-starved: ${id} was promoted, and keeps its deadline`)
 }
 

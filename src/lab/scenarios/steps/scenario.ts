@@ -230,13 +230,14 @@ async function tidy(app: OrderService, state: StepsState): Promise<string | unde
     keys.filter((key) => sections.includes(OF_JOB.exec(key)?.[1] ?? ''))
   const isOrderDead = keys.some((key) => key.startsWith(`${PREFIX}orders/dead/`))
   if (isOrderDead)
-    for await (const { id, error } of app.orders.dead.list()) {
+    for await (const { id, error = '' } of app.orders.list({ state: 'dead' })) {
       if (!error.includes('broken')) state.problems.push(`step-dead: ${id} was dead-lettered: ${error}`)
       await repair(app, state, id)
     }
   const unfinished = inSections('jobs', 'later')
   if (isOrderDead || unfinished.length > 0) return `step-stalled: not all runs end: ${unfinished.join(', ')}`
-  if (inSections('dead').length > 0) for await (const { id } of app.parts.dead.list()) await app.parts.dead.delete(id)
+  if (inSections('dead').length > 0)
+    for await (const { id } of app.parts.list({ state: 'dead' })) await app.parts.dead.delete(id)
   const excused = state.mayLeaveResults || state.undos.length > 0 ? inSections('results') : []
   const left = keys.find((key) => OF_JOB.test(key) && !excused.includes(key))
   return left === undefined ? undefined : `step-orphan: ${left} is left after all jobs have ended`

@@ -118,15 +118,13 @@ test('a reload retires only the hooks of the module that has opened the store', 
   assert.deepEqual([hooks.release(opening), [...hooks.all]], [[imported], [unrelated]])
 })
 
-test('a deferred worker or repeated job runs from the start of the store until it is stopped, in any order', async () => {
+test('a deferred worker runs from the start of the store until it is stopped, in any order', async () => {
   await checkCases({ word: WORD, count: 60 }, async (dice) => {
     let runningCount = 0
     const begin = () => (runningCount++, { stopped: Promise.resolve(), stop: async () => void (runningCount = 0) })
     const deferred: Deferred[] = []
-    const queue = deferredQueue({ work: begin, repeat: begin } as never, HOST, (one) => void deferred.push(one))
-    const activity = dice.chance(0.5)
-      ? queue.work(async () => {})
-      : Reflect.apply(Reflect.get(queue, 'repeat'), queue, [])
+    const queue = deferredQueue({ work: begin } as never, HOST, (one) => void deferred.push(one))
+    const activity = queue.work(async () => {})
     const steps = [
       () => deferred[0]?.begin(),
       dice.pick(

@@ -45,7 +45,7 @@ export async function checkIdle<T>(queue: JobQueue<T>): Promise<readonly string[
 
 /** Reports each dead job once. */
 export async function takeDeadJobs<T>(queue: JobQueue<T>, problems: string[]): Promise<void> {
-  for await (const { id, error } of queue.dead.list()) {
+  for await (const { id, error } of queue.list({ state: 'dead' })) {
     problems.push(`dead: ${id}: ${error}`)
     await queue.dead.delete(id)
   }
