@@ -1,5 +1,5 @@
 /** Operations on the packed jobs of a queue, which share keys (protocol/wire/packed-jobs.ts). */
-import { failure, PHRASE, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import { PACKED_ACTION, type PackedRequest, type PackedResponse } from '../../protocol/etcd/index.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
@@ -42,7 +42,3 @@ export function explainLackOfQueues({ name }: Records, error: unknown): unknown 
   const hint = 'Connect to a current release of Skein. Keys, watches and locks also work on etcd.'
   return new SkeinError({ ...failure('unimplemented', message), hint }, { cause: error })
 }
-
-/** Whether the servers do not know the action of a packed operation. */
-export const lacksAction = (error: unknown): error is SkeinError =>
-  error instanceof SkeinError && error.message.includes(PHRASE.unknownAction)

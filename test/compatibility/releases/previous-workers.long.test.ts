@@ -59,7 +59,7 @@ async function sharesBatchedQueue(today: Client, older: Client): Promise<void> {
   ids.push(await theirs.push('ordinary'))
   await theirs.configure({ keepDone: '1h' })
   assert.equal((await ours.settings()).batched, true)
-  await (await theirs.take()).giveBack()
+  await (await theirs.take()).requeue()
   const done: string[] = []
   for (let i = 0; i < ids.length; i++) {
     const job = await (i % 2 === 0 ? ours : theirs).take()

@@ -266,7 +266,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/client/queue/dispatch/dispatcher.test.ts',
+      file: 'src/client/queue/dispatch/dispatcher.long.test.ts',
       name: 'a job that a client has claimed by itself is free once that lease expires',
     },
   },

@@ -57,7 +57,7 @@ clusterTest(
     await queueOf(ann).push('not due', { delayMs: 60_000, priority: 9 })
     await simulation.sleep(2_000)
     assert.equal((await queueOf(bob).take()).value, 'urgent')
-    assert.deepEqual(await queueOf(ann).counts(), { waiting: 100, active: 1, delayed: 1, dead: 0 })
+    assert.equal((await queueOf(bob).take()).value, 'bulk')
   },
 )
 
