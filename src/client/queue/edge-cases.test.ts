@@ -227,7 +227,7 @@ clusterTest(
           .txn()
           .do(
             dead.op.put(`${i}`, utf8('a')),
-            why.op.put(`${i}`, { ...DEFAULT_METADATA, tries: i, failedMs: i }),
+            why.op.put(`${i}`, { ...DEFAULT_METADATA, tries: i, error: 'broken', failedMs: i }),
             others.op.put(`${i}`, ''),
           )
           .commit(),

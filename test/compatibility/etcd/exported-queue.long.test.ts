@@ -84,16 +84,9 @@ test(
       )
       const queue = client.queue('q', codecs.text)
       const jobs: string[] = []
-      for await (const job of queue.list()) jobs.push(`${job.value} ${job.state}`)
-      assert.deepEqual(jobs.toSorted(), ['held waiting', 'keyed waiting', 'last waiting', 'waiting waiting'])
-      const about = await client.with({ codec: codecs.json<{ attempts: number }>(), prefix: 'q/about/' }).scan().all()
-      assert.deepEqual(
-        about.map(({ value, version }) => [value.attempts, version]),
-        [
-          [3, 2],
-          [3, 1],
-        ],
-      )
+      for await (const job of queue.list({ state: 'waiting' }))
+        jobs.push(`${job.value} ${job.attempts}/${job.maxAttempts}`)
+      assert.deepEqual(jobs.toSorted(), ['held 1/3', 'keyed 0/10', 'last 0/10', 'waiting 0/3'])
       await assertOnlyQueuesRefuse(client)
     } finally {
       client.close()

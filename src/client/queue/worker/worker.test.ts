@@ -4,6 +4,7 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import { codecs, connectClient, type Job, type JobQueue, type WorkOptions } from '../../index.ts'
 import { type Scene, clusterTest } from '../../simulated.testkit.ts'
 import { jobsIn } from '../listing.testkit.ts'
+import { tickJobId } from '../schedules/schedule.ts'
 
 /** Asserts that the queue has no jobs left, failed ones included. */
 async function assertAllDone(queue: JobQueue<string>): Promise<void> {
@@ -235,7 +236,7 @@ clusterTest('a schedule whose run hangs takes one slot, whatever its attempts', 
   await worker.stop()
 })
 
-clusterTest('a scheduled job that hangs without a time limit takes one slot', async ({ clients, simulation }) => {
+clusterTest('a tick that hangs without a time limit takes one slot', async ({ clients, simulation }) => {
   const queue = clients[0].queue('q', codecs.text)
   const started: string[] = []
   let release = (): void => undefined
@@ -245,9 +246,11 @@ clusterTest('a scheduled job that hangs without a time limit takes one slot', as
     if (value === 'sync') await hang
   }
   const worker = queue.work(handle, { concurrency: 2, onError: assert.ifError })
-  await queue.schedules.set('sync', { everyMs: 1_000 }, 'sync', { attempts: 1, overlap: true })
-  await simulation.sleep(6_000)
-  await queue.schedules.delete('sync')
+  // As the former `queue.repeat` has pushed them.
+  for (let second = 0; second < 6; second++) {
+    await queue.push('sync', { id: tickJobId('sync', 1_800_000_000_000 + 1_000 * second), attempts: 1 })
+    await simulation.sleep(1_000)
+  }
   await queue.push('mail')
   await simulation.sleep(500)
   assert.deepEqual(started, ['sync', 'mail'])

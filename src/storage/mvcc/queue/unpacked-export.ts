@@ -30,7 +30,7 @@ export function* unpackingChanges(reader: EngineReader, space: SpaceId, revision
   const store = { queues, revision, live: (key: Uint8Array) => liveVersion(reader, space, key, revision) }
   const indexed: IndexedQueue[] = []
   queues.visitQueues(EMPTY, (queue) => (indexed.push(queue), true))
-  // The first worker on etcd unpacks any other queue, such as one that was just restored by value.
+  // Any other queue, such as one that was just restored by value, keeps its segments.
   for (const queue of indexed) if (queue.seesPacked && queue.packedFrom === undefined) yield* unpackQueue(store, queue)
 }
 
