@@ -142,14 +142,6 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
     test: { file: SCHEMAS, name: 'only constant scalar defaults are inferred' },
   },
   {
-    name: 'index-fallback-hides-record',
-    bug: 'the index without defaults answers although a record lacks the field',
-    edits: [
-      { file: `${CLIENT}/plain-fallback.ts`, text: ' && lackingRecord(index, result) === undefined', replacement: '' },
-    ],
-    test: { file: SCHEMAS, name: 'the plain index answers until the one with defaults is built' },
-  },
-  {
     name: 'index-audit-stops-early',
     bug: 'a client checks only the first records against its schema',
     edits: [{ file: `${CLIENT}/schema-audit.ts`, text: 'ofLaterQuery: 100', replacement: 'ofLaterQuery: 0' }],

@@ -117,8 +117,6 @@ test('only an index that is ready answers at once, and one that is being built i
       Number(phase === 'ready' || phase === 'building'),
     )
     assert.deepEqual(server.changes, [])
-    assert.equal(await requests.prepare(DEFINITION, undefined), phase === 'missing' || phase === 'building')
-    assert.deepEqual(server.changes, phase === 'missing' ? ['create'] : [])
   })
 })
 

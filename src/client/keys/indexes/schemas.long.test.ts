@@ -88,32 +88,21 @@ clusterTest(
 )
 
 clusterTest(
-  'the plain index answers until the one with defaults is built',
-  async ({ simulation, clients: [ann, bob] }) => {
+  'a query waits for the index with defaults, although one without them is ready',
+  async ({ clients: [ann] }) => {
     await ann.writeMany(
-      Array.from({ length: 6_000 }, (_, n) => rawOf(ann).op.put(`${n}`, { n, plan: n % 2 ? 'free' : 'paid' })),
+      Array.from({ length: 3_000 }, (_, n) => rawOf(ann).op.put(`${n}`, n % 2 ? { n } : { n, plan: 'free' })),
     )
-    await rawOf(ann).index(['plan', 'n']).build()
-    const seventh = plansOf(bob).index(['plan', 'n']).where({ plan: 'free', n: 7 })
-    const query = plansOf(bob).index(['plan', 'n']).where({ plan: 'free' })
-    const watching = (async () => {
-      while ((await ann.indexes()).length < 2) await simulation.sleep(1)
-      await rawOf(ann).put('late', { n: -1 })
-      return keysOf(await query.page({ limit: 1 }))
-    })()
-    let runs = 0
-    await bob.transact(async (tx) => {
-      runs++
-      tx.do(bob.with({}).op.put('out', [await tx.count(seventh), (await tx.range(seventh)).length]))
-    })
-    assert.deepEqual([runs, await watching], [1, 'late'])
+    await rawOf(ann).index(['plan']).build()
+    assert.equal(await plansOf(ann).index(['plan']).where({ plan: 'free' }).count(), 3_000)
+    assert.deepEqual((await fieldsOf(ann)).split('; ').toSorted(), ['plan ready', 'plan[default="free"] ready'])
   },
 )
 
 clusterTest(
-  'a reader who cannot create the index with defaults uses the plain one',
+  'a reader who cannot create the index with defaults is told who can',
   async ({ simulation, cluster, clients: [ann] }) => {
-    await rawOf(ann).put('1', { n: 1, plan: 'free' })
+    await rawOf(ann).put('1', { n: 1 })
     await rawOf(ann).index(['plan']).build()
     await ann.users.roles.add('reader')
     await ann.users.roles.allow('reader', 'read', { prefix: 'u/' })
@@ -122,15 +111,12 @@ clusterTest(
     await enableAuth(ann)
     const as = (auth: { username: string; password: string }) =>
       connectClient(simulation.process(auth.username).world, { endpoints: cluster.endpoints, auth })
-    const [root, byPlan] = [as(ROOT), plansOf(as({ username: 'reader', password: 'reader' })).index(['plan'])]
-    const free = byPlan.where({ plan: 'free' })
-    await byPlan.build()
+    const free = plansOf(as({ username: 'reader', password: 'reader' }))
+      .index(['plan'])
+      .where({ plan: 'free' })
+    await assert.rejects(free.count(), { code: 'permission-denied', message: /only a user who may write its keys/ })
+    await plansOf(as(ROOT)).index(['plan']).build()
     assert.equal(await free.count(), 1)
-    await rawOf(root).put('2', { n: 2 })
-    await assert.rejects(free.count(), /would miss records such as "u\/2"/)
-    await plansOf(root).index(['plan']).build()
-    await simulation.sleep(6_000)
-    assert.equal(await free.count(), 2)
   },
 )
 
