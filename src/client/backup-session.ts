@@ -31,7 +31,6 @@ export class BackupSession implements InstantSource {
     this.#open = open
   }
 
-  /** Rejects with `unimplemented` if the server has no sessions. */
   async read(options: CallOptions): Promise<number> {
     if (this.#stream === undefined) this.#start()
     else this.#stream.send(requestOf('capture'))
@@ -88,7 +87,8 @@ export class BackupSession implements InstantSource {
     })
     try {
       const next = await Promise.race([this.#current().next(), timeout])
-      if (next.done === true || next.value.bytes.length > 0) refuse('unimplemented', 'a server is older than 0.8.0')
+      if (next.done === true || next.value.bytes.length > 0)
+        refuse('protocol-error', 'the server has not confirmed the revision of a backup session')
       return next.value.remainingBytes
     } catch (error) {
       this.close()

@@ -184,7 +184,7 @@ export type BucketQuota = {
   readonly quotaBytes?: number
   /** The size up to which a new object is stored inline, and so counts towards the quota until it is packed. */
   readonly inlineBytes: number
-  /** True if the cluster feature level allows packing small objects. */
+  /** True if the servers pack small objects. */
   readonly hasPacks?: boolean
 }
 

@@ -55,11 +55,7 @@ export function createScalingCalls(call: Call): ScalingCalls {
       if (targetUtilizationPercent === undefined) return change({ policy: { min, max, shrinkAfterMs } }, options)
       const refusal = checkTargetUtilization(targetUtilizationPercent)
       if (refusal !== undefined) throw new SkeinError(refusal)
-      const status = await change({ policy: { min, max, shrinkAfterMs, targetUtilizationPercent } }, options)
-      // An older server ignores the field.
-      if (status.policy !== undefined && status.policy.targetUtilizationPercent === undefined)
-        refuse('unimplemented', 'the policy was set without its target utilisation, which needs servers of 0.9.0')
-      return status
+      return change({ policy: { min, max, shrinkAfterMs, targetUtilizationPercent } }, options)
     },
     clearPolicy: async (options) => change({}, options),
   }

@@ -33,10 +33,6 @@ export async function scrubCluster(
       onProgress(servers)
       await new Promise<void>((resolve) => void clock.setTimer(POLL_MS, resolve))
     }
-  } catch (error) {
-    if (error instanceof SkeinError && error.code === 'unimplemented')
-      refuse('unimplemented', 'a scrub on demand needs servers of version 0.9.0 or newer')
-    throw error
   } finally {
     invoker.close()
     direct?.close()

@@ -15,7 +15,7 @@ const MAX_KEYS_PER_READ = 1_000
 export type Entry = {
   readonly name: Uint8Array
   readonly isFolder: boolean
-  /** The size of a key's value. Servers before 0.6.0 do not report it. */
+  /** The size of a key's value. A folder has none. */
   readonly sizeBytes: number | undefined
   /** Of a key's last write. */
   readonly modRevision?: number

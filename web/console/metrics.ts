@@ -14,7 +14,7 @@ const IDLE_MS = 30_000
 const CACHE_TTL_MS = 5_000
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
-/** Resolves with undefined if the server is unreachable or too old to serve the path. */
+/** Resolves with undefined if the server is unreachable or does not serve the path. */
 export type ReadText = (address: string, path: string, timeoutMs?: number) => Promise<string | undefined>
 
 /** Uses one connection per server: browsers open WebSockets to a server one at a time, and delay bursts of them. */

@@ -106,7 +106,7 @@ function Buckets(): JSX.Element {
   )
 }
 
-/** Shows nothing while the size is unknown, as with an older server. */
+/** Shows nothing while the size is unknown. */
 function QuotaNote(): JSX.Element | null {
   const { cluster, logins } = usePage()
   const { value } = usePolledRequest((signal) => cluster.client(HOME).buckets.quota({ signal }), [logins], PACE)

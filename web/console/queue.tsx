@@ -84,7 +84,7 @@ function Status({ facts, onDone }: Props): JSX.Element {
         {reason === undefined ? 'Running' : REASON_TITLES[reason]}
       </Badge>
       <span class="dim grow">
-        {isPaused && 'No jobs are dispatched. Active jobs continue, and workers before 0.3.0 ignore a pause. '}
+        {isPaused && 'No jobs are dispatched. Active jobs continue. '}
         {reason !== undefined && !isPaused && `Jobs wait because ${WAIT_REASONS[reason]}. `}
         {oldestMs !== undefined && `The oldest job has waited ${ageOf(oldestMs)}. `}
         {workers !== '' ? `Workers: ${workers}.` : facts.counts.active === 0 && 'No workers.'}

@@ -5,7 +5,7 @@ import { escapeText } from './escape.ts'
 import { usePoll } from './poll.ts'
 
 export function Scaling(): JSX.Element | null {
-  // Without an answer the card is left out: the cluster may be too old, and the verdict above reports an outage.
+  // Without an answer the card is left out: the verdict above reports an outage.
   const { value, problem } = usePoll(
     async ({ scaling }, signal) => scaling.status({ serializable: true, signal }),
     [],

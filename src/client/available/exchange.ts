@@ -20,10 +20,6 @@ export interface Exchange {
 }
 
 const LOST = failure('connection-lost', 'the replication stream to the replica was disconnected')
-const TOO_OLD: Failure = {
-  ...failure('unimplemented', 'a server is too old to link sites'),
-  hint: 'Upgrade all servers of the cluster to Skein 0.5.0 or later.',
-}
 
 export function createExchanges(streamPool: StreamPool): { open(): Promise<Exchange>; close(): void } {
   const open = new Set<(why: Failure) => void>()
@@ -53,7 +49,7 @@ async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => 
 
   const end = (why: Failure): void => {
     if (!open.delete(end)) return
-    ended = why.code === 'unimplemented' ? TOO_OLD : why
+    ended = why
     stream.close()
     slot.release()
     wake()

@@ -46,7 +46,7 @@ export type StorageAdapter = {
 /** Changes one row, and resolves with what the call returns for it. */
 type RowChange = (tx: Tx, table: AuthTable, row: AuthRow) => Promise<AuthRow>
 
-/** It fits a transaction at every feature level. */
+/** It fits a transaction within etcd's limit. */
 const ROWS_PER_BATCH = 50
 
 export function createAdapter(host: AdapterHost): StorageAdapter {

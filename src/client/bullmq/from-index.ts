@@ -1,6 +1,6 @@
 /**
  * Asks the servers' index of the native queue. A scan of the keys also walks over the tombstones of all finished jobs, so
- * it is only the fallback: for older servers, and for a queue that no worker has indexed yet.
+ * it is only the fallback: for narrow roles, and for a queue that no worker has indexed yet.
  */
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import { JOB_LIST, KEY_VALUE, PACKED_ACTION } from '../../protocol/etcd/index.ts'
@@ -31,7 +31,7 @@ export function listAction(queue: QueueKeys, list: JobList, limit: number, after
   return { type: 'packed', packed: { queue: queue.nameBytes(), action: PACKED_ACTION.list, batch: '', ids: [], query } }
 }
 
-/** Resolves with undefined if the servers lack one of the actions, or the user may not make it. */
+/** Resolves with undefined if the user may not make one of the actions, or the queue cannot have an index. */
 export async function ask({ session }: BoundQueue, success: readonly RequestOp[]): Promise<Answer | undefined> {
   return session.client.txn({ compare: [], success, failure: [] }).catch((error: unknown) => {
     if (!lacksIndex(error)) throw error

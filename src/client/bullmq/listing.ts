@@ -130,12 +130,6 @@ async function* indexPages(
       yield page.ids.map((id) => unescapeName(text(id)))
       if (page.next.length === 0) return
       after = page.next
-    } else if (answer === undefined && (list === 'lastWaiting' || list === 'oldestDead')) {
-      // Servers of 0.7.0 read each list from one end only.
-      const pages: (readonly string[])[] = []
-      for await (const ids of indexPages(bound, state, !isReversed, MAX_PAGE)) pages.push(ids)
-      yield pages.flat().toReversed()
-      return
     } else {
       // No worker has built the index yet, and an empty queue needs none.
       const prefix = queue.native(state === 'failed' ? 'dead' : 'jobs')

@@ -21,10 +21,10 @@ const DEFAULT_LIMIT = 1_000
 const SPARE_JOBS = 3
 /** How often a trim starts at the first key again, for jobs of workers whose clocks lag. */
 const FULL_SCAN_MS = 60_000
-/** With servers of 0.7.0 and beyond this many, completed jobs are counted only after a hundredth of their limit has finished. */
+/** Without an index and beyond this many, completed jobs are counted only after a hundredth of their limit has finished. */
 const MAX_EXACT_COUNT = 1_000
 const COUNTED_FRACTION = 0.01
-/** With servers of 0.7.0, a trim by age lists all failed jobs. Beyond this many, each further one delays the next trim by a millisecond. */
+/** Without an index, a trim by age lists all failed jobs. Beyond this many, each further one delays the next trim by a millisecond. */
 const CHEAP_LISTING = 256
 
 /** The job's option overrides the worker's. */

@@ -17,7 +17,7 @@ type FreeQuotaQuery = {
 
 /**
  * Resolves with what the quota leaves once the history is compacted, as it would be under pressure. Undefined if the
- * user may not read `key`, or the servers are older than 0.6.0.
+ * user may not read `key`, and on etcd.
  */
 export async function readFreeQuota(
   world: World,

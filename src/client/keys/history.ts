@@ -14,7 +14,7 @@ export type HistoryOptions = Keys &
     readonly since?: Date
     /** Reads only changes from the last this many milliseconds, by the servers' clocks. */
     readonly withinMs?: number
-    /** Lists the newest change first. Needs servers of 0.5.0. */
+    /** Lists the newest change first. */
     readonly newestFirst?: boolean
     /** @internal Reads only the changes of this revision, without scanning any other. */
     readonly atRevision?: number
@@ -45,7 +45,7 @@ export type HistoryBounds = {
   readonly newestRevision: number
   /**
    * The limit for which a server has made the last compaction. `snapshot` is the disk of a follower that had to catch up.
-   * Absent if there was none, or if a client or a server before 0.11.0 has made it.
+   * Absent if there was none, or if it has recorded no limit, as when a client has asked for it.
    */
   readonly limitedBy?: 'retention' | 'quota' | 'disk' | 'snapshot' | 'garbage' | 'changes'
 }
@@ -164,11 +164,7 @@ function firstRequest(options: HistoryOptions): HistoryRequest {
 
 async function readPage(call: Call, request: HistoryRequest, options: CallOptions): Promise<HistoryResponse> {
   const message = HISTORY_REQUEST.encode(request)
-  const page = await call({ path: HISTORY_PATH, message, writes: false, decode: HISTORY_RESPONSE.decode }, options)
-  // An older server ignores these fields instead of rejecting them.
-  if ((request.newestFirst || request.boundsOnly) && page.oldestRevision === 0)
-    refuse('unimplemented', 'the server cannot search its history: install 0.5.0 or newer')
-  return page
+  return call({ path: HISTORY_PATH, message, writes: false, decode: HISTORY_RESPONSE.decode }, options)
 }
 
 function pastChange({ kv, isDeletion, timeMs, user }: HistoryChange): PastChange {

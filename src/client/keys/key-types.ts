@@ -61,8 +61,8 @@ export interface KeyCalls {
    */
   scan(options: Keys & ScanOptions): Scan<KeyValue>
   /**
-   * Reads the change history, from the oldest uncompacted change or from a given time. Timestamps exist once the
-   * cluster is upgraded to 0.3.0. On etcd this fails with `unimplemented`.
+   * Reads the change history, from the oldest uncompacted change or from a given time. On etcd this
+   * fails with `unimplemented`.
    *
    * ```ts
    * for await (const { timeMs, user, type, kv } of client.history({ prefix: 'config/', withinMs: 3_600_000 }))

@@ -24,7 +24,7 @@ export type ScanOptions = ReadOptions & {
   readonly pageSize?: number
   /** Reads keys and versions, but not values. */
   readonly keysOnly?: boolean
-  /** With `keysOnly`, reports each entry's `valueSizeBytes`. Servers before 0.6.0 ignore it. */
+  /** With `keysOnly`, reports each entry's `valueSizeBytes`. etcd ignores it. */
   readonly withValueSizes?: boolean
   /** Reads from the last key to the first. The range stays the same, and `limit` counts from its end. */
   readonly reverse?: boolean

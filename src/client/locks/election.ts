@@ -57,7 +57,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
   const interval = waitQueueRange(prefix)
   const what = `the election ${text(prefix)}`
 
-  /** Reads the oldest candidate key. etcd and older servers may return an unrelated key instead. */
+  /** Reads the oldest candidate key. etcd may return an unrelated key instead. */
   const readOldest = async (options?: CallOptions): Promise<{ kv: KeyValue | undefined; revision: number }> => {
     const oldest = await readRanges(client, [{ ...waiterRequest(prefix, 'oldest'), keysOnly: false }], options)
     const kv = oldest.found[0]?.kvs[0]

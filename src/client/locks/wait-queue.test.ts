@@ -1,4 +1,4 @@
-/** Finding a predecessor on servers that do not know `waitersOnly`: etcd, and Skein before 0.7.0. */
+/** Finding a predecessor on etcd, which does not know `waitersOnly`. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
 import { clusterTest } from '../simulated.testkit.ts'

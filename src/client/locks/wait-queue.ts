@@ -197,7 +197,7 @@ export async function readWaiter(
 ): Promise<FoundWaiter> {
   const { found, revision } = await read(prefixes.map((prefix) => waiterRequest(prefix, end, before)))
   const areWaiters = prefixes.every((prefix, i) => found[i]?.kvs.every((kv) => isWaiterKey(prefix, kv)) === true)
-  // etcd and older servers may return an unrelated key, which hides the waiters.
+  // etcd may return an unrelated key, which hides the waiters.
   const listed = areWaiters ? { waiters: found.flatMap(({ kvs }) => kvs), revision } : await readWaiters(prefixes, read)
   return { kv: waiterAt(listed.waiters, end, before), revision: listed.revision }
 }

@@ -2,7 +2,7 @@
  * The servers' time, so that an application instance's skewed clock decides nothing that others depend on.
  *
  * A server reports the median of its voters' clocks in every handshake, and when the client polls. The client keeps the
- * offset from its monotonic clock, also through an outage. Older servers report their own clock, which counts if most
+ * offset from its monotonic clock, also through an outage. A server that lacks the median reports its own clock, which counts if most
  * endpoints agree with it. Otherwise, and on etcd, the client uses its own clock.
  */
 import { EMPTY, SkeinError } from '../../platform/base/index.ts'

@@ -2,7 +2,7 @@
 import { isError, messageOf, stackOf } from '../../platform/base/index.ts'
 import type { JobMetadata } from './job-metadata.ts'
 
-/** A job's last failed attempt. A worker before 0.7.0 records only `error` and `failedMs`. */
+/** A job's last failed attempt. Only `error` and `failedMs` are always recorded. */
 export type JobFailure = {
   /** The error's message, or an outline of a thrown object. */
   readonly error: string

@@ -84,7 +84,7 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
 }
 
 function whatIsFull(code: FailureCode, { metadata }: GrpcStatus): Failure['details'] {
-  // A server before 0.11.0 does not say. If it can store nothing, a worker's fallback to deletions only fails too.
+  // If the server does not say, assume that it can store nothing. Then a worker's fallback to deletions only fails too.
   const full = parseFull(metadata?.get(FULL_METADATA)) ?? (code === 'disk-full' ? 'disk-reserve' : undefined)
   const maxKeys = Number(metadata?.get(MAX_KEYS_METADATA))
   return { ...(full !== undefined && { full }), ...(Number.isSafeInteger(maxKeys) && { maxKeys }) }

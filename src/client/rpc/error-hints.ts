@@ -15,10 +15,7 @@ const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
 const HINTS: readonly (readonly [said: RegExp | string, way: string])[] = [
   [/key is not provided/, 'Give a key of at least one byte; all keys are those with an empty prefix.'],
   [/duplicate key given in txn/, 'Write each key at most once per transaction; a deleted range counts as a write.'],
-  [
-    /too many operations in txn/,
-    'Split the transaction: a branch has at most 2,000 operations, and 128 on etcd and before a finished upgrade.',
-  ],
+  [/too many operations in txn/, 'Split the transaction: a branch has at most 2,000 operations, and 128 on etcd.'],
   [/value is provided/, 'Leave out the value, or `ignoreValue`.'],
   [/lease is provided/, 'Leave out the lease, or `ignoreLease`.'],
   [

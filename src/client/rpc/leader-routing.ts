@@ -2,7 +2,7 @@
  * Routes writes and lease reads in the `default` space to its leader. Forwarding would add latency and shrink the
  * leader's batches. Other reads and streams go to any server, as all have a replica.
  *
- * Writes are load-balanced instead if servers do not report the leader (etcd, Skein 0.1.0), or if they are not
+ * Writes are load-balanced instead if servers do not report the leader (etcd), or if they are not
  * deduplicated: those cannot be retried, so losing the leader would leave all their outcomes unknown.
  */
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'

@@ -249,20 +249,6 @@ clusterTest('a reader may query the shards, but neither create nor drop an index
   await assert.rejects(stranger.indexes(), denied)
 })
 
-clusterTest(
-  'below their feature level, indexes of shards and of tenants are refused',
-  async (scene) => {
-    const [ann] = scene.clients
-    await createDesk(ann, ['g/'])
-    const tooNew = { code: 'unimplemented' }
-    await assert.rejects(deskOf(ann).index(FIELDS).where().count(), tooNew)
-    await assert.rejects(deskOf(ann).index(FIELDS).build(), tooNew)
-    await assert.rejects(ann.with({ prefix: 'a/t/' }).index(['n'], { perPartition: true }).where().count(), tooNew)
-    await split(scene, 'n/')
-  },
-  { beginsAsOlder: true },
-)
-
 clusterTest('a schema’s audit reads every shard', async ({ clients: [ann] }) => {
   await createDesk(ann, ['0/', 'g/', 'n/'])
   await deskOf(ann).put('z/t/loud', { status: 'OPEN' as 'open', n: 1 })

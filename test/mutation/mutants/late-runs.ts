@@ -10,9 +10,6 @@ const repair = (name: string) => ({ file: 'src/client/queue/steps/repairs.long.t
 const nonce = (name: string) => ({ file: 'src/client/queue/job-nonce.long.test.ts', name })
 const RESTORED = nonce('a restored job repeats its keys, and so do its children, rounds and successor')
 const REUSED = nonce('later jobs with one id have new keys')
-const AT_OLDER_LEVEL = nonce(
-  'at the feature level of 0.10.0, keys stay random, and jobs with a nonce are not prefetched',
-)
 const SIBLINGS = repair('a retry from a branch spares its siblings, again and again')
 
 const edit = (file: string, text: string, replacement: string) => [
@@ -181,25 +178,6 @@ export const LATE_RUN_MUTANTS: readonly Mutant[] = [
       file: 'src/client/queue/worker/batch.long.test.ts',
       name: 'jobs with an id are prefetched like plain ones, unless they have options',
     },
-  },
-  {
-    name: 'nonce-used-beside-older-workers',
-    bug: 'in a cluster of 0.10.0, an older worker repeats a step under another key',
-    edits: edit('steps/journal.ts', "hasFeature?.('archive')", "hasFeature?.('indexes')"),
-    test: AT_OLDER_LEVEL,
-  },
-  {
-    name: 'nonce-prefetch-at-older-level',
-    bug: 'servers log a take that a replica of 0.10.0 cannot apply alike',
-    edits: [
-      {
-        file: 'src/storage/mvcc/apply.ts',
-        text: 'timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces, timeOf }',
-        replacement:
-          'timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces: withPacking, timeOf }',
-      },
-    ],
-    test: AT_OLDER_LEVEL,
   },
   {
     name: 'nonce-of-tick-ignores-queue',

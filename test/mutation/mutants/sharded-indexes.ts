@@ -313,14 +313,5 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
     [FAN_OUT, 'budget: { maxBytes: MAX_PAGE_BYTES,', 'budget: { maxBytes: Infinity,'],
     MEMORY,
   ),
-  mutant(
-    'older-shard-fails-backup',
-    'a backup fails at a shard of 0.10.0, which rejects the listing of indexes by its kind',
-    ['src/client/keys/indexes/index-requests.ts', "code === 'space-kind' &&", 'false &&'],
-    {
-      file: 'src/client/keys/indexes/index-requests.test.ts',
-      name: 'a shard of 0.10.0 is too old for indexes, and an available space is of the wrong kind',
-    },
-  ),
   ...SIMULATED,
 ]

@@ -141,12 +141,3 @@ test('a status has the progress of a build, the reason of a failure, and counts 
     assert.deepEqual(status, { prefix: 'r/', fields: ['a'], state: type, entries: 4, sizeBytes: 5, ...details })
   })
 })
-
-test('a shard of 0.10.0 is too old for indexes, and an available space is of the wrong kind', async () => {
-  const codeAfter = async (message: string) => {
-    const call = async () => Promise.reject(new SkeinError(failure('space-kind', message)))
-    return codeOf(new IndexRequests(call, {} as never, {} as never).list())
-  }
-  assert.equal(await codeAfter('the space s is sharded, and has keys, transactions and watches only'), 'unimplemented')
-  assert.equal(await codeAfter('the space s is available, and this call needs a strong one'), 'space-kind')
-})

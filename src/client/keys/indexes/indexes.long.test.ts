@@ -272,26 +272,18 @@ clusterTest('a wait for a query is suspended, and woken', async ({ simulation, c
   await worker.stop()
 })
 
-clusterTest(
-  'below the feature level, indexes refuse, and plain views count and page',
-  async ({ clients: [ann] }) => {
-    await fill(ann, 5)
-    const { tickets, byStatus, open } = deskOf(ann)
-    for (const call of [async () => open.page(), async () => byStatus.build(), async () => open.follow().ready])
-      await assert.rejects(call, { code: 'unimplemented', message: /finished upgrade/ })
-    await ann.transact(async (tx) => tx.do(tickets.op.put(`${await tx.count(tickets)}`, { status: 'open', n: 5 })))
-    const first = await tickets.page({ limit: 4, reverse: true, count: true })
-    const second = await tickets.page({ limit: 2, reverse: true, after: first.next })
-    assert.deepEqual([keysOf(first), first.count, keysOf(second), second.next], ['5,4,3,2', 6, '1,0', undefined])
-    assert.equal(keysOf(await tickets.page({ prefix: '3', after: '0' })), '3')
-    assert.equal(keysOf(await ann.with({}).page({ after: '\0', reverse: true })), '')
-    assert.equal((await tickets.scan({ after: '3' }).all()).length, 2)
-    assert.equal((await ann.transact(async (tx) => tx.range(tickets, { after: '4' })))[0]?.key, '5')
-    await ann.maintenance.finishUpgrade()
-    assert.equal(await open.count(), 4)
-  },
-  { beginsAsOlder: true },
-)
+clusterTest('plain views count and page', async ({ clients: [ann] }) => {
+  await fill(ann, 5)
+  const { tickets } = deskOf(ann)
+  await ann.transact(async (tx) => tx.do(tickets.op.put(`${await tx.count(tickets)}`, { status: 'open', n: 5 })))
+  const first = await tickets.page({ limit: 4, reverse: true, count: true })
+  const second = await tickets.page({ limit: 2, reverse: true, after: first.next })
+  assert.deepEqual([keysOf(first), first.count, keysOf(second), second.next], ['5,4,3,2', 6, '1,0', undefined])
+  assert.equal(keysOf(await tickets.page({ prefix: '3', after: '0' })), '3')
+  assert.equal(keysOf(await ann.with({}).page({ after: '\0', reverse: true })), '')
+  assert.equal((await tickets.scan({ after: '3' }).all()).length, 2)
+  assert.equal((await ann.transact(async (tx) => tx.range(tickets, { after: '4' })))[0]?.key, '5')
+})
 
 clusterTest(
   'a reader may query an index, but neither create nor drop one',

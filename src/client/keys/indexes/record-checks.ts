@@ -88,7 +88,7 @@ export class DeclaredIndexes {
       const oddity = mayFail ? encodeRecord(layout, key, stored).oddity : undefined
       if (oddity !== undefined) {
         const problem = `${quoted(keyBytes)} does not fit ${describeIndex(definition)}: ${oddity}`
-        refuse('invalid-request', `${problem}. Indexes accept every record once the upgrade is finished`)
+        refuse('invalid-request', `${problem}. Indexes accept every record once the servers have upgraded this one`)
       }
       const [changed] = changedPaths(layout, stored, output)
       if (changed === undefined) continue

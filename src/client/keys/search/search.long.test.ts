@@ -136,20 +136,6 @@ clusterTest(
   },
 )
 
-clusterTest(
-  'a text index waits for a finished upgrade',
-  async ({ clients: [ann] }) => {
-    const search = (await deskOf(ann, [['one']])).articles
-      .index([words(['title'])])
-      .where()
-      .search('on')
-    await assert.rejects(search.count(), { code: 'unimplemented' })
-    await ann.maintenance.finishUpgrade()
-    assert.equal(await search.count(), 1)
-  },
-  { beginsAsOlder: true },
-)
-
 clusterTest('a search covers one partition or all shards of a sharded space', async ({ clients: [ann] }) => {
   await ann.spaces.createWide('desks', { cuts: ['m/'] })
   const desks = ann.space('desks', { kind: 'wide' })

@@ -81,17 +81,6 @@ clusterTest('a sharded space takes a large transaction within one partition key'
 })
 
 clusterTest(
-  'before a finished upgrade, a transaction has 128 operations',
-  async ({ clients: [client] }) => {
-    const members = client.with<Member>({ prefix: 'm/' })
-    await moveAll(client, members, idsOf(128))
-    await assert.rejects(moveAll(client, members, idsOf(129)), { code: 'invalid-request', details: { maxItems: 128 } })
-    assert.equal(await members.get('0128'), undefined)
-  },
-  { beginsAsOlder: true },
-)
-
-clusterTest(
   'a commit with many index entries is applied whole, also across a crash, or refused',
   async ({ clients: [client], cluster, simulation }) => {
     const members = client.with<Member>({ prefix: 'm/' })

@@ -327,7 +327,7 @@ function overLimit(
     `the function read ${compares.length} keys and ranges and has ${operations.length} operations, which exceed one transaction: ` +
     (maxItems > MAX_TXN_ITEMS
       ? 'it has room for 2,000 of each, for 1.5 MiB including the guards of unique fields, and for 16 MiB with their index entries'
-      : `on etcd, before a finished upgrade and across partition keys it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys`) +
+      : `on etcd and across partition keys it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys`) +
     (changesJobs ? '; a job’s cancellation counts as about 2 reads, and a promotion or replacement as up to 8' : '')
   const hint = 'Give ranges a limit, and split the work into several transactions.'
   return new SkeinError({ ...failure(code, message, { maxItems }), hint }, { cause })

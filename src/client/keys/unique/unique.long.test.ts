@@ -180,25 +180,19 @@ clusterTest(
   },
 )
 
-clusterTest(
-  'without a ready index, a unique write waits or rejects',
-  async ({ clients: [ann] }) => {
-    const users = usersOf(ann)
-    await ann.put('u/old', '{"email":"x"}')
-    await assert.rejects(users.put('a', { email: 'x' }), { code: 'unimplemented' })
-    await ann.maintenance.finishUpgrade()
-    await assert.rejects(users.put('a', { email: 'x' }), TAKEN)
-    await users.index([lower('email')]).drop()
-    const beside = ann.transact((tx) => tx.do(ann.with({}).op.put('other', 1)))
-    await assert.rejects(
-      ann.transact((tx) => tx.do(users.op.put('a', { email: 'y' }))),
-      { code: 'index-unavailable' },
-    )
-    await beside
-    assert.equal(await emailsOf(ann), 'old=x')
-  },
-  { beginsAsOlder: true },
-)
+clusterTest('without a ready index, a unique write waits or rejects', async ({ clients: [ann] }) => {
+  const users = usersOf(ann)
+  await ann.put('u/old', '{"email":"x"}')
+  await assert.rejects(users.put('a', { email: 'x' }), TAKEN)
+  await users.index([lower('email')]).drop()
+  const beside = ann.transact((tx) => tx.do(ann.with({}).op.put('other', 1)))
+  await assert.rejects(
+    ann.transact((tx) => tx.do(users.op.put('a', { email: 'y' }))),
+    { code: 'index-unavailable' },
+  )
+  await beside
+  assert.equal(await emailsOf(ann), 'old=x')
+})
 
 clusterTest('a schema cannot hide a duplicate', async ({ clients: [ann] }) => {
   await ann.put('u/old', '{"email":"Ann@x"}')
