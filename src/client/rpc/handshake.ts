@@ -3,8 +3,14 @@
  * After any other response, an invalid `Range` call tells a proxy in front of etcd from one with no backend. A write is
  * thus never sent to a dead proxy, whose error would leave its outcome unknown.
  */
-import { EMPTY, failure, type Failure, PHRASE } from '../../platform/base/index.ts'
-import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
+import { EMPTY, failure, type Failure, PHRASE, VERSION } from '../../platform/base/index.ts'
+import {
+  CLIENT_VERSION_METADATA,
+  DESCRIBE_RESPONSE,
+  DESCRIBE_PATH,
+  SPACE_METADATA,
+  type DescribeResponse,
+} from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'
@@ -41,12 +47,14 @@ export function handshake(
   done: (result: HandshakeResult) => void,
 ): boolean {
   const timeoutResult = unreachable(`${address} accepts connections but ${PHRASE.silent}`, notFound(address, metadata))
+  // Not as `user-agent`, by which servers recognise etcd's clients.
+  const withVersion = new Map(metadata).set(CLIENT_VERSION_METADATA, VERSION)
   const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
     const timer = world.clock.setTimer(timeoutMs, () => {
       cancel?.()
       done(timeoutResult)
     })
-    const cancel = transport.open({ path, metadata, message: EMPTY, timeoutMs, onSilent }, (ended) => {
+    const cancel = transport.open({ path, metadata: withVersion, message: EMPTY, timeoutMs, onSilent }, (ended) => {
       timer.cancel()
       if (ended.outcome === 'not-processed') done({ type: 'turned-away' })
       else if (ended.outcome === 'unknown') done(unreachable(ended.status.message))

@@ -40,6 +40,8 @@ export const SPACE_PATHS = {
   users: '/skein.v1.Spaces/Users',
 } as const
 
+/** gRPC metadata of a client's handshake: its release. Clients up to 0.11.0 send none, and no server refuses one for it. */
+export const CLIENT_VERSION_METADATA = 'skein-client-version'
 /** The gRPC metadata key that selects a call's space. */
 export const SPACE_METADATA = 'skein-space'
 /**
