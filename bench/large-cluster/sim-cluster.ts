@@ -2,7 +2,7 @@
 import { connectClient, type Client } from '../../src/client/index.ts'
 import type { RunningServer, ServerOptions } from '../../src/cluster/member/index.ts'
 import { createSimulation, type Simulation } from '../../src/lab/index.ts'
-import { LEVELS } from '../../src/platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL } from '../../src/platform/base/index.ts'
 import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
 import { startServer } from '../../src/server/index.ts'
 
@@ -112,7 +112,7 @@ export function createCrowd(count: number, overrides: Partial<ServerOptions> = {
     async form() {
       for (const { name } of cluster) start(name)
       const levelOf = (name: string): number => running.get(name)?.status().level ?? 0
-      await until('the founders agree', () => cluster.every(({ name }) => levelOf(name) >= LEVELS.dataServers))
+      await until('the founders agree', () => cluster.every(({ name }) => levelOf(name) >= MAX_SUPPORTED_LEVEL))
       for (const name of names.slice(FOUNDERS)) start(name)
       return until('all have joined', () => running.size === count)
     },

@@ -1,5 +1,5 @@
 /** Starts a scrub on every server, and waits for it: `skein bucket scrub`. */
-import { SkeinError, refuse, toHex } from '../platform/base/index.ts'
+import { toHex } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { OBJECT_PATHS, SCRUB_REQUEST, SCRUB_RESPONSE, type ServerScrub } from '../protocol/wire/index.ts'
 import { createCalls, type ClientOptions } from './rpc/index.ts'
