@@ -30,7 +30,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
       count(constant('storage/mvcc/', 'MAX_LARGE_TXN_OPS')),
     ],
     ['The same in total, including nested transactions', count(constant('storage/mvcc/', 'MAX_TOTAL_LARGE_TXN_OPS'))],
-    ['The first for etcd’s clients, and before a finished upgrade', count(constant('protocol/etcd/', 'MAX_TXN_OPS'))],
+    ['The first for etcd’s clients', count(constant('protocol/etcd/', 'MAX_TXN_OPS'))],
     ['The second for them', count(constant('protocol/etcd/', 'MAX_TOTAL_TXN_OPS'))],
     [
       'A transaction beyond these two, with its index entries',

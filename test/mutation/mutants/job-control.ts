@@ -120,16 +120,4 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
       name: 'older commands ignore wide ranks, and the first newer ones index them',
     },
   },
-  {
-    name: 'promotion-revives-replaced-value',
-    bug: 'a client promotes the value that it read, although the job was replaced since',
-    edits: [
-      {
-        file: `${QUEUE}/state/unclaimed.ts`,
-        text: 'later.when(id).unchangedSince(delayed)',
-        replacement: 'later.when(id).exists()',
-      },
-    ],
-    test: { file: CONTROL_TESTS, name: 'a promotion of a value that was replaced since its read has no effect' },
-  },
 ]

@@ -2,7 +2,6 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const LIVE = 'src/client/keys/indexes/live-queries.long.test.ts'
-const LARGE = 'src/client/keys/transact/large.long.test.ts'
 const MODEL = {
   file: 'src/client/keys/indexes/live-model.test.ts',
   name: 'live pages and counts are states that existed, and end with the newest',
@@ -55,18 +54,6 @@ export const LIVE_MUTANTS: readonly Mutant[] = [
       file: 'src/client/watches/watch-streams.test.ts',
       name: 'a silent watch requests progress, and leaves a server that does not answer',
     },
-  },
-  {
-    name: 'large-txn-ignores-level',
-    bug: 'a cluster takes a large transaction before its upgrade is finished',
-    edits: [
-      {
-        file: 'src/api/etcd/kv.ts',
-        text: 'if (confirmed.ok) return large',
-        replacement: 'if (confirmed.ok || bytes.length > 0) return large',
-      },
-    ],
-    test: { file: LARGE, name: 'before a finished upgrade, a transaction has 128 operations' },
   },
   {
     name: 'large-txn-blocks',
