@@ -1,4 +1,4 @@
-/** The parts of `hotReload` that need a real process: its lock, stack traces, environment, packages and BullMQ. */
+/** The parts of hot reloads that need a real process: its lock, stack traces, environment, packages and BullMQ. */
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,20 +10,26 @@ import { build } from 'esbuild'
 import { createSkeinBackend } from '../../src/bullmq.ts'
 import { temporaryDirectory, untilTrue } from '../../src/cli/cli.testkit.ts'
 import * as library from '../../src/index.ts'
-import type { EmbeddedServer, SingleServerOptions, Worker } from '../../src/index.ts'
+import type { OpenedSkein, Worker } from '../../src/index.ts'
 import { repository } from '../architecture/sources.ts'
 
-type Start = (changes?: Partial<SingleServerOptions>, copy?: typeof library) => Promise<EmbeddedServer>
+type Start = (copy?: typeof library) => Promise<OpenedSkein>
 
 function starter(t: TestContext): Start {
   const directory = temporaryDirectory()
-  const options = { dataDirectory: directory.path, listen: '127.0.0.1:0', thread: false, hotReload: true }
-  let last: EmbeddedServer | undefined
+  const { env } = process
+  process.env = { ...env, NODE_ENV: 'development', NEXT_RUNTIME: 'nodejs' }
+  let last: OpenedSkein | undefined
   t.after(async () => {
+    process.env = env
     await last?.stop()
     await directory.remove()
   })
-  return async (changes, { Skein } = library) => (last = await Skein.start({ ...options, ...changes }))
+  return async ({ Skein } = library) => {
+    last = Skein.open({ dataDirectory: directory.path, listen: '127.0.0.1:0', thread: false, handleSignals: false })
+    await last.start()
+    return last
+  }
 }
 
 /** Handlers that keep their job until `expected` are running, which shows that all those workers are alive. */
@@ -35,7 +41,7 @@ function meeting(expected: readonly string[]) {
       names.push(name)
       await met()
     },
-    assertMet: async ({ client }: EmbeddedServer): Promise<void> => {
+    assertMet: async ({ client }: OpenedSkein): Promise<void> => {
       await client.queue('mails').pushMany([...expected])
       await met()
       assert.deepEqual(names.sort(), expected)
@@ -43,13 +49,16 @@ function meeting(expected: readonly string[]) {
   }
 }
 
-test('without the option, the error names this process and Skein.open, also in a race', async (t) => {
-  const start = starter(t)
+test('a second Skein.start names this process and Skein.open, also in a race', async (t) => {
+  const directory = temporaryDirectory()
+  const start = async (thread: boolean) =>
+    library.Skein.start({ dataDirectory: directory.path, listen: '127.0.0.1:0', thread })
   const expected = { code: 'data-in-use', message: /this process/, hint: /`Skein.open`/ }
-  const starts = [start({ hotReload: false }), start({ hotReload: false })]
+  const starts = [start(false), start(false)]
+  t.after(async () => (await Promise.any(starts)).stop().then(directory.remove))
   await Promise.allSettled(starts)
   await assert.rejects(Promise.all(starts), expected)
-  await assert.rejects(start({ thread: true }), expected)
+  await assert.rejects(start(true), expected)
 })
 
 test('the starting module may have several workers of a queue, and a removed one is reported', async (t) => {
@@ -57,7 +66,7 @@ test('the starting module may have several workers of a queue, and a removed one
   const server = await start()
   const { handler, assertMet } = meeting(['a', 'b'])
   server.client.queue('mails').work(handler('a'))
-  await server.ready()
+  await server.readiness()
   server.client.queue('mails').work(handler('b'))
   await assertMet(server)
   server.client.queue('removed').work(async () => undefined)
@@ -80,10 +89,8 @@ test('a module that only imports the server replaces its workers', { timeout: 60
 })
 
 test('in production, a worker stops only for a successor', { timeout: 60_000 }, async (t) => {
-  const { env } = process
-  process.env = { ...env, NODE_ENV: 'production' }
-  t.after(() => void (process.env = env))
   const start = starter(t)
+  process.env['NODE_ENV'] = 'production'
   const { handler, assertMet } = meeting(['first'])
   const first = await start()
   const worker = first.client.queue('mails').work(handler('first'))
@@ -103,9 +110,9 @@ test('a second copy of the package gets the server, and errors of its own class'
   const start = starter(t)
   const first = await start()
   const worker = first.client.queue('mails').work(async () => undefined)
-  const second = await start({}, copy)
+  const second = await start(copy)
   await worker.stopped
-  assert.equal(second.address, first.address)
+  assert.equal((await second.server()).address, (await first.server()).address)
   await second.client.put('key', 'value')
   await assert.rejects(second.client.revokeLease(7n), copy.SkeinError)
 })

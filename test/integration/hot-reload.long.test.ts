@@ -1,21 +1,28 @@
-/** The option `hotReload` and `server.setUp`, through `Skein.start` in the simulator. */
+/** Hot reloads under `Skein.open`, and `server.setUp`, in the simulator. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Skein, type EmbeddedServer, type SingleServerOptions } from '../../src/index.ts'
+import { Skein, type EmbeddedServer, type OpenedSkein, type OpenOptions } from '../../src/index.ts'
 import { lab, type Scene } from '../../src/lab.ts'
 
-const OPTIONS = { dataDirectory: 'data', listen: '127.0.0.1:7711', hotReload: true }
-const start = async (changes?: Partial<SingleServerOptions>): Promise<EmbeddedServer> =>
-  Skein.start({ ...OPTIONS, ...changes })
+async function start(changes?: Partial<OpenOptions>): Promise<OpenedSkein> {
+  const skein = Skein.open({ dataDirectory: 'data', listen: '127.0.0.1:7711', ...changes })
+  await skein.start()
+  return skein
+}
 
 function simulated(name: string, body: (world: Scene) => Promise<void>): void {
-  test(name, () => lab.simulate(body, { seeds: 1, limitMs: 400_000 }))
+  test(name, async (t) => {
+    const { env } = process
+    process.env = { ...env, NODE_ENV: 'development', NEXT_RUNTIME: 'nodejs' }
+    t.after(() => void (process.env = env))
+    await lab.simulate(body, { seeds: 1, limitMs: 400_000 })
+  })
 }
 
 simulated('a reload replaces workers, and stops removed ones', async (world) => {
   const ran: string[] = []
   const old = await start()
-  await old.setUp(async () => old.client.spaces.create('other'))
+  await old.client.spaces.create('other')
   old.client.queue('mails').work(async () => void ran.push('old'), { concurrency: 4 })
   old.client
     .space('other')
@@ -23,7 +30,6 @@ simulated('a reload replaces workers, and stops removed ones', async (world) => 
     .work(async () => void ran.push('removed'))
   await world.sleep(100)
   const { client, signal } = await start()
-  assert.deepEqual([old.signal.aborted, signal.aborted], [true, false])
   client.queue('mails').work(async () => void ran.push('new'))
   // Requests that are under way still have the old handle.
   await old.client.queue('mails').pushMany([1, 2, 3])
@@ -55,7 +61,7 @@ simulated('a running job finishes, and prefetched ones go to the successor', asy
 
 simulated('of concurrent evaluations the last one works, also if an earlier one is slower', async (world) => {
   const ran = new Set<string>()
-  const [first, second] = await Promise.all([start(), start({ dataDirectory: './data' })])
+  const [first, second] = await Promise.all([start(), start()])
   const worker = second.client.queue('mails').work(async () => void ran.add('second'))
   await worker.stop()
   first.client.queue('mails').work(async () => void ran.add('first'))
@@ -66,21 +72,20 @@ simulated('of concurrent evaluations the last one works, also if an earlier one 
   assert.deepEqual([...ran], ['second'])
 })
 
-simulated('changed options are refused, and a failed or stopped server starts again', async () => {
-  const [failed, server] = await Promise.all([start({ listen: 'nonsense' }).catch(() => 'failed'), start()])
-  assert.equal(failed, 'failed')
+simulated('changed options are refused, and a stopped server starts again', async () => {
+  const server = await start()
   await assert.rejects(start({ quotaBytes: 1e9 }), /cannot change its quotaBytes$/)
   await assert.rejects(start({ dataDirectory: 'other' }), /cannot change its dataDirectory$/)
-  await assert.rejects(start({ hotReload: 'true' as never }), /must be true or false/)
+  await assert.rejects(Skein.start({ dataDirectory: 'other', hotReload: true } as never), /no option "hotReload"/)
   assert.ok(!server.signal.aborted)
   await server.client.put('kept', '1')
-  const [, next] = await Promise.all([server.stop(), start({ quotaBytes: 1e9 })])
-  assert.ok(await next.client.get('kept'))
+  await server.stop()
+  assert.ok(await (await start({ quotaBytes: 1e9 })).client.get('kept'))
 })
 
 simulated('a reload ends the leadership, takes and watches of the old code, without an error', async (world) => {
   const seen: string[] = []
-  const evaluate = async (version: string): Promise<EmbeddedServer> => {
+  const evaluate = async (version: string): Promise<OpenedSkein> => {
     const server = await start({
       client: { onCall: ({ method }) => method === 'KV/DeleteRange' && seen.push(`${version} removes`) },
     })

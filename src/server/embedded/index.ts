@@ -8,7 +8,6 @@
  * Never: exits the application's process, except for `Skein.open` after a stop signal, or if the server's thread hangs.
  */
 export { inBackground, observed, type ConnectionChange, type OnConnection } from './background.ts'
-export { startShared, type ReloadHost, type SharedServers } from './hot-reload/shared-server.ts'
 export { startEmbedded } from './life-cycle.ts'
 export { withLogWarnings } from './log-warnings.ts'
 export { openSkein } from './open/open.ts'

@@ -95,9 +95,9 @@ export async function replaceNamesake(client: Client, name: string, url: string)
     )
   const isAnnounced = members.some(({ replaces, peerUrls }) => replaces === former.id && peerUrls.includes(url))
   const { spaces } = await client.spaces.drain()
-  const hosted = spaces.filter(({ copies }) => copies.some(({ memberId }) => memberId === former.id))
-  const stranded = hosted.filter(({ copies }) =>
-    copies.every(({ memberId, state }) => memberId === former.id || state === 'joining'),
+  const hosted = spaces.filter(({ replicas }) => replicas.some(({ memberId }) => memberId === former.id))
+  const stranded = hosted.filter(({ replicas }) =>
+    replicas.every(({ memberId, state }) => memberId === former.id || state === 'joining'),
   )
   // An empty directory may be a volume that failed to mount, so only an operator gives up data.
   if (stranded.length > 0 && !isAnnounced)
@@ -108,8 +108,8 @@ export async function replaceNamesake(client: Client, name: string, url: string)
     )
   await checkUnreachable(client, former)
   // The other replicas may be on servers that are about to replace themselves too.
-  const unconfirmed = hosted.filter(({ copies }) =>
-    copies.every(({ memberId, state, isAway }) => memberId === former.id || state === 'joining' || isAway === true),
+  const unconfirmed = hosted.filter(({ replicas }) =>
+    replicas.every(({ memberId, state, isAway }) => memberId === former.id || state === 'joining' || isAway === true),
   )
   if (unconfirmed.length > 0 && !isAnnounced)
     refuse('config-change-refused', `no replica of ${listOf(unconfirmed.map((space) => space.name))} is reachable`)
@@ -134,9 +134,9 @@ async function withoutDiscardedSuccessor(client: Client, name: string, url: stri
   await checkUnreachable(client, successor)
   const { spaces } = await client.spaces.drain()
   const isOnlyHolder = spaces.some(
-    ({ copies }) =>
-      copies.some(({ memberId }) => memberId === successor.id) &&
-      copies.every(
+    ({ replicas }) =>
+      replicas.some(({ memberId }) => memberId === successor.id) &&
+      replicas.every(
         ({ memberId, state, isAway }) => memberId === successor.id || state === 'joining' || isAway === true,
       ),
   )

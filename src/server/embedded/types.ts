@@ -28,12 +28,6 @@ export type StartOptions = Omit<
    * not write first. Default: false.
    */
   readonly awaitRestore?: boolean
-  /**
-   * Lets a framework evaluate the calling module again: `Skein.start` then returns the running server, and the new
-   * workers of its `client` replace their predecessors. `stop` first gives running jobs ten seconds. Default: false.
-   * Experimental.
-   */
-  readonly hotReload?: boolean
   /** Refuses likely mistakes instead of warning: in these options, and in the calls of `client`. Default: false. */
   readonly strict?: boolean
 }
@@ -73,7 +67,7 @@ export interface EmbeddedServer extends ServerHandle {
    * ```
    */
   setUp(steps: () => unknown, options?: WaitOptions): Promise<void>
-  /** Aborted when the server stops, or a hot reload replaces the code that has this handle. */
+  /** Aborted when the server stops. */
   readonly signal: AbortSignal
   /**
    * Checks what `/readyz` checks, for the application's own readiness probe: the server has a leader and its vote, and

@@ -88,7 +88,7 @@ export function configurationPage(): string {
     '## Embedded server options',
     'The options of `Skein.open` and `Skein.start`. A name ends in its unit: `Ms` or `Bytes`. A single server needs only `dataDirectory`.',
     memberTable(START_OPTIONS, SINGLE_SERVER_DEFAULTS),
-    '`Skein.open` needs no `hotReload`, and also takes these:',
+    '`Skein.open` also takes these:',
     memberTable(membersOf('server/embedded/', 'OpenOptions')),
     '## Client options',
     'The options of `Skein.connect`.',

@@ -1,4 +1,4 @@
-/** Mutants of the option `hotReload`, and of `server.setUp`. */
+/** Mutants of hot reloads, and of `server.setUp`. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const ACTIVITIES = 'src/server/embedded/hot-reload/activities.ts'
@@ -16,12 +16,6 @@ export const HOT_RELOAD_MUTANTS: readonly Mutant[] = [
     bug: 'old code starts its worker after the reload',
     edits: [{ file: ACTIVITIES, text: 'if (retired.signal.aborted) this', replacement: 'if (added.isStopped) this' }],
     test: { file, name: 'of concurrent evaluations the last one works, also if an earlier one is slower' },
-  },
-  {
-    name: 'stop-interrupts-replaced-worker',
-    bug: 'the server stops under the job of a replaced worker',
-    edits: [{ file: ACTIVITIES, text: 'const DRAIN_MS = 10_000', replacement: 'const DRAIN_MS = 0' }],
-    test: { file, name: 'a running job finishes, and prefetched ones go to the successor' },
   },
   {
     name: 'set-up-is-not-repeated',

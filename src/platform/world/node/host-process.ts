@@ -2,7 +2,7 @@
 export { buildOutputOf, isUnderFramework, runningBuild } from './builds.ts'
 export { callContext } from './call-context.ts'
 export { holdEventLoop } from './event-loop.ts'
-export { absolutePath, callingFiles, isProduction, stackAbove } from './reload-host.ts'
+export { absolutePath, callingFiles, stackAbove } from './reload-host.ts'
 export { openSharedDirectory, servedAddressOf } from './shared-directory.ts'
 export { ignoreEndsOfStreams } from './deferred-exit.ts'
 export { handleStopSignals, platformGracePeriodMs } from './stop-signals.ts'

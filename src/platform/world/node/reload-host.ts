@@ -1,12 +1,9 @@
 /** What hot reloads need to know about the application's process. */
 import { resolve } from 'node:path'
-import process from 'node:process'
 
 const MAX_FRAMES = 50
 /** The file of a stack frame. Frames after an `await` are no callers, and do not match. */
 const FRAME = /^\s*at (?!async )(?:.*? \()?(.+):\d+:\d+\)?$/gm
-
-export const isProduction = (): boolean => process.env['NODE_ENV'] === 'production'
 
 export const absolutePath = (path: string): string => resolve(path)
 

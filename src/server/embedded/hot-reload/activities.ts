@@ -10,7 +10,7 @@ import { listOf } from '../waiting.ts'
 
 export type EvaluationHost = {
   readonly isProduction: boolean
-  /** Whether the running code was called by the module that called `Skein.start`. False if that is unknown. */
+  /** Whether the running code was called by the module that called `Skein.open`. False if that is unknown. */
   readonly isInStartModule: () => boolean
   /** An evaluation retires only its predecessor from the same file. */
   readonly file?: string | undefined
@@ -50,7 +50,6 @@ type Running = Activity & { readonly evaluation: number; readonly tick: object; 
 /** The reason of `Evaluation.retired` after `endStreams`. */
 export const SHUTDOWN = 'shutdown'
 
-const DRAIN_MS = 10_000
 const SUCCESSOR_WAIT_MS = 5_000
 /** A request that arrived just before a shutdown may open its stream afterwards, and gets the first value. */
 const LATE_STREAM_MS = 250
@@ -138,7 +137,7 @@ export class Activities {
   }
 
   /** The application's shutdown handler knows the workers of only one evaluation. */
-  async drain(withinMs: number = DRAIN_MS): Promise<void> {
+  async drain(withinMs: number): Promise<void> {
     for (const running of this.#running) this.#stop(running)
     await Promise.all([...this.#running].map(async ({ drain }) => drain?.(withinMs)))
   }
@@ -158,7 +157,7 @@ export class Activities {
     const namesakes = rivals.filter(({ name }) => name === added.name)
     if (namesakes.length === 0) return
     if (namesakes.some(({ evaluation }) => evaluation > added.evaluation)) return this.#stop(added)
-    // A module that only imports the server is evaluated again without a call of `Skein.start`.
+    // A module that only imports the server is evaluated again without a call of `Skein.open`.
     const mayBeReload = !host.isProduction && !host.isInStartModule()
     for (const other of namesakes)
       if (other.evaluation < added.evaluation || (mayBeReload && other.tick !== added.tick)) this.#stop(other)
@@ -175,7 +174,7 @@ export class Activities {
     const world = this.#runtime.openWorld()
     const timer = world.clock.setTimer(SUCCESSOR_WAIT_MS, () => {
       const names = listOf([...this.#unreplaced])
-      const message = `a hot reload has stopped ${names}, without a successor. Unless you removed that code, call it from the module that calls Skein.open or Skein.start`
+      const message = `a hot reload has stopped ${names}, without a successor. Unless you removed that code, call it from the module that calls Skein.open`
       if (names !== '') this.#runtime.warn('not-reloaded', message)
       this.#unreplaced.clear()
       world.stop()

@@ -4,7 +4,7 @@ import type { Readiness, StartOptions } from '../types.ts'
 
 /** The options of `Skein.open`: those of `Skein.start`, of which a single server needs only `dataDirectory`. */
 export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
-  Partial<Omit<StartOptions, 'hotReload'>> & {
+  Partial<StartOptions> & {
     /**
      * The time that a stop may take, which is that from the platform's signal to its SIGKILL. Default: pm2's
      * `kill_timeout` or 1,600, 5,000 on Fly.io, 30,000 on Kubernetes, and otherwise 10,000.
