@@ -52,7 +52,7 @@ function agentOf(client: Client, ownZone: string): (intensities: Intensities, no
   let worker: Worker | undefined
   return async (intensities, nowMs) => {
     const space = await spaceOf(client)
-    const reachable = new Set(space?.copies.filter(({ isAway }) => !isAway).map(({ zone }) => zone))
+    const reachable = new Set(space?.replicas.filter(({ isAway }) => !isAway).map(({ zone }) => zone))
     const candidates = new Map([...intensities].filter(([zone]) => reachable.has(zone)))
     // The choice is stored with compare-and-swap, so all agents share it, and a restart does not reset the hysteresis.
     const { zone } = (await choices.update('choice', (current) => choose(current, candidates, nowMs))).value as Choice
@@ -68,7 +68,7 @@ function agentOf(client: Client, ownZone: string): (intensities: Intensities, no
 
 async function leaderZoneOf(client: Client): Promise<string | undefined> {
   const space = await spaceOf(client)
-  return space?.copies.find(({ memberId }) => memberId === space.leader)?.zone
+  return space?.replicas.find(({ memberId }) => memberId === space.leader)?.zone
 }
 
 /** Calls fail at once while there is no leader, as at the start. */

@@ -9,7 +9,7 @@ import { endpoints } from './endpoints.ts'
 await using client = Skein.connect({ endpoints, strict: true })
 const name = 'example-users'
 const existing = await client.spaces.list()
-if (existing.every(({ part }) => part?.of !== name)) await client.spaces.createSharded(name, { splits: ['n'] })
+if (existing.every(({ shard }) => shard?.of !== name)) await client.spaces.createSharded(name, { splits: ['n'] })
 const users = client.space(name, { kind: 'sharded' })
 
 async function order(user: string, number: number, thing: string): Promise<boolean> {

@@ -1,5 +1,4 @@
 /** The `skein/client` entry point: the client only. It loads a tenth of the code and no native storage module. */
-import type { BarrierParticipant, ReplicaLag, ShardedSpace } from './client/index.ts'
 import { connect } from './connect.ts'
 
 export { FAILURES, SkeinError, type Failure, type FailureCode, type FailureKind } from './platform/base/index.ts'
@@ -313,10 +312,3 @@ export { gt, gte, lt, lte, oneOf, startsWith } from './client/index.ts'
 
 /** Lets `Skein.connect` be written the same way with `skein` and `skein/client`. */
 export const Skein: { readonly connect: typeof connect } = { connect }
-
-/** @deprecated Use `ReplicaLag`. */
-export type CopyDistance = ReplicaLag
-/** @deprecated Use `BarrierParticipant`. */
-export type Stay = BarrierParticipant
-/** @deprecated Use `ShardedSpace`. */
-export type WideSpace<T = string> = ShardedSpace<T>

@@ -101,7 +101,7 @@ async function addReplica({ cluster, client, servers }: Run): Promise<ReturnType
   await until('the new server has the metadata and all packs', async () => {
     const { spaces } = await client.spaces.drain()
     const isPlaced = spaces.every(
-      ({ copies }) => copies.length === 2 && copies.every(({ state }) => state === undefined),
+      ({ replicas }) => replicas.length === 2 && replicas.every(({ state }) => state === undefined),
     )
     return isPlaced && filesOf(name) >= filesOf('S1') && hasAllBlobs(client)
   })

@@ -54,7 +54,7 @@ export async function hasAllBlobs(client: Client): Promise<boolean> {
 /** Whether every space and shard has its replicas in place, and none on the server named `old`. */
 async function hasMovedSpaces(client: Client, old: string): Promise<boolean> {
   const { spaces } = await client.spaces.drain()
-  return spaces.every(({ copies }) => copies.every(({ name, state }) => name !== old && state === undefined))
+  return spaces.every(({ replicas }) => replicas.every(({ name, state }) => name !== old && state === undefined))
 }
 
 /** The number of spaces in a list such as `1-3,7`. */

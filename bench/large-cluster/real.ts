@@ -30,7 +30,7 @@ function startWriters(client: Client, shards: number): { stop(): Promise<{ keys:
     while (!state.isStopped) {
       const key = `${prefixOf(state.sent % shards)}${state.sent++}`
       try {
-        await Promise.all([client.space(SPACE, { kind: 'wide' }).put(key, key), client.put(key, key)])
+        await Promise.all([client.space(SPACE, { kind: 'sharded' }).put(key, key), client.put(key, key)])
         keys.push(key)
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
@@ -52,10 +52,10 @@ function startWriters(client: Client, shards: number): { stop(): Promise<{ keys:
 async function awaitRepair(client: Client, killed: ReadonlySet<string>): Promise<void> {
   const endMs = performance.now() + REPAIR_LIMIT_MS
   for (;;) {
-    const shards = (await client.spaces.list()).filter(({ part }) => part !== undefined)
+    const shards = (await client.spaces.list()).filter(({ shard }) => shard !== undefined)
     const { members } = await client.memberList()
     const votes = members.some(({ name, isLearner, isData }) => killed.has(name) && !isLearner && isData !== true)
-    if (!votes && shards.every(({ copies }) => copies.every(({ name }) => !killed.has(name)))) return
+    if (!votes && shards.every(({ replicas }) => replicas.every(({ name }) => !killed.has(name)))) return
     if (performance.now() > endMs)
       throw new Error(`${[...killed].join(', ')} not replaced within ${REPAIR_LIMIT_MS} ms`)
     await pause(500)
@@ -67,7 +67,7 @@ async function chooseVictim(client: Client, kills: number): Promise<string> {
   const spaces = await client.spaces.list()
   const candidates = spaces.filter(({ name }) => (name === 'default') === (kills % 3 === 0))
   const [name] = candidates.flatMap(
-    ({ copies, leader }) => copies.find(({ memberId }) => memberId === leader)?.name ?? [],
+    ({ replicas, leader }) => replicas.find(({ memberId }) => memberId === leader)?.name ?? [],
   )
   if (name === undefined) throw new Error('no leader to kill')
   return name
@@ -109,7 +109,7 @@ async function measure(directory: string, count: number): Promise<ReadonlyMap<st
     const { keys, failed } = await writers.stop()
     for (let at = 0; at < keys.length; at += 100) {
       const isKept = async (key: string): Promise<void> => {
-        const found = await Promise.all([client.space(SPACE, { kind: 'wide' }).get(key), client.get(key)])
+        const found = await Promise.all([client.space(SPACE, { kind: 'sharded' }).get(key), client.get(key)])
         if (found.includes(undefined)) throw new Error(`the acknowledged write of ${key} was lost`)
       }
       await Promise.all(keys.slice(at, at + 100).map(isKept))

@@ -96,7 +96,8 @@ async function loseZone(crowd: Crowd, shards: number): Promise<Rows> {
   const client = crowd.connect(rolesOf(crowd, false))
   const isRepaired = async (): Promise<boolean> =>
     (await client.spaces.list()).every(
-      ({ part, copies }) => part === undefined || (copies.length === 3 && !copies.some(({ name }) => lost.has(name))),
+      ({ shard, replicas }) =>
+        shard === undefined || (replicas.length === 3 && !replicas.some(({ name }) => lost.has(name))),
     )
   const repaired = await crowd.until('all are repaired', isRepaired, 1_000)
   client.close()
@@ -120,7 +121,7 @@ export async function measureCluster(count: number): Promise<ReadonlyMap<string,
   const forEachKey = async (call: (space: ShardedSpace, key: string) => Promise<unknown>): Promise<void> => {
     const client = crowd.connect(rolesOf(crowd, false))
     await Promise.all(
-      layout.flatMap(({ space, keys }) => keys.map(async (key) => call(client.space(space, { kind: 'wide' }), key))),
+      layout.flatMap(({ space, keys }) => keys.map(async (key) => call(client.space(space, { kind: 'sharded' }), key))),
     )
     client.close()
   }

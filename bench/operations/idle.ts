@@ -52,7 +52,7 @@ const WIDE = 5
 const PARTS = 100
 const withParts: Fill = async (client, spaces) => {
   const cuts = Array.from({ length: PARTS - 1 }, (_, i) => String(i + 1).padStart(2, '0'))
-  for (let i = 0; i < WIDE; i++) await client.spaces.createWide(`wide-${i}`, { cuts, timeoutMs: FILL_MS })
+  for (let i = 0; i < WIDE; i++) await client.spaces.createSharded(`wide-${i}`, { splits: cuts, timeoutMs: FILL_MS })
   await withSpaces(client, Math.max(0, spaces - WIDE * PARTS))
 }
 

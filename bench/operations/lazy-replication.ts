@@ -62,7 +62,7 @@ function sparesOf(name: string, servers: number): Row {
           )
         }
       }
-      for (const { client } of sides) await client.spaces.create(SPACE, { copies: servers })
+      for (const { client } of sides) await client.spaces.create(SPACE, { replicas: servers })
       for (const space of [undefined, SPACE]) figures.push(...(await loseLeaders(bench, sides, space)))
       return figures
     },

@@ -135,12 +135,12 @@ export async function withSpace(
     if (otherKinds === undefined || name === undefined) return use(spaceClient)
     // A serializable read, so that the command also works on a partitioned server.
     const spaces = await client.spaces.list({ serializable: true })
-    const space = spaces.find((candidate) => candidate.name === name || candidate.part?.of === name)
+    const space = spaces.find((candidate) => candidate.name === name || candidate.shard?.of === name)
     const { available, sharded } = otherKinds
     if (space?.kind === 'available' && available !== undefined)
       return available(client.space(name, { kind: 'available' }))
-    if (space?.part?.of === name && sharded !== undefined)
-      return sharded(client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes }))
+    if (space?.shard?.of === name && sharded !== undefined)
+      return sharded(client.space(name, { kind: 'sharded' }).with({ codec: codecs.bytes }))
     return use(spaceClient)
   })
 }

@@ -6,14 +6,18 @@ import type { World } from '../platform/world/index.ts'
 import type { AvailableSpace } from './available/available.ts'
 import { createCore, type CoreCalls } from './client.ts'
 import type { Codec } from './codec.ts'
+import type { Bucket } from './objects/types.ts'
 import { openAdminQueue, type AdminQueue } from './queue/job-queue.ts'
 import type { ClientOptions } from './rpc/index.ts'
 import type { ShardedSpace } from './sharded/sharded-space.ts'
+import { deleteObject } from './single-objects.ts'
 
 export type AdminClient = CoreCalls & {
   queue<T>(name: string, codec: Codec<T>): AdminQueue<T>
   availableSpace(name: string): AvailableSpace
   shardedSpace(name: string): ShardedSpace
+  /** Only the call of `client.bucket` that transfers no object. */
+  bucket(name: string): Pick<Bucket, 'delete'>
   close(): void
 }
 
@@ -27,6 +31,7 @@ export function connectAdminClient(world: World, options: ClientOptions): AdminC
     queue: (name, codec) => openAdminQueue(host, name, codec),
     availableSpace,
     shardedSpace,
+    bucket: (name) => ({ delete: async (key, given = {}) => deleteObject(core.calls.call, name, key, given) }),
     close: () => close([]),
   }
 }

@@ -244,8 +244,6 @@ export interface BucketCalls {
     undelete(name: string, withinMs: number, options?: UndeleteOptions): Promise<readonly string[]>
     /** Lists one page of the objects and folders directly under a prefix. To list objects, use `bucket(name).list`. */
     listObjects(name: string, options?: ListObjectsOptions): Promise<ObjectList>
-    /** @deprecated Use `listObjects`. */
-    files(name: string, options?: ListObjectsOptions): Promise<ObjectList>
     /** Counts the objects and their bytes, without noncurrent versions. A million objects take a few seconds. */
     size(name: string, options?: BucketSizeOptions): Promise<BucketSize>
     /** Resolves with the size and the quota of the object metadata, which all buckets share. */
@@ -466,7 +464,6 @@ export function createBucketCalls(call: Call): BucketCalls {
         return undelete(call, bucket, withinMs, options)
       },
       listObjects: (bucket, options = {}) => listObjects(call, bucket, options),
-      files: (bucket, options = {}) => listObjects(call, bucket, options),
       size: (bucket, options = {}) => measure(call, bucket, options),
       quota: (options) => quotaOf(call, options),
       ...createSingleObjectCalls(call),

@@ -64,8 +64,6 @@ export interface Client
    * ```
    */
   space(name: string, options: { readonly kind: 'sharded' }): ShardedSpace
-  /** @deprecated Use `{ kind: 'sharded' }`. */
-  space(name: string, options: { readonly kind: 'wide' }): ShardedSpace
   /**
    * Reverts keys to their values at an earlier time or revision, with compare-and-swap. It is not atomic. A key that
    * changes meanwhile is left alone and listed in `conflicts`. A queue's keys are reverted job by job.

@@ -54,8 +54,6 @@ export interface Lease {
   renewIfBlocked?(): void
   /** Stops renewing the lease, which then expires. */
   stopKeepAlive(): void
-  /** @deprecated Use `stopKeepAlive`. */
-  letGo(): void
   /** Revokes the lease, deleting its keys. Also resolves if it was already gone. */
   revoke(options?: CallOptions): Promise<void>
 }

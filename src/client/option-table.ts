@@ -215,7 +215,7 @@ const COUNTER: Table<Counter> = { get: [0, CALL], add: [1, { ...CALL, ttlSeconds
 const LIMITER: Table<RateLimiter> = { reset: [1, CALL] }
 
 const STALENESS: OptionNames<AvailableReadOptions> = { ...CALL, atMostStaleMs: true }
-const REPLICAS: OptionNames<AvailableDeleteOptions> = { ...CALL, replicas: true, copies: true }
+const REPLICAS: OptionNames<AvailableDeleteOptions> = { ...CALL, replicas: true }
 const EXPIRING: OptionNames<AvailableWriteOptions> = { ...REPLICAS, ttlSeconds: true }
 const REGISTER: Table<Register<unknown>> = {
   put: [1, EXPIRING],
@@ -272,14 +272,12 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 
-const SHARDED = { ...CALL, replicas: true, copies: true, splits: true, cuts: true, ifNotExists: true } as const
+const SHARDED = { ...CALL, replicas: true, splits: true, ifNotExists: true } as const
 const SPACES: Table<Client['spaces']> = {
-  create: [1, { ...CALL, replicas: true, copies: true, kind: true, ifNotExists: true }],
-  reserve: [1, { ...CALL, replicas: true, copies: true }],
+  create: [1, { ...CALL, replicas: true, kind: true, ifNotExists: true }],
+  reserve: [1, { ...CALL, replicas: true }],
   createSharded: [1, SHARDED],
-  createWide: [1, SHARDED],
   split: [2, CALL],
-  cut: [2, CALL],
   delete: [1, CALL],
   list: [0, SERIALIZABLE],
   resize: [2, CALL],
@@ -336,17 +334,14 @@ const BUCKETS: Table<Client['buckets']> = {
   quota: [0, CALL, 'rejects'],
   undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, allowPublic: true, onExpiration: true }],
   listObjects: [1, LIST_OBJECTS],
-  files: [1, LIST_OBJECTS],
   size: [1, { ...CALL, prefix: true, quick: true }],
   presign: [3, PRESIGN],
-  address: [3, PRESIGN],
   objectVersions: [2, { ...CALL, after: true, limit: true }],
-  deleteObject: [2, { ...CALL, ifMatch: true }],
   deleteObjects: [2, CALL],
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
 /** `put` checks its own options. */
-const BUCKET: Table<Omit<Bucket, 'put' | 'signedBy'>> = {
+const BUCKET: Table<Omit<Bucket, 'put'>> = {
   get: [1, { ...CALL, range: true }, 'rejects'],
   head: [1, CALL, 'rejects'],
   delete: [1, { ...CALL, ifMatch: true }, 'rejects'],
@@ -517,7 +512,7 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
       check('set', target.set(name, codec as Codec<T>), SET as Table<AvailableSet<T>>),
   })
   return {
-    ...check('space', space, { replicationLag: [0, CALL], distance: [0, CALL], watch: VALUES.watch }),
+    ...check('space', space, { replicationLag: [0, CALL], watch: VALUES.watch }),
     ...values(space),
     map: (name) => values(space.map(name)),
     deviceToken(options) {

@@ -121,17 +121,12 @@ clusterTest('a lease beside ttlSeconds has its old result, with a warning', asyn
   assert.deepEqual(codesOf(warnings), ['option-ignored', 'option-ignored'])
 })
 
-clusterTest('deprecated names do what the current ones do', async ({ clients: [client], simulation }) => {
-  const lease = await client.grantLease(5)
-  lease.letGo()
-  await client.spaces.create('carts', { kind: 'available' })
-  await client.buckets.create('photos')
-  await simulation.sleep(10_000)
-  assert.equal(await client.leaseTimeToLive(lease.id), undefined)
-  const carts = client.space('carts', { kind: 'available' })
-  assert.deepEqual(await carts.distance(), await carts.replicationLag())
-  assert.deepEqual(await client.buckets.files('photos'), await client.buckets.listObjects('photos'))
-  assert.match(await client.buckets.address('photos', 'cat', 'localhost'), /^\/photos\/cat\?/)
+clusterTest('an option that names the placement is never ignored', async ({ clients: [client] }) => {
+  const [copies, cuts] = [{ copies: 1 }, { cuts: ['m/'] }] as [never, never]
+  await assert.rejects(client.spaces.create('carts', copies), /no option "copies"; did you mean replicas/)
+  await assert.rejects(client.spaces.createSharded('users', cuts), /no option "cuts"; did you mean splits/)
+  await assert.rejects(client.space('carts', { kind: 'available' }).counter('a').add(1, copies), /no option "copies"/)
+  assert.throws(() => client.space('users', { kind: 'wide' as never }), /must be available or sharded/)
 })
 
 clusterTest(

@@ -1,5 +1,5 @@
 /** Calls on one object that need no S3 access key: its versions, deletion, and presigned URLs. */
-import { ok, refuse, text, unknownOption, utf8 } from '../platform/base/index.ts'
+import { ok, refuse, text, utf8 } from '../platform/base/index.ts'
 import {
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_RESPONSE,
@@ -10,7 +10,6 @@ import {
   OBJECT_PATHS,
 } from '../protocol/wire/index.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
-import { encodeWritableName } from './well-formed-names.ts'
 
 /** One version of an object, or a delete marker. */
 export type ObjectVersion = {
@@ -44,7 +43,7 @@ export type ObjectVersionsOptions = CallOptions & {
   readonly limit?: number
 }
 
-/** The options of `buckets.deleteObject`. */
+/** The options of `bucket.delete`. */
 export type DeleteObjectOptions = CallOptions & {
   /** Deletes the object only if it has this ETag, and otherwise rejects with `invalid-request`. */
   readonly ifMatch?: string
@@ -66,29 +65,25 @@ export type PresignOptions = CallOptions & {
 export interface SingleObjectCalls {
   /** Lists one page of an object's versions with their metadata, newest first. It is empty if there is no object. */
   objectVersions(name: string, key: string, options?: ObjectVersionsOptions): Promise<ObjectVersionList>
-  /** Deletes an object, like S3's DeleteObject: a bucket with versioning keeps it as a noncurrent version. */
-  deleteObject(name: string, key: string, options?: DeleteObjectOptions): Promise<void>
   /** Deletes up to 1,000 objects. If it rejects, some may be deleted. Used by `skein object delete`. @internal */
   deleteObjects(name: string, keys: readonly string[], options?: CallOptions): Promise<void>
   /** Resolves with a presigned download path for an object on `host`. It has the caller's permissions. */
   presign(name: string, key: string, host: string, options?: PresignOptions): Promise<string>
-  /** @deprecated Use `presign`. */
-  address(name: string, key: string, host: string, options?: PresignOptions): Promise<string>
 }
 
 const reject = (why: string): never => {
   refuse('invalid-request', why)
 }
 
-/** Elsewhere a mistaken option only causes a warning. Here `{ version }` would delete the current version instead. */
-function checkDeleteOptions(given: DeleteObjectOptions): void {
-  if (typeof given !== 'object' || given === null) reject('buckets.deleteObject takes its options as an object')
-  const unknown = unknownOption('buckets.deleteObject', given, ['ifMatch', 'timeoutMs', 'signal'])
-  if (unknown !== undefined) reject(unknown)
-  const ifMatch: unknown = given.ifMatch
+export async function deleteObject(call: Call, bucket: string, key: string, given: DeleteObjectOptions): Promise<void> {
+  // A version id in place of the options would delete the current version.
+  if (typeof given !== 'object' || given === null) reject('bucket.delete takes its options as an object')
+  const { ifMatch, ...options } = given
   // Usually an unset variable. Sent as it is, it would make the deletion unconditional.
   if (ifMatch === '') reject('ifMatch must not be empty')
   if (ifMatch !== undefined && typeof ifMatch !== 'string') reject('ifMatch must be an ETag')
+  const message = DELETE_OBJECT_REQUEST.encode({ bucket, key: utf8(key), ifMatch: ifMatch ?? '' })
+  await call({ path: OBJECT_PATHS.deleteObject, message, writes: true, decode: () => ok(true) }, options)
 }
 
 export function createSingleObjectCalls(call: Call): SingleObjectCalls {
@@ -121,18 +116,10 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       )
       return { versions, ...(page.next !== '' && { next: page.next }) }
     },
-    async deleteObject(bucket, key, given = {}) {
-      checkDeleteOptions(given)
-      const { ifMatch, ...options } = given
-      const request = { bucket, key: encodeWritableName('the key', key), ifMatch: ifMatch ?? '' }
-      const message = DELETE_OBJECT_REQUEST.encode(request)
-      await call({ path: OBJECT_PATHS.deleteObject, message, writes: true, decode: () => ok(true) }, options)
-    },
     async deleteObjects(bucket, keys, options) {
       const message = DELETE_OBJECTS_REQUEST.encode({ bucket, keys })
       await call({ path: OBJECT_PATHS.deleteObjects, message, writes: true, decode: () => ok(true) }, options)
     },
     presign,
-    address: presign,
   }
 }

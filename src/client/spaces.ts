@@ -1,5 +1,5 @@
 /** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
-import { DEFAULT_REPLICAS, failure, refuse, resolveAlias, SkeinError } from '../platform/base/index.ts'
+import { DEFAULT_REPLICAS, failure, refuse, SkeinError } from '../platform/base/index.ts'
 import {
   SPACES_RESPONSE,
   SPACE_USERS_RESPONSE,
@@ -63,15 +63,15 @@ export type SpaceInfo = {
   /** The replication factor. There are fewer replicas if the cluster has fewer servers. */
   readonly wanted: number
   /** Its replicas. */
-  readonly copies: readonly ReplicaInfo[]
+  readonly replicas: readonly ReplicaInfo[]
   /** For `default`, the data servers, which have no replica of it. Absent if there are none. */
   readonly dataServers?: readonly ReplicaInfo[]
   /** The leader's member id. Undefined if unknown, and for available spaces. */
   readonly leader: bigint | undefined
-  /** `wide` means sharded. Each shard is listed separately, under a name such as `users.7`. */
-  readonly kind: 'strong' | 'available' | 'wide'
+  /** Each shard of a sharded space is listed separately, under a name such as `users.7`. */
+  readonly kind: 'strong' | 'available' | 'sharded'
   /** Set only for shards. */
-  readonly part?: ShardInfo
+  readonly shard?: ShardInfo
   /** The stored size, including history. Measured every few seconds, and undefined before the first time. */
   readonly sizeBytes?: number
   /** The space's mean write rate over the last minute. Undefined until measured, and if `default` is the only space. */
@@ -92,12 +92,12 @@ export type ShardInfo = {
   /** The end of the shard's key range (exclusive). */
   readonly to?: Uint8Array
   /** The parent shard, while a split is in progress. */
-  readonly cutFrom?: string
+  readonly parent?: string
   /**
    * The reason for the split: `asked` (an operator), `size`, `end` (many appends at the range's end) or `load`.
    * `folder-full` marks a large shard that cannot split because one partition key holds nearly all its data.
    */
-  readonly cutWhy?: string
+  readonly splitReason?: string
 }
 
 /** A user (defined in the `default` space) and their permission on an available or sharded space. */
@@ -120,8 +120,6 @@ export type DrainInfo = {
 export type NewSpaceOptions = CallOptions & {
   /** The replication factor. Default: 3. */
   readonly replicas?: number
-  /** @deprecated Use `replicas`. */
-  readonly copies?: number
 }
 
 /** The options of a new sharded space. */
@@ -129,8 +127,6 @@ export type NewShardedSpaceOptions = NewSpaceOptions &
   IfNotExists & {
     /** Ascending split points, none inside a partition key. Default: one shard. */
     readonly splits?: readonly Bytes[]
-    /** @deprecated Use `splits`. */
-    readonly cuts?: readonly Bytes[]
   }
 
 /** The client's administration of spaces. */
@@ -147,20 +143,16 @@ export interface SpaceCalls {
     ): Promise<SpaceInfo>
     /**
      * Creates a strong space for `skein restore`, which rejects clients with `restoring` until a backup has been restored
-     * into it. Rejects with `unimplemented` while an upgrade from 0.4.0 or older is not finished.
+     * into it.
      */
     reserve(name: string, options?: NewSpaceOptions): Promise<SpaceInfo>
     /** Creates a sharded space and resolves with its shards. */
     createSharded(name: string, options?: NewShardedSpaceOptions): Promise<readonly SpaceInfo[]>
-    /** @deprecated Use `createSharded`. */
-    createWide(name: string, options?: NewShardedSpaceOptions): Promise<readonly SpaceInfo[]>
     /**
      * Starts an online split, and resolves with the child shard, which gets the keys from `at` to its parent's end.
      * `at` must not be inside a partition key. `list` shows the progress.
      */
     split(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
-    /** @deprecated Use `split`. */
-    cut(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
     /** Deletes a space and everything in it. Waits 2 to 4 s if one of its servers is unreachable. Rejects with `space-unknown`. */
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists all spaces, `default` first. With `serializable`, one server answers locally, even without a leader. */
@@ -204,21 +196,13 @@ export interface SpaceCalls {
 
 function rejectKind(kind: unknown): SkeinError {
   const why = `the kind of a new space must be strong or available, not ${JSON.stringify(kind)}`
-  return new SkeinError(
-    failure('invalid-request', kind === 'sharded' || kind === 'wide' ? 'use createSharded for a sharded space' : why),
-  )
+  return new SkeinError(failure('invalid-request', kind === 'sharded' ? 'use createSharded for a sharded space' : why))
 }
 
-const replicasOf = (options: NewSpaceOptions | undefined): number =>
-  resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? DEFAULT_REPLICAS
+const replicasOf = (options: NewSpaceOptions | undefined): number => options?.replicas ?? DEFAULT_REPLICAS
 
-function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Array[] {
-  // Compare `splits` with its deprecated alias `cuts` as arrays of bytes, so that equal strings and Buffers match.
-  const [splits, cuts] = [options?.splits, options?.cuts].map((keys) =>
-    keys?.map((key) => [...encodeWritableName('a split point', key)]),
-  )
-  return (resolveAlias(['splits', splits], ['cuts', cuts]) ?? []).map((key) => Uint8Array.from(key))
-}
+const splitsOf = (options: NewShardedSpaceOptions | undefined): readonly Uint8Array[] =>
+  options?.splits?.map((key) => encodeWritableName('a split point', key)) ?? []
 
 export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
   const change = async (path: string, message: Uint8Array, options: CallOptions | undefined): Promise<SpaceInfo> => {
@@ -242,18 +226,17 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     options: (CallOptions & IfNotExists) | undefined,
   ): Promise<readonly [SpaceInfo, ...SpaceInfo[]]> => {
     if (options?.ifNotExists !== true || !(error instanceof SkeinError) || error.code !== 'space-exists') throw error
-    const [first, ...rest] = (await list(options)).filter(({ name, part }) => (part?.of ?? name) === wanted.name)
+    const [first, ...rest] = (await list(options)).filter(({ name, shard }) => (shard?.of ?? name) === wanted.name)
     if (first === undefined) throw error
     if (first.kind === wanted.kind) return [first, ...rest]
-    return refuse(
-      'space-exists',
-      `the space ${wanted.name} exists, and is ${first.kind === 'wide' ? 'sharded' : first.kind}`,
-    )
+    return refuse('space-exists', `the space ${wanted.name} exists, and is ${first.kind}`)
   }
   const createSharded: SpaceCalls['spaces']['createSharded'] = async (name, options) => {
     const message = CREATE_SHARDED_REQUEST.encode({ name, copies: replicasOf(options), cuts: splitsOf(options) })
     const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: SPACES_RESPONSE.decode }
-    return call(rpc, options).then(infosOf, async (error: unknown) => existing(error, { name, kind: 'wide' }, options))
+    return call(rpc, options).then(infosOf, async (error: unknown) =>
+      existing(error, { name, kind: 'sharded' }, options),
+    )
   }
   const split: SpaceCalls['spaces']['split'] = async (name, at, options) =>
     change(SPACE_PATHS.cut, SPLIT_SPACE_REQUEST.encode({ name, at: encodeWritableName('a split point', at) }), options)
@@ -271,9 +254,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     reserve: async (name, options) =>
       change(SPACE_PATHS.reserve, CREATE_SPACE_REQUEST.encode({ name, copies: replicasOf(options) }), options),
     createSharded,
-    createWide: createSharded,
     split,
-    cut: split,
     resize: async (name, replicas, options) =>
       change(SPACE_PATHS.resize, CREATE_SPACE_REQUEST.encode({ name, copies: replicas }), options),
     move: async (name, from, to, options) =>
@@ -332,11 +313,11 @@ function infosOf({ spaces }: SpacesResponse): readonly SpaceInfo[] {
       name,
       clusterId,
       wanted,
-      copies: replicas.map(replicaInfoOf),
+      replicas: replicas.map(replicaInfoOf),
       ...(space.dataServers.length > 0 && { dataServers: space.dataServers.map(replicaInfoOf) }),
       leader: leader === 0n ? undefined : leader,
-      kind: partOf !== '' ? 'wide' : isAvailable ? 'available' : 'strong',
-      ...(partOf !== '' && { part: shardInfoOf(space) }),
+      kind: partOf !== '' ? 'sharded' : isAvailable ? 'available' : 'strong',
+      ...(partOf !== '' && { shard: shardInfoOf(space) }),
       ...(sizeBytes > 0 && { sizeBytes }),
       ...(writesAndOne > 0 && { writesPerSecond: (writesAndOne - 1) / 60 }),
       ...(leadZone !== '' && { leadZone }),
@@ -348,8 +329,8 @@ const shardInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView)
   of: partOf,
   ...(partStart.length > 0 && { from: partStart }),
   ...(partEnd.length > 0 && { to: partEnd }),
-  ...(cutFrom !== '' && { cutFrom }),
-  ...(cutWhy !== '' && { cutWhy }),
+  ...(cutFrom !== '' && { parent: cutFrom }),
+  ...(cutWhy !== '' && { splitReason: cutWhy }),
 })
 
 function userOf({ name, right: number }: SpaceUserView): readonly SpaceUser[] {

@@ -27,9 +27,9 @@ clusterTest('every kind of method suggests the intended option', async ({ client
   const texts = client.with({ codec: codecs.text })
   const jobs = client.queue('jobs', codecs.text)
   await client.spaces.create('carts', { kind: 'available' })
-  await client.spaces.createWide('users')
+  await client.spaces.createSharded('users')
   const carts = client.space('carts', { kind: 'available' })
-  const users = client.space('users', { kind: 'wide' })
+  const users = client.space('users', { kind: 'sharded' })
   const calls: readonly (readonly [call: (client: Client) => unknown, told: RegExp])[] = [
     [
       () => client.put('a', 'b', wrong({ ttl: 5 })),

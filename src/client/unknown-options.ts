@@ -48,13 +48,14 @@ export function createNameCheck(warn: Warn): CheckNames {
     const entries = checkedTables.get(table) ?? entriesOf(table)
     checkedTables.set(table, entries)
     const checked: Record<string, unknown> = {}
-    for (const [name, [at, names, refusal]] of entries) {
+    for (const [name, [at, names, always]] of entries) {
       const method = (target as Readonly<Record<string, Function>>)[name] as Function
       const check = (...given: readonly unknown[]): unknown => {
         const problem =
           given[at] === undefined || hasOnlyPlainNames(given[at], names)
             ? undefined
             : unknownOption(`${owner}.${name}`, given[at], knownNames(given[at], names))
+        const refusal = always ?? (problem !== undefined && asksForPlacement(given[at], names) ? 'rejects' : undefined)
         if (problem !== undefined && refusal !== undefined) {
           const error = new SkeinError(failure('invalid-request', problem))
           if (refusal === 'rejects') return Promise.reject(error)
@@ -71,6 +72,10 @@ export function createNameCheck(warn: Warn): CheckNames {
     return { ...target, ...checked }
   }
 }
+
+/** With a mere warning, these would leave data with another number of replicas or shards than the caller wants. */
+const asksForPlacement = (options: unknown, names: readonly string[]): boolean =>
+  names.includes('replicas') && Object.keys(options ?? {}).some((name) => name === 'copies' || name === 'cuts')
 
 /** The usual case, which needs no message and no look at the values. */
 function hasOnlyPlainNames(options: unknown, names: readonly string[]): boolean {

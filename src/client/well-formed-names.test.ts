@@ -11,7 +11,7 @@ const REFUSED = { code: 'invalid-request', message: /lone surrogate.*UTF-8 canno
 clusterTest('rejects writes, locks and limits whose names have a lone surrogate', async ({ clients: [client] }) => {
   const texts = client.with({ codec: codecs.text })
   await client.spaces.create('carts', { kind: 'available' })
-  await client.spaces.createWide('users')
+  await client.spaces.createSharded('users')
   const carts = client.space('carts', { kind: 'available' })
   const jobs = client.queue('jobs', codecs.text)
   const put = { type: 'put', put: { key: ANN as never, value: new Uint8Array(1), lease: 0n } } as never
@@ -22,7 +22,7 @@ clusterTest('rejects writes, locks and limits whose names have a lone surrogate'
     () => client.with({ codec: codecs.text, prefix: `${ANN}/` }).put('a', 'a'),
     () => client.txn().do(texts.op.put(ANN, 'a')).commit(),
     () => client.txn({ compare: [], success: [put], failure: [] }),
-    () => client.space('users', { kind: 'wide' }).put(`${ANN}/a`, 'a'),
+    () => client.space('users', { kind: 'sharded' }).put(`${ANN}/a`, 'a'),
     () => client.lock(ANN),
     () => client.tryLock(ANN),
     () => client.readLock(ANN),

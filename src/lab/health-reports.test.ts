@@ -12,7 +12,7 @@ test('writes in a space do not fire the trigger points of the home group', async
   await simulation.runAsync(async () => {
     await simulation.sleep(3_000)
     const client = connectClient(simulation.process('client').world, { endpoints })
-    await client.spaces.create('orders', { copies: 3 })
+    await client.spaces.create('orders', { replicas: 3 })
     const orders = client.space('orders')
     await orders.put('key', 'first')
     await simulation.sleep(1_000)

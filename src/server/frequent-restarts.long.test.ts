@@ -122,7 +122,7 @@ restartTest(
   async ({ servers, client, redeploy }) => {
     await client.spaces.create('orders')
     const holders = async (): Promise<readonly bigint[]> =>
-      (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies.map(({ memberId }) => memberId) ?? []
+      (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas.map(({ memberId }) => memberId) ?? []
     const [lost = 0n] = await holders()
     servers.find(({ running }) => running?.memberId === lost)?.crash()
     await redeploy(2)

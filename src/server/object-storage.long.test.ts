@@ -51,7 +51,7 @@ clusterTest(
     const { spaces } = await root.spaces.drain()
     root.close()
     // The first three entries are metadata replicas. The rest are servers that only store blobs.
-    const copies = spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)?.copies.slice(0, 3) ?? []
+    const copies = spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)?.replicas.slice(0, 3) ?? []
     const holders = new Set(copies.map(({ name }) => name))
     const [first, second] = cluster.servers.filter(({ name }) => holders.has(name))
     const status = async (): Promise<number> => (await askS3(operator, first?.address ?? '', key, put)).status

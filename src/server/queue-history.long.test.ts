@@ -115,11 +115,11 @@ stage('the leader reports dead jobs, although a crash has lost their count', asy
 
 stage('a part of a wide space knows its size, and the cut by which it got its keys', async (it) => {
   const { simulation, client } = it
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   for (let i = 0; i < 40; i++) await users.put(`${i + 10}/name`, 'x'.repeat(100))
   const begunMs = Date.UTC(2000, 0, 1)
-  await client.spaces.cut('users', '30/')
+  await client.spaces.split('users', '30/')
   await simulation.sleep(30_000)
   for (const { parts = [], nowMs } of await it.ask('parts')) {
     const [one, other] = parts

@@ -15,8 +15,8 @@ test('an ejected server ranks between a healthy one and one that is down', () =>
 
 clusterTest('a server that failed a call long ago is tried before one that is down now', {}, async (it) => {
   await it.leader()
-  const { copies } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
-  const holders = copies.map(({ name }) => name)
+  const { replicas } = await clientOf(it).spaces.create('carts', { kind: 'available', replicas: 2 })
+  const holders = replicas.map(({ name }) => name)
   const forwarder = it.cluster.servers.find(({ name }) => !holders.includes(name))?.name ?? assert.fail()
   const visits = cartsAt(it, forwarder).counter('visits')
   const add = async (): Promise<boolean> =>

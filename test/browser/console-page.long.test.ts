@@ -263,7 +263,7 @@ describe('the console', { skip: missing('chromium') }, () => {
   test('an edit is not saved into a recreated space', async () => {
     const { client } = stage
     const remake = async (value: string): Promise<void> => {
-      await client.spaces.create('anew', { copies: 3 })
+      await client.spaces.create('anew', { replicas: 3 })
       const space = client.space('anew')
       while (
         !(await space.put('key', value).then(

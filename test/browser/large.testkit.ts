@@ -74,7 +74,7 @@ async function fillSpaces(client: Client): Promise<void> {
   for (let i = 1; i < LARGE.spaces; i++) {
     const isAvailable = i % 4 === 0
     const name = isAvailable ? `carts-${i}` : i % 7 === 0 ? `customer-${i}-with-quite-a-long-name` : `customer-${i}`
-    await client.spaces.create(name, { kind: isAvailable ? 'available' : 'strong', copies: 3 })
+    await client.spaces.create(name, { kind: isAvailable ? 'available' : 'strong', replicas: 3 })
   }
   const carts = client.space('carts-4', { kind: 'available' })
   await each(LARGE.values, async (i) => {
@@ -84,5 +84,5 @@ async function fillSpaces(client: Client): Promise<void> {
   })
   const { length } = await client.spaces.list()
   assert.equal(length, LARGE.spaces)
-  await client.spaces.createWide('users', { splits: 'cfilorux'.split('').map((letter) => `${letter}/`) })
+  await client.spaces.createSharded('users', { splits: 'cfilorux'.split('').map((letter) => `${letter}/`) })
 }

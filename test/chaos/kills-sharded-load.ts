@@ -51,7 +51,7 @@ export async function startShardedLoad(
     clients.push(client)
     return client
   }
-  const usersOf = (first: number): ShardedSpace => connect(first).space(SPACE, { kind: 'wide' })
+  const usersOf = (first: number): ShardedSpace => connect(first).space(SPACE, { kind: 'sharded' })
 
   const write = async (number: number): Promise<void> => {
     const users = usersOf(number)
@@ -138,7 +138,7 @@ export async function startShardedLoad(
   }
 
   const client = connect(0)
-  await client.spaces.createWide(SPACE, { timeoutMs: 60_000 })
+  await client.spaces.createSharded(SPACE, { timeoutMs: 60_000 })
   let watching: Promise<void> | undefined
   await new Promise<void>((resolve, reject) => {
     watching = watch(resolve)

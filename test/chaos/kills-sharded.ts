@@ -104,25 +104,26 @@ async function comesTrue(look: () => Promise<boolean>): Promise<boolean> {
 }
 
 const shardsOf = async (client: Client): Promise<readonly SpaceInfo[]> =>
-  (await client.spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part?.of === SPACE)
+  (await client.spaces.list({ timeoutMs: 20_000 })).filter(({ shard }) => shard?.of === SPACE)
 
 const noSplitRunning = async (client: Client): Promise<boolean> =>
-  (await shardsOf(client)).every(({ part }) => part?.cutFrom === undefined)
+  (await shardsOf(client)).every(({ shard }) => shard?.parent === undefined)
 
 /** Requests a split or a move. Returns false if none is possible. */
 type Change = (client: Client, draws: Draws, item: number) => Promise<boolean>
 
 const splitShard: Change = async (client, draws, item) => {
-  await client.spaces.cut(SPACE, partitionOf(draws.integer(item, PARTITIONS)))
+  await client.spaces.split(SPACE, partitionOf(draws.integer(item, PARTITIONS)))
   return true
 }
 
 const moveReplica: Change = async (client, draws, item) => {
   const [home, ...spaces] = await client.spaces.list()
-  const parts = spaces.filter(({ part }) => part?.of === SPACE)
+  const parts = spaces.filter(({ shard }) => shard?.of === SPACE)
   const part = parts[draws.integer(item, parts.length)]
-  const others = home?.copies.filter(({ memberId }) => part?.copies.every((copy) => copy.memberId !== memberId)) ?? []
-  const from = part?.copies[draws.integer(item + 1, part.copies.length)]
+  const others =
+    home?.replicas.filter(({ memberId }) => part?.replicas.every((copy) => copy.memberId !== memberId)) ?? []
+  const from = part?.replicas[draws.integer(item + 1, part.replicas.length)]
   const to = others[draws.integer(item + 2, others.length)]
   if (part === undefined || from === undefined || to === undefined) return false
   await client.spaces.move(part.name, from.memberId, to.memberId)

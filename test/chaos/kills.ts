@@ -138,8 +138,8 @@ async function killAll(
 async function moveReplica(client: Client, name: string, draws: Draws, item: number): Promise<boolean> {
   try {
     const [home, ...spaces] = await client.spaces.list()
-    const copies = spaces.find((space) => space.name === name)?.copies ?? []
-    const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
+    const copies = spaces.find((space) => space.name === name)?.replicas ?? []
+    const others = home?.replicas.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
     const [from, to] = [copies[draws.integer(item, copies.length)], others[draws.integer(item + 1, others.length)]]
     if (from === undefined || to === undefined) return false
     await client.spaces.move(name, from.memberId, to.memberId)

@@ -54,7 +54,7 @@ const STORIES: Readonly<Record<string, readonly [cast: Cast, body: (scene: Scene
       await client.spaces.drain(id)
       const isLeft = async (): Promise<boolean> =>
         (await client.spaces.drain()).spaces.some(
-          ({ name, copies }) => name !== 'default' && copies.some(({ memberId }) => memberId === id),
+          ({ name, replicas }) => name !== 'default' && replicas.some(({ memberId }) => memberId === id),
         )
       while (await isLeft()) await simulation.sleep(1_000)
       await client.memberRemove(id)

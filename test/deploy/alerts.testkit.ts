@@ -106,7 +106,7 @@ export async function record(
       }
     }
     await client.buckets.create('photos')
-    await client.spaces.create('carts', { kind: 'available', copies: 3 })
+    await client.spaces.create('carts', { kind: 'available', replicas: 3 })
     const key = await client.accessKeys.create()
     const queue = client.queue('mails', codecs.text)
     const views = client.space('carts', { kind: 'available' }).counter('views')

@@ -112,9 +112,9 @@ test('after default has lost its quorum, the survivor and the last backup restor
   const start = securedClusters(t)
   const old = await start(3)
   await fill(old)
-  const { copies } = await old.client.spaces.create('single', { replicas: 1 })
+  const { replicas } = await old.client.spaces.create('single', { replicas: 1 })
   await old.client.space('single').put('version', 'saved')
-  const { name: kept, address } = old.servers.find(({ name }) => name !== copies[0]?.name) ?? assert.fail()
+  const { name: kept, address } = old.servers.find(({ name }) => name !== replicas[0]?.name) ?? assert.fail()
   await old.run(BACKUP)
   await setVersion(old.client, 'later')
   const survivor = [address]
@@ -144,7 +144,7 @@ test('another space that has lost its quorum is restored from its surviving repl
   await enableUsers(client)
   await client.spaces.create('orders', { replicas: 2 })
   await client.space('orders').put('version', 'last')
-  const [replica] = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies ?? []
+  const [replica] = (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas ?? []
   const lost = replica?.name ?? assert.fail()
   const survivors = servers.flatMap(({ name, address }) => (name === lost ? [] : address))
   for (const address of survivors) await run(['get', 'version', '--space', 'orders'], 0, [address])

@@ -13,7 +13,7 @@ test('values expire on all replicas, and a write reports its replica count', asy
 
   const watch = second.watch({ prefix: 'ends' })
   await watch.started
-  await first.counter('ends').add(5, { copies: 3 })
+  await first.counter('ends').add(5, { replicas: 3 })
   const beganMs = performance.now()
   await first.set('ends').add('ann', { ttlSeconds: TTL })
   await first.register('ends').put('soon', { ttlSeconds: TTL })
@@ -43,7 +43,7 @@ test('values expire on all replicas, and a write reports its replica count', asy
   assert.deepEqual(await first.register('theme').put('blue'), { copies: 1 })
   await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
   await untilTrue('a write is on both copies that are left', async () => {
-    const { copies } = await first.register('theme').put('red', { copies: 3 })
+    const { copies } = await first.register('theme').put('red', { replicas: 3 })
     assert.ok(copies < 3)
     return copies === 2
   })

@@ -89,11 +89,11 @@ clusterTest(
       ['Lease/LeaseGrant', async (c) => (lease = (await c.grantLease(600, { keepAlive: false })).id)],
       ['Lease/LeaseRevoke', (c) => c.revokeLease(lease)],
       ['Maintenance/Alarm', (c) => c.maintenance.disarm([{ memberId: 7n, alarm: 1 }])],
-      [SPACE_PATHS.create, async (c) => (await c.spaces.create('one', { copies: 1 })).clusterId],
+      [SPACE_PATHS.create, async (c) => (await c.spaces.create('one', { replicas: 1 })).clusterId],
       [SPACE_PATHS.createAvailable, async (c) => (await c.spaces.create('carts', { kind: 'available' })).clusterId],
-      [SPACE_PATHS.reserve, async (c) => (await c.spaces.reserve('held', { copies: 1 })).clusterId],
-      [SPACE_PATHS.createWide, async (c) => (await c.spaces.createWide('wide')).map(({ name }) => name)],
-      [SPACE_PATHS.cut, async (c) => (await c.spaces.cut('wide', 'm')).name],
+      [SPACE_PATHS.reserve, async (c) => (await c.spaces.reserve('held', { replicas: 1 })).clusterId],
+      [SPACE_PATHS.createWide, async (c) => (await c.spaces.createSharded('wide')).map(({ name }) => name)],
+      [SPACE_PATHS.cut, async (c) => (await c.spaces.split('wide', 'm')).name],
       [SPACE_PATHS.move, async (c) => (await c.spaces.move('one', from, to)).name],
       [SPACE_PATHS.resize, async (c) => (await c.spaces.resize('carts', 2)).wanted],
       [SPACE_PATHS.lead, async (c) => (await c.spaces.lead('one')).name],
@@ -124,8 +124,8 @@ clusterTest(
       'Maintenance/Alarm': () => plain.maintenance.raise({ memberId: 7n, alarm: 1 }),
       async [SPACE_PATHS.move]() {
         const [home, ...spaces] = await plain.spaces.list()
-        from = spaces.find(({ name }) => name === 'one')?.copies[0]?.memberId ?? 0n
-        to = home?.copies.find(({ memberId }) => memberId !== from)?.memberId ?? 0n
+        from = spaces.find(({ name }) => name === 'one')?.replicas[0]?.memberId ?? 0n
+        to = home?.replicas.find(({ memberId }) => memberId !== from)?.memberId ?? 0n
       },
       'Auth/UserGrantRole': () => plain.users.add('ann'),
       [SPACE_PATHS.allow]: () => plain.spaces.allow('carts', 'ann', 'read'),
@@ -179,7 +179,7 @@ clusterTest(
     const holders = cluster.servers.filter(({ name }) => cluster.copyAt(name, '.files') !== undefined)
     const { spaces } = await client.spaces.drain()
     const files = spaces.find(({ name }) => name === '.files')
-    const leader = files?.copies.find(({ memberId }) => memberId === files.leader)?.name
+    const leader = files?.replicas.find(({ memberId }) => memberId === files.leader)?.name
     const follower = holders.find(({ name }) => name !== leader) ?? assert.fail()
     follower.crash()
     const others = connectClient(world, {

@@ -31,7 +31,7 @@ type Parts = {
     place: { readonly bucket: string; readonly folder: string },
     most: number,
     signal: AbortSignal,
-  ): ReturnType<Client['buckets']['files']>
+  ): ReturnType<Client['buckets']['listObjects']>
   publicUrl(object: { readonly bucket: string; readonly key: string }): string
   downloadUrl(
     buckets: Pick<Client['buckets'], 'presign'>,

@@ -48,7 +48,7 @@ test('--disk-lost is refused while no server may take a last replica, and then n
   t.after(() => client.close())
   const others = (await client.memberList()).members.filter(({ name }) => name !== 'S3')
   for (const { id } of others) await client.spaces.drain(id)
-  await client.spaces.create('carts', { kind: 'available', copies: 1 })
+  await client.spaces.create('carts', { kind: 'available', replicas: 1 })
   await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
   const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(','), '--timeout-ms', '30000']
   await statusWith(/2 of 3/, at)

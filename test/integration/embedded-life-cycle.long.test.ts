@@ -196,9 +196,9 @@ simulated('a directory with data stays usable after an empty one has run in its 
 
 simulated('two replacements at once do not give up both replicas of a space', 5, async (it) => {
   const servers = await it.startAll()
-  const { copies } = await servers[0].client.spaces.create('carts', { kind: 'available', replicas: 2 })
+  const { replicas } = await servers[0].client.spaces.create('carts', { kind: 'available', replicas: 2 })
   await it.world.sleep(5_000)
-  const hosts = servers.filter((server) => copies.some(({ memberId }) => memberId === server.status().memberId))
+  const hosts = servers.filter((server) => replicas.some(({ memberId }) => memberId === server.status().memberId))
   assert.equal(hosts.length, 2)
   for (const server of hosts) await server.stop()
   await it.world.sleep(10_000)

@@ -86,8 +86,8 @@ clusterTest(
     // Without the first replicas, only the stored choice keeps the number.
     await withClient(b, async (client) => {
       const [home, files] = (await client.spaces.drain()).spaces
-      const free = home?.copies.find(({ name }) => files?.copies.every((copy) => copy.name !== name))
-      await client.spaces.move('.files', files?.copies[0]?.memberId ?? 0n, free?.memberId ?? 0n)
+      const free = home?.replicas.find(({ name }) => files?.replicas.every((copy) => copy.name !== name))
+      await client.spaces.move('.files', files?.replicas[0]?.memberId ?? 0n, free?.memberId ?? 0n)
     })
     await b.simulation.sleep(30_000)
     assert.equal(holders(b, '.files').length, 3)
@@ -117,7 +117,7 @@ clusterTest(
   'a space without any live replica is named, also if a dead server is an endpoint',
   { seed: 5 },
   async (b) => {
-    await withClient(b, (client) => client.spaces.create('orders', { copies: 1 }))
+    await withClient(b, (client) => client.spaces.create('orders', { replicas: 1 }))
     await b.simulation.sleep(3_000)
     await crash(b, holders(b, 'orders'))
     const client = connectClient(b.simulation.process('client').world, { endpoints: b.cluster.endpoints })

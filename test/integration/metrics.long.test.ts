@@ -63,7 +63,7 @@ function valueOf(families: Families, name: string, labels: Readonly<Record<strin
 /** Creates an available space, and scrapes once its three replicas have synced. */
 async function scrapeWithAvailable(endpoint: string): Promise<Families> {
   const client = Skein.connect({ endpoints: [endpoint] })
-  await client.spaces.create('carts', { kind: 'available', copies: 3 })
+  await client.spaces.create('carts', { kind: 'available', replicas: 3 })
   const views = client.space('carts', { kind: 'available' }).counter('views')
   for (let i = 0; i < 3; i++) await views.add(1)
   client.close()

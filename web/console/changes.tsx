@@ -82,7 +82,11 @@ function useChanges(isPaused: boolean): WatchState {
   const { cluster, route, kind, permissions, wantLogin } = usePage()
   const { space, place } = route
   const source =
-    kind === 'available' ? cluster.available(space) : kind === 'wide' ? cluster.sharded(space) : cluster.client(space)
+    kind === 'available'
+      ? cluster.available(space)
+      : kind === 'sharded'
+        ? cluster.sharded(space)
+        : cluster.client(space)
   const ranges = rangesUnder(place, kind === 'strong' ? permissions : 'all')
   const [watchState, setWatchState] = useState(NOTHING)
   const latest = useRef(NOTHING)

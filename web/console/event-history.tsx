@@ -62,7 +62,7 @@ export function useEventHistory(): EventHistoryState {
   last.current = value ?? last.current
   const record = last.current
   const known = useMemo(() => record && { record, incidents: buildIncidents(record) }, [record])
-  const hasParts = spaces.some(({ part }) => part !== undefined)
+  const hasParts = spaces.some(({ shard }) => shard !== undefined)
   const { value: report } = usePolledRequest(
     async () => (hasParts ? reader.readSection('parts') : []),
     [logins, hasParts],

@@ -72,7 +72,7 @@ export function Folder(): JSX.Element {
       <p class="actions">
         {kind === 'strong' && <a href={hrefOf({ view: 'history', space, place })}>History of this prefix</a>}
         <a href={hrefOf({ view: 'changes', space, place })}>Watch changes</a>
-        {kind === 'wide' && (
+        {kind === 'sharded' && (
           <span class="dim">A sharded space has no view of past revisions: each shard has its own revisions.</span>
         )}
       </p>

@@ -20,7 +20,7 @@ const nameOf = ({ prefix, fields }: IndexStatus): string => JSON.stringify([pref
 /** The indexes of a sharded space are not those of the client that a poll gets. */
 function useShardedSpace(): () => ShardedSpace | undefined {
   const { cluster, route, kind } = usePage()
-  return () => (kind === 'wide' ? cluster.sharded(route.space) : undefined)
+  return () => (kind === 'sharded' ? cluster.sharded(route.space) : undefined)
 }
 
 export function Indexes(): JSX.Element {

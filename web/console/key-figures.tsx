@@ -34,7 +34,7 @@ export function KeyMetrics({ survey, record, jobs }: Props): JSX.Element {
     isWhole &&
     objects?.isMeasured !== false &&
     spaces.every(({ kind, sizeBytes }) => kind === 'available' || sizeBytes !== undefined)
-  const names = new Set(spaces.map(({ name, part }) => part?.of ?? name))
+  const names = new Set(spaces.map(({ name, shard }) => shard?.of ?? name))
   const ofCluster = (): readonly Figure[] => [
     {
       name: 'Servers',

@@ -33,7 +33,7 @@ const SIZES = { keysOnly: true, withValueSizes: true } as const
 /** Returns a function for the current space's keys. Do not cache its result: a login or a failover replaces it. */
 export function useKeyspace(): () => Keyspace {
   const { cluster, route, kind } = usePage()
-  return () => (kind === 'wide' ? sharded(cluster.sharded(route.space)) : strong(cluster.client(route.space)))
+  return () => (kind === 'sharded' ? sharded(cluster.sharded(route.space)) : strong(cluster.client(route.space)))
 }
 
 function strong(client: AdminClient): Keyspace {

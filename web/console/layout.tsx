@@ -41,7 +41,7 @@ export function Layout({ cluster, views }: Props): JSX.Element {
   if (view === undefined) throw new Error('the console has no views')
   /** Only strong spaces have users of their own. */
   const permissionsSpace = view.kinds !== undefined && kind === 'strong' ? route.space : HOME
-  const permissions = usePermissions(cluster, permissionsSpace, logins, view.kinds !== undefined && kind === 'wide')
+  const permissions = usePermissions(cluster, permissionsSpace, logins, view.kinds !== undefined && kind === 'sharded')
   /** A view rendered before the space's kind and the permissions are known could make the wrong requests. */
   const isKindKnown = route.space === HOME || spaces.length > 0 || problem !== undefined
   const isReady = view.kinds === undefined || (isKindKnown && permissions !== undefined)
@@ -99,7 +99,7 @@ export function Layout({ cluster, views }: Props): JSX.Element {
 }
 
 /** A sharded space is listed once for each shard. */
-const nameOf = ({ name, part }: SpaceInfo): string => part?.of ?? name
+const nameOf = ({ name, shard }: SpaceInfo): string => shard?.of ?? name
 const kindOf = (spaces: readonly SpaceInfo[], name: string): SpaceInfo['kind'] =>
   spaces.find((space) => nameOf(space) === name)?.kind ?? 'strong'
 

@@ -33,13 +33,13 @@ import { openBrowserWorld } from './world.ts'
 const VIEWS: readonly View[] = [
   { name: 'overview', title: 'Overview', Show: Overview },
   { name: 'files', title: 'Objects', Show: ObjectBrowser },
-  { name: 'data', title: 'Keys', kinds: ['strong', 'wide'], Show: Data },
-  { name: 'indexes', title: 'Indexes', kinds: ['strong', 'wide'], Show: Indexes },
+  { name: 'data', title: 'Keys', kinds: ['strong', 'sharded'], Show: Data },
+  { name: 'indexes', title: 'Indexes', kinds: ['strong', 'sharded'], Show: Indexes },
   { name: 'history', title: 'Past revisions', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },
   { name: 'locks', title: 'Locks', kinds: ['strong'], Show: Locks },
   { name: 'values', title: 'Values', kinds: ['available'], Show: Values },
-  { name: 'changes', title: 'Live changes', kinds: ['strong', 'available', 'wide'], Show: Changes },
+  { name: 'changes', title: 'Live changes', kinds: ['strong', 'available', 'sharded'], Show: Changes },
 ]
 
 const isSecure = location.protocol === 'https:'

@@ -150,7 +150,7 @@ function Delete({ object, current, onDone }: VersionProps & { readonly onDone: (
       </>
     )
     if (!(await ask({ title: `Delete ${escapeText(key)}?`, action: 'Delete object', detail }))) return
-    await cluster.client(HOME).buckets.deleteObject(bucket, key, { ifMatch: current.etag }).finally(onDone)
+    await cluster.client(HOME).bucket(bucket).delete(key, { ifMatch: current.etag }).finally(onDone)
   }
   return (
     <Action class="destroys" run={run}>

@@ -9,7 +9,7 @@ export type ObjectStorage = {
   /** The leader of the object metadata. */
   readonly leader: bigint | undefined
   /** The replicas of the object metadata. Those that do not respond are known only if every server has one. */
-  readonly copies: Placement['copies']
+  readonly replicas: Placement['replicas']
   /** The number of replicas, including those that do not respond. */
   readonly voters: number
   /** The size of one replica of all objects and their metadata. */
@@ -40,7 +40,7 @@ export function objectStorageIn(
   const blobBytes = of('skein_files_bytes').reduce((sum, bytes) => sum + bytes, 0)
   return {
     leader: hosts.find(({ id }) => ofMetadata(id, 'skein_space_is_leader') === 1)?.id,
-    copies: replicas.map((replica) => {
+    replicas: replicas.map((replica) => {
       const { id: memberId, name } = replica
       return hosts.includes(replica) ? { memberId, name } : { memberId, name, isAway: true }
     }),

@@ -4,7 +4,7 @@ import type { SpaceInfo } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 
 export type Placement = Pick<SpaceInfo, 'kind' | 'leader'> & {
-  readonly copies: readonly Pick<SpaceInfo['copies'][number], 'memberId' | 'name' | 'isAway'>[]
+  readonly replicas: readonly Pick<SpaceInfo['replicas'][number], 'memberId' | 'name' | 'isAway'>[]
 }
 
 type Mark = 'leads' | 'copy' | 'away' | 'none'
@@ -28,8 +28,8 @@ export function columnsFor(names: readonly string[]): MarkColumns | undefined {
   return names.length > MAX_MARKS ? undefined : { names, width: isNamed ? 34 : 12, isNamed }
 }
 
-function markOf({ copies, leader, kind }: Placement, name: string): Mark {
-  const copy = copies.find((replica) => replica.name === name)
+function markOf({ replicas, leader, kind }: Placement, name: string): Mark {
+  const copy = replicas.find((replica) => replica.name === name)
   if (copy === undefined) return 'none'
   if (copy.isAway === true) return 'away'
   return copy.memberId === leader && kind !== 'available' ? 'leads' : 'copy'

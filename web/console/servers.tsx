@@ -33,7 +33,7 @@ export function Servers({ survey }: { readonly survey: Survey }): JSX.Element {
     .toSorted((one, other) => byName(one.server.name, other.server.name))
   if (large !== undefined)
     all.sort((one, other) => WORST_FIRST.indexOf(one.state[1]) - WORST_FIRST.indexOf(other.state[1]))
-  const replicas = spaces.flatMap(({ copies, dataServers = [] }) => copies.concat(dataServers))
+  const replicas = spaces.flatMap(({ replicas, dataServers = [] }) => replicas.concat(dataServers))
   const zones = new Map(replicas.flatMap(({ memberId, zone }) => (zone === undefined ? [] : [[memberId, zone]])))
   return (
     <section class="card">
@@ -67,7 +67,9 @@ export function Servers({ survey }: { readonly survey: Survey }): JSX.Element {
               {...row}
               zone={zones.get(row.server.id ?? 0n)}
               vitals={vitals.get(row.server.id ?? 0n)}
-              replicas={spaces.filter(({ copies }) => copies.some(({ memberId }) => memberId === row.server.id)).length}
+              replicas={
+                spaces.filter(({ replicas }) => replicas.some(({ memberId }) => memberId === row.server.id)).length
+              }
             />
           ))}
         </tbody>

@@ -44,7 +44,7 @@ export function Spaces(props: SpacesProps): JSX.Element {
   const table = { ...props, columns }
   const groups = new Map<string, SpaceInfo[]>()
   for (const space of spaces) {
-    const name = space.part?.of ?? space.name
+    const name = space.shard?.of ?? space.name
     groups
       .set(name, groups.get(name) ?? [])
       .get(name)
@@ -74,7 +74,7 @@ export function Spaces(props: SpacesProps): JSX.Element {
             </thead>
             <tbody>
               {shown.map(([name, all]) =>
-                all[0] !== undefined && all[0].part === undefined ? (
+                all[0] !== undefined && all[0].shard === undefined ? (
                   <SpaceRow key={name} table={table} space={all[0]} />
                 ) : (
                   <ShardedRows key={name} table={table} name={name} shards={all} />
@@ -149,9 +149,9 @@ function Row({
   )
 }
 
-function leaderOf({ kind, leader, copies }: Placement): ComponentChildren {
+function leaderOf({ kind, leader, replicas }: Placement): ComponentChildren {
   if (kind === 'available') return <span class="dim">leaderless</span>
-  const name = copies.find(({ memberId }) => memberId === leader)?.name
+  const name = replicas.find(({ memberId }) => memberId === leader)?.name
   return name === undefined ? <Badge tone="bad">no leader</Badge> : escapeText(name)
 }
 
@@ -177,7 +177,7 @@ function ShardedRows({ table, name, shards }: ShardedProps): JSX.Element {
   const isOpen = chosen ?? shards.length <= FEW_SHARDS
   const shown = shards
     .filter((shard) => isOpen || (chosen === undefined && shard.leader === undefined))
-    .toSorted((one, other) => compareBytes(one.part?.from ?? EMPTY, other.part?.from ?? EMPTY))
+    .toSorted((one, other) => compareBytes(one.shard?.from ?? EMPTY, other.shard?.from ?? EMPTY))
   const toggle = (
     <>
       <button type="button" class="disclosure" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
@@ -221,13 +221,13 @@ function ShardedRows({ table, name, shards }: ShardedProps): JSX.Element {
 
 /** A shard's key range, above the name that commands and logs use for it. */
 function ShardName({
-  shard: { name, part },
+  shard: { name, shard },
   split,
 }: {
   readonly shard: SpaceInfo
   readonly split: string | undefined
 }): JSX.Element {
-  const [from, to] = [part?.from, part?.to].map((key) => key && escapeBytes(key))
+  const [from, to] = [shard?.from, shard?.to].map((key) => key && escapeBytes(key))
   return (
     <>
       {(from ?? to) !== undefined && (
@@ -241,26 +241,26 @@ function ShardName({
 }
 
 function ObjectsRow({ table, objects }: { readonly table: Table; readonly objects: ObjectStorage }): JSX.Element {
-  const { voters, copies, sizeBytes, isMeasured } = objects
+  const { voters, replicas, sizeBytes, isMeasured } = objects
   return (
     <Row
       table={table}
       name={<a href={hrefOf({ view: 'files' })}>Objects</a>}
       kind="S3"
       placement={{ ...objects, kind: 'strong' }}
-      notes={voters > copies.length ? [`${voters - copies.length} more, not responding`] : []}
+      notes={voters > replicas.length ? [`${voters - replicas.length} more, not responding`] : []}
       uptime={table.uptimes?.get(OBJECT_METADATA_SPACE)}
       size={sizeBytes > 0 && `${isMeasured ? '' : '≥ '}${formatSize(sizeBytes)}`}
     />
   )
 }
 
-function placesOf({ copies }: Placement, servers: number): string {
-  const down = copies.flatMap(({ name, isAway }) => (isAway === true ? [name] : [])).toSorted(byName)
+function placesOf({ replicas }: Placement, servers: number): string {
+  const down = replicas.flatMap(({ name, isAway }) => (isAway === true ? [name] : [])).toSorted(byName)
   const all =
-    copies.length === servers && servers > NAMED
+    replicas.length === servers && servers > NAMED
       ? `all ${servers} servers`
-      : copies
+      : replicas
           .map(({ name }) => name)
           .toSorted(byName)
           .join(', ')

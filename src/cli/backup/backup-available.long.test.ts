@@ -23,7 +23,7 @@ test('an available space is backed up and restored, alone and with all spaces', 
   }
   await withWorld(async (connect) => {
     const client = connect({ endpoints: cluster.endpoints })
-    await client.spaces.create('carts', { kind: 'available', copies: 1 })
+    await client.spaces.create('carts', { kind: 'available', replicas: 1 })
     const carts = client.space('carts', { kind: 'available' })
     await Promise.all(Array.from({ length: 200 }, async (_, i) => carts.set('ann').add(`book ${i}`)))
     await carts.set('ann').add('soon', { ttlSeconds: 3_600 })

@@ -29,7 +29,7 @@ test('a sharded space is backed up to one file and restored with its shards', as
     const listed = await run('space list')
     assert.match(listed, /users\.2 +sharded .*to "g\/"/)
     assert.match(listed, /users\.3 +sharded .*from "g\/" to "p\/"/)
-    assert.match(await run('space list --json'), /"part":{"of":"users","from":"g\/","to":"p\/"}/)
+    assert.match(await run('space list --json'), /"shard":{"of":"users","from":"g\/","to":"p\/"}/)
     assert.match(await run('lease grant 10 --space users', 1), /the space users is sharded/)
     assert.equal(await run('put a 1 --space users'), 'OK\n')
     assert.equal(await run('put z/1 2 --space users'), 'OK\n')
@@ -37,7 +37,7 @@ test('a sharded space is backed up to one file and restored with its shards', as
     assert.match(await run('del a --from-key --space users', 1), /folders-apart|one request uses/)
     assert.equal((await run('del a --space users')) + (await run('del z/ --prefix --space users')), '1\n1\n')
 
-    const users = client.space('users', { kind: 'wide' }).with({ codec: codecs.bytes })
+    const users = client.space('users', { kind: 'sharded' }).with({ codec: codecs.bytes })
     const names = Array.from({ length: 300 }, (_, i) => `${String.fromCharCode(97 + (i % 26))}/${i}`)
     await Promise.all(names.map(async (name, i) => users.put(name, Uint8Array.of(i % 256, 0xff))))
     await client.users.add('ann', 'pa55')
@@ -62,14 +62,14 @@ test('a sharded space is backed up to one file and restored with its shards', as
       await run(`restore ${file} --space again --copies 1`),
       /300 keys[^]*do not exist in this cluster: ann\n/,
     )
-    const again = client.space('again', { kind: 'wide' }).with({ codec: codecs.bytes })
+    const again = client.space('again', { kind: 'sharded' }).with({ codec: codecs.bytes })
     assert.deepEqual(
       (await again.scan().all()).map(({ key, bytes }) => [key, bytes]),
       saved,
     )
-    const parts = (await client.spaces.list()).filter(({ part }) => part?.of === 'again')
+    const parts = (await client.spaces.list()).filter(({ shard }) => shard?.of === 'again')
     assert.deepEqual(
-      parts.map(({ part }) => text(part?.from ?? EMPTY)),
+      parts.map(({ shard }) => text(shard?.from ?? EMPTY)),
       ['', 'c/', 'g/', 'p/'],
     )
     await run('space delete users --yes')

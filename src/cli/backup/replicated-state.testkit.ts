@@ -49,10 +49,10 @@ function replicatedState(): Readonly<Record<string, Item>> {
   return {
     'spaces, replication factors, leader zones and shard boundaries': {
       async set({ client: { spaces, buckets } }) {
-        await spaces.create('orders', { copies: 5 })
+        await spaces.create('orders', { replicas: 5 })
         await spaces.lead('orders', 'east')
-        await spaces.create('carts', { kind: 'available', copies: 2 })
-        const [, shard] = await spaces.createWide('visits', { copies: 1, cuts: ['m'] })
+        await spaces.create('carts', { kind: 'available', replicas: 2 })
+        const [, shard] = await spaces.createSharded('visits', { replicas: 1, splits: ['m'] })
         await spaces.resize(shard?.name ?? '', 4)
         await spaces.lead(shard?.name ?? '', 'east')
         await buckets.create('photos')
@@ -61,8 +61,8 @@ function replicatedState(): Readonly<Record<string, Item>> {
       get: async ({ client }) =>
         (await client.spaces.drain()).spaces
           .filter(({ name }) => name !== 'default')
-          .map(({ name, kind, wanted, leadZone, part }) =>
-            [part?.of ?? name, kind, wanted, leadZone, part?.from && toHex(part.from)].join(' '),
+          .map(({ name, kind, wanted, leadZone, shard }) =>
+            [shard?.of ?? name, kind, wanted, leadZone, shard?.from && toHex(shard.from)].join(' '),
           )
           .toSorted(),
     },
@@ -70,13 +70,13 @@ function replicatedState(): Readonly<Record<string, Item>> {
     'the same of another strong space': strong((client) => client.space('orders')),
     'values and permissions of sharded and available spaces': {
       async set({ client }) {
-        await client.space('visits', { kind: 'wide' }).put('z/1', 'seen')
+        await client.space('visits', { kind: 'sharded' }).put('z/1', 'seen')
         await client.space('carts', { kind: 'available' }).counter('items').add(3)
         await client.spaces.allow('visits', 'ann', 'read')
         await client.spaces.allow('carts', 'ann', 'write')
       },
       get: async ({ client }) => [
-        (await client.space('visits', { kind: 'wide' }).get('z/1'))?.value,
+        (await client.space('visits', { kind: 'sharded' }).get('z/1'))?.value,
         await client.space('carts', { kind: 'available' }).counter('items').get(),
         await client.spaces.users('visits'),
         await client.spaces.users('carts'),

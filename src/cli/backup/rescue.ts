@@ -55,8 +55,8 @@ export async function withRescue(
 /** The available spaces of which several survivors have a replica. */
 async function unmergedIn(survivors: Survivors): Promise<readonly string[]> {
   const spaces = await survivors[0].client.spaces.list({ serializable: true })
-  return spaces.flatMap(({ name, kind, copies }) => {
-    const holders = survivors.filter((one) => copies.some(({ memberId }) => memberId === one.memberId))
+  return spaces.flatMap(({ name, kind, replicas }) => {
+    const holders = survivors.filter((one) => replicas.some(({ memberId }) => memberId === one.memberId))
     return kind === 'available' && holders.length > 1 ? [name] : []
   })
 }

@@ -49,10 +49,10 @@ const shown = (value: unknown): string =>
 test('a resumed restore keeps newer writes and restores the rest', async (t) => {
   await withCluster(t, async ({ client, all, run, digestOf }) => {
     await client.spaces.create('orders')
-    await client.spaces.createWide('users', { copies: 1 })
-    await client.spaces.create('carts', { kind: 'available', copies: 1 })
+    await client.spaces.createSharded('users', { replicas: 1 })
+    await client.spaces.create('carts', { kind: 'available', replicas: 1 })
     const orders = client.space('orders')
-    const users = client.space('users', { kind: 'wide' })
+    const users = client.space('users', { kind: 'sharded' })
     const carts = client.space('carts', { kind: 'available' })
     const largeCluster = 'x'.repeat(1_500_000)
     for (const space of [orders, users]) {

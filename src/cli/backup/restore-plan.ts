@@ -1,7 +1,7 @@
 /** `skein restore --dry-run`: prints the plan of a restore, and exits as the restore would. */
 import { count } from '../../ops/health/index.ts'
 import type { ObjectsPlan, PlannedSpace, Restore, RestorePlan } from '../../ops/restore/index.ts'
-import { backlogField, isComplete, KIND_NAMES, printBacklog } from '../../ops/restore/index.ts'
+import { backlogField, isComplete, printBacklog } from '../../ops/restore/index.ts'
 import { DEFAULT_REPLICAS, SkeinError } from '../../platform/base/index.ts'
 import { publicPatterns } from '../data/bucket-public.ts'
 import { EXIT } from '../exit.ts'
@@ -37,7 +37,7 @@ export function printPlan(restore: PlanReader, plan: RestorePlan, lacksObjects =
 function fieldsOf(space: PlannedSpace): Record<string, unknown> {
   const { name, place: location, plan } = space
   const common = { space: name, file: location, path: plan.type }
-  const backup = 'kind' in space && { kind: KIND_NAMES[space.kind], keys: space.keys }
+  const backup = 'kind' in space && { kind: space.kind, keys: space.keys }
   if ('reason' in plan) return { ...common, ...backup, reason: plan.reason.message }
   const reason = plan.type === 'values' ? plan.obstacle?.why : undefined
   return {
@@ -62,7 +62,7 @@ function describeSpace(space: PlannedSpace): string {
   if (plan.type === 'refused') return `${name} cannot be restored: ${plan.reason.message}`
   if (plan.type === 'in-use') return `${name} would stay as it is: ${plan.reason.message}`
   const description = `${name} would get ${keys === undefined ? 'all values' : count(keys, 'key')} from ${location}, ${PATHS[plan.type]}`
-  if (plan.creates) return `${description}, as a new ${KIND_NAMES[kind]} space with ${count(replicas, 'replica')}`
+  if (plan.creates) return `${description}, as a new ${kind} space with ${count(replicas, 'replica')}`
   return plan.resumes ? `${description}, resuming an interrupted restore` : description
 }
 

@@ -73,7 +73,7 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.equal((await client.spaces.list()).length, 2)
     await run('restore', file, '--space', 'orders', '--copies', '2')
     assert.deepEqual(await all(), before)
-    assert.equal((await client.spaces.list()).find(({ name }) => name === 'orders')?.copies.length, 2)
+    assert.equal((await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas.length, 2)
 
     await run('space', 'delete', 'orders', '--yes')
     await run('space', 'delete', 'carts', '--yes')

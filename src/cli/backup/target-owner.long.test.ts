@@ -113,9 +113,9 @@ test('a space without a quorum costs neither the other spaces their backup, nor 
   t.after(async () => cluster.close())
   const holders = await withClient(cluster.endpoints, async (client) => {
     const holdersOf = async (name: string, replicas: number): Promise<readonly string[]> => {
-      const { copies } = await client.spaces.create(name, { replicas })
+      const space = await client.spaces.create(name, { replicas })
       await client.space(name).put('key', 'saved')
-      return copies.map((one) => one.name)
+      return space.replicas.map((one) => one.name)
     }
     // The placement is even, so the third space shares a server with the first.
     return {

@@ -86,7 +86,7 @@ export async function quotaAlarms({ maintenance }: Client): Promise<readonly Ala
 /** Available spaces and shards raise no NOSPACE alarm. */
 export async function strongSpaces(client: Client): Promise<readonly string[]> {
   const spaces = await client.spaces.list()
-  const names = spaces.flatMap(({ name, kind, part }) => (kind === 'available' || part !== undefined ? [] : [name]))
+  const names = spaces.flatMap(({ name, kind, shard }) => (kind === 'available' || shard !== undefined ? [] : [name]))
   return [...new Set(['default', ...names])]
 }
 

@@ -150,7 +150,7 @@ async function runCreate([name = '']: readonly string[], parsed: Parsed, output:
   if (splits.length > 0 && !isSharded) usage('--splits can only be used with skein space create --sharded')
   return withClient(parsed, async (client) => {
     if (isSharded) await createSharded(client, name, { splits, ...(replicas !== undefined && { replicas }) }, output)
-    else await create(client, name, { copies: replicas, parsed }, output)
+    else await create(client, name, { replicas, parsed }, output)
     return EXIT.ok
   })
 }
@@ -162,8 +162,8 @@ async function move(client: Client, name: string, words: readonly [string, strin
 
 async function split(client: Client, name: string, key: string, output: Output): Promise<void> {
   const space = await client.spaces.split(name, key)
-  if (output.json) return output.object({ event: 'cut', space })
-  const from = space.part?.cutFrom ?? name
+  if (output.json) return output.object({ event: 'split', space })
+  const from = space.shard?.parent ?? name
   return output.print(
     `${space.name} gets the keys from ${JSON.stringify(inOneLine(key))} onward out of ${from}, which stay available: ${commandName()} space list shows when it has them.`,
   )
@@ -198,7 +198,7 @@ async function confirm(name: string): Promise<void> {
 async function create(
   client: Client,
   name: string,
-  { copies: replicas, parsed }: { readonly copies: number | undefined; readonly parsed: Parsed },
+  { replicas, parsed }: { readonly replicas: number | undefined; readonly parsed: Parsed },
   output: Output,
 ): Promise<void> {
   const isAvailable = parsed.flag('available')
@@ -206,7 +206,7 @@ async function create(
   const created = await client.spaces.create(name, replicas === undefined ? { kind } : { replicas, kind })
   if (output.json) return output.object({ event: 'created', space: created })
   const fewerReplicasNote =
-    created.copies.length < created.wanted ? `; there are not enough servers for ${created.wanted} replicas` : ''
+    created.replicas.length < created.wanted ? `; there are not enough servers for ${created.wanted} replicas` : ''
   output.print(`${name} is on ${serversOf(created)}${fewerReplicasNote}.`)
   const example = isAvailable
     ? followUp(parsed, ['value', 'add', 'counter', 'views', '1'], { space: name })
@@ -221,7 +221,7 @@ async function createSharded(
   output: Output,
 ): Promise<void> {
   const shards = await client.spaces.createSharded(name, options)
-  if (output.json) return output.object({ event: 'created', parts: shards })
+  if (output.json) return output.object({ event: 'created', shards })
   output.print(
     `${name} has ${shards.length === 1 ? 'one shard' : `${shards.length} shards`}: ${commandName()} space list`,
   )
@@ -234,8 +234,8 @@ async function remove(client: Client, name: string, output: Output): Promise<voi
   else output.print(`${name} is deleted.`)
 }
 
-const serversOf = ({ copies }: SpaceInfo): string =>
-  copies
+const serversOf = ({ replicas }: SpaceInfo): string =>
+  replicas
     .filter(({ state }) => state !== 'leaving')
     .map(({ name, zone, isAway, isFull }) => {
       const notes = [zone, isAway && 'away', isFull && 'disk full'].filter((note) => typeof note === 'string')
@@ -244,10 +244,10 @@ const serversOf = ({ copies }: SpaceInfo): string =>
     .join(', ')
 
 /** Formats a shard's key range, as `from "m/" to "t/"`. Empty if the user may not see the bounds. */
-function keysOf({ name, part }: SpaceInfo, spaces: readonly SpaceInfo[]): string {
-  if (part === undefined) return ''
-  const [from, to] = [part.from, part.to].map((key) => key && JSON.stringify(inOneLine(text(key))))
-  const isOnlyShard = spaces.every((other) => other.part?.of !== part.of || other.name === name)
+function keysOf({ name, shard }: SpaceInfo, spaces: readonly SpaceInfo[]): string {
+  if (shard === undefined) return ''
+  const [from, to] = [shard.from, shard.to].map((key) => key && JSON.stringify(inOneLine(text(key))))
+  const isOnlyShard = spaces.every((other) => other.shard?.of !== shard.of || other.name === name)
   return [from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ') || (isOnlyShard ? 'all' : '')
 }
 
@@ -258,9 +258,11 @@ const SPLIT_REASONS: Readonly<Record<string, string>> = {
 }
 
 /** Describes a split in progress (parent shard and reason), or why a large shard cannot be split. */
-function describeSplit({ part }: SpaceInfo): string {
-  if (part?.cutWhy === 'folder-full') return '(folder-full: one partition key holds most of the data)'
-  return part?.cutFrom === undefined ? '' : `(splitting from ${part.cutFrom}${SPLIT_REASONS[part.cutWhy ?? ''] ?? ''})`
+function describeSplit({ shard }: SpaceInfo): string {
+  if (shard?.splitReason === 'folder-full') return '(folder-full: one partition key holds most of the data)'
+  return shard?.parent === undefined
+    ? ''
+    : `(splitting from ${shard.parent}${SPLIT_REASONS[shard.splitReason ?? ''] ?? ''})`
 }
 
 /** Formats a space's writes per second. A non-zero rate shows as at least `0.1/s`. */
@@ -287,18 +289,18 @@ const COLUMNS: readonly Column[] = [
 function list(spaces: readonly SpaceInfo[], distances: LagBySpace, output: Output): void {
   if (output.json)
     return output.object({ spaces: spaces.map((space) => ({ ...space, distance: distances.get(space.name) })) })
-  const hasShards = spaces.some(({ part }) => part !== undefined)
+  const hasShards = spaces.some(({ shard }) => shard !== undefined)
   const rows = spaces.map((space): Row => {
-    const leaderName = space.copies.find(({ memberId }) => memberId === space.leader)?.name ?? ''
+    const leaderName = space.replicas.find(({ memberId }) => memberId === space.leader)?.name ?? ''
     const leader = space.leadZone === undefined ? leaderName : `${leaderName} (asked: ${space.leadZone})`.trimStart()
-    const count = space.copies.filter(({ state, isFull }) => state === undefined && isFull !== true).length
+    const count = space.replicas.filter(({ state, isFull }) => state === undefined && isFull !== true).length
     const replicasText = count === space.wanted ? `${space.wanted}` : `${count} of ${space.wanted}`
     const distance = distances.get(space.name)
     const between = distance === undefined ? '' : describeLag(distance) || 'equal'
     const size = space.sizeBytes === undefined ? '' : formatSize(space.sizeBytes)
     const cells = [
       space.name,
-      space.kind === 'wide' ? 'sharded' : space.kind,
+      space.kind,
       replicasText,
       leader,
       size,

@@ -25,8 +25,8 @@ export async function surveyRetention(
 ): Promise<readonly Retention[]> {
   const client = connect({ ...options, endpoints: endpoints.addresses })
   const strong = spaces.filter(
-    ({ name, kind, part, leader }) =>
-      kind === 'strong' && part === undefined && leader !== undefined && !name.startsWith('.'),
+    ({ name, kind, shard, leader }) =>
+      kind === 'strong' && shard === undefined && leader !== undefined && !name.startsWith('.'),
   )
   const results = await Promise.allSettled(
     ['default', ...strong.map(({ name }) => name)].slice(0, MAX_SPACES).map(async (space) => {

@@ -10,7 +10,11 @@ const home = (zones: readonly (string | undefined)[]): SpaceInfo => ({
   wanted: zones.length,
   leader: 1n,
   kind: 'strong',
-  copies: zones.map((zone, i) => ({ memberId: BigInt(i + 1), name: `S${i + 1}`, ...(zone !== undefined && { zone }) })),
+  replicas: zones.map((zone, i) => ({
+    memberId: BigInt(i + 1),
+    name: `S${i + 1}`,
+    ...(zone !== undefined && { zone }),
+  })),
 })
 
 test('status shows each server’s zone if zones are configured', () => {
@@ -30,7 +34,7 @@ test('unreachable spaces are reported neither as converged nor as absent', () =>
   assert.deepEqual(spaceLines({ ...surveyed, spaces: [], problem: 'no answer' }, createOutput(false)), [
     'The spaces could not be listed: no answer.',
   ])
-  const away = { ...carts, copies: carts.copies.map((copy) => Object.assign(copy, { isAway: true as const })) }
+  const away = { ...carts, replicas: carts.replicas.map((copy) => Object.assign(copy, { isAway: true as const })) }
   assert.equal(
     spaceLines({ ...surveyed, spaces: [away] }, createOutput(false))[1],
     'carts cannot be written, because its replicas are down.',
@@ -38,12 +42,12 @@ test('unreachable spaces are reported neither as converged nor as absent', () =>
 })
 
 test('a space with most replicas on full disks is not writable', () => {
-  const copies = [1n, 2n, 3n].map((memberId) => {
+  const replicas = [1n, 2n, 3n].map((memberId) => {
     const copy = { memberId, name: `S${memberId}` }
     return memberId === 1n ? copy : Object.assign(copy, { isFull: true as const })
   })
   const spaces = [
-    { ...home([]), name: 'orders', copies },
+    { ...home([]), name: 'orders', replicas },
     { ...home([undefined]), name: 'carts' },
   ]
   assert.deepEqual(spaceLines({ spaces, distances: new Map(), zones: new Map() }, createOutput(false)), [

@@ -50,7 +50,7 @@ export function zonesIn(spaces: readonly SpaceInfo[]): Zones {
 }
 
 export function spaceJson(
-  { name, kind, wanted, copies: replicas, leader }: SpaceInfo,
+  { name, kind, wanted, replicas, leader }: SpaceInfo,
   distances: LagBySpace,
 ): Record<string, unknown> {
   const nameOf = replicas.find(({ memberId }) => memberId === leader)?.name
@@ -59,7 +59,7 @@ export function spaceJson(
     name,
     kind,
     leader: nameOf,
-    copies: replicas.map((replica) => replica.name),
+    replicas: replicas.map((replica) => replica.name),
     wanted,
     ...(distance !== undefined && { distance }),
   }
@@ -83,11 +83,11 @@ export function spaceLines(surveyed: SpaceSurvey, output: Output, isBrief = fals
       : [`Besides default there ${spaces.length === 1 ? 'is' : 'are'} ${count}; ${healthyCount} can be written.`]),
   ]
   const details = [
-    ...leaderless.map(({ name, copies: replicas }) => {
+    ...leaderless.map(({ name, replicas }) => {
       const servers = replicas.map((replica) => replica.name).join(', ')
       return paint(output, 'red', `${name} has no leader. A quorum of its replicas must be up; they are on ${servers}.`)
     }),
-    ...withoutStorage.map(({ name, copies: replicas }) => {
+    ...withoutStorage.map(({ name, replicas }) => {
       const servers = replicas.flatMap((replica) => (replica.isFull === true ? [replica.name] : [])).join(', ')
       const reason = servers === '' ? 'its replicas are down' : `the disks of ${servers} are full`
       return paint(output, 'red', `${name} cannot be written, because ${reason}.`)

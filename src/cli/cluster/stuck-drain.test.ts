@@ -8,7 +8,7 @@ const spaceOf = (name: string): SpaceInfo =>
   ({
     name,
     leader: 1n,
-    copies: [1n, 2n].map((memberId) => ({ memberId, name: `S${memberId}` })),
+    replicas: [1n, 2n].map((memberId) => ({ memberId, name: `S${memberId}` })),
   }) as unknown as SpaceInfo
 
 test('a stalled drain reports that objects wait for disk capacity', async () => {

@@ -43,7 +43,7 @@ export async function underReplicationWarning(
   return `Some objects are now under-replicated${reason === undefined ? '' : `: ${reason}`}. See ${commandName()} bucket verify.`
 }
 
-async function fullDiskReasons(client: Client, members: SpaceInfo['copies']): Promise<readonly string[]> {
+async function fullDiskReasons(client: Client, members: SpaceInfo['replicas']): Promise<readonly string[]> {
   const check = await client.buckets.check().catch(() => undefined)
   const full = check?.servers.filter(({ isFull }) => isFull).map(({ memberId }) => memberId) ?? []
   const names = members.filter(({ memberId }) => full.includes(memberId)).map(({ name }) => name)

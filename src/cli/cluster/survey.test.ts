@@ -143,11 +143,11 @@ test('of 1,000 servers, asks the voters and the 20 worst, or all with a bounded 
     const urls = [`http://s${at + 1}:7701`]
     return { id: BigInt(at + 1), name: `S${at + 1}`, isLearner: at >= 5, peerUrls: urls, clientUrls: urls }
   })
-  const copies = members.map(({ id }) => ({ memberId: id, isAway: id > 970n, isFull: id === 500n }))
+  const replicas = members.map(({ id }) => ({ memberId: id, isAway: id > 970n, isFull: id === 500n }))
   const counts = { asked: 0, inFlight: 0, most: 0 }
   const client = {
     memberList: async () => ({ members }),
-    spaces: { list: async () => [{ copies }] },
+    spaces: { list: async () => [{ replicas }] },
     async status(address: string) {
       counts.asked++
       counts.most = Math.max(counts.most, ++counts.inFlight)

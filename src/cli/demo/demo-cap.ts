@@ -62,8 +62,8 @@ async function begin(client: Client, servers: CapServers, { narrate }: Narrator)
   const replicas = SERVER_COUNT
   await until('both spaces are created', async () => {
     const spaceNames = (await client.spaces.list()).map(({ name }) => name)
-    if (!spaceNames.includes('stock')) await client.spaces.create('stock', { copies: replicas })
-    if (!spaceNames.includes('carts')) await client.spaces.create('carts', { copies: replicas, kind: 'available' })
+    if (!spaceNames.includes('stock')) await client.spaces.create('stock', { replicas })
+    if (!spaceNames.includes('carts')) await client.spaces.create('carts', { replicas, kind: 'available' })
     return true
   })
   const [first] = servers

@@ -52,7 +52,7 @@ export async function runGrowthDemo(servers: DemoServers, connect: Connect, narr
 }
 
 async function makeSpaces(client: Client, servers: readonly ServerView[], narrator: Narrator): Promise<void> {
-  for (const name of SPACES) await client.spaces.create(name, { copies: REPLICATION_FACTOR })
+  for (const name of SPACES) await client.spaces.create(name, { replicas: REPLICATION_FACTOR })
   const spacesPerServer = SPACES.length / servers.length
   const spaces = await untilTrue(client, `each of ${namesOf(servers)} leads ${spacesPerServer} spaces`, (current) =>
     servers.every(({ name }) => ledBy(current, name).length === spacesPerServer),
@@ -99,13 +99,13 @@ async function untilRepaired(
   const had = replicasOn(before, lost.name)
   const spaces = await untilTrue(client, `the replicas on ${lost.name} are rebuilt`, (current) =>
     current.every(
-      ({ copies }) => copies.length === REPLICATION_FACTOR && copies.every(({ name }) => name !== lost.name),
+      ({ replicas }) => replicas.length === REPLICATION_FACTOR && replicas.every(({ name }) => name !== lost.name),
     ),
   )
   const seconds = secondsSince(startedMs)
   narrator.narrate(
     `SIGKILL stops ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had replicas of ${list(had)}. Another server leads at once. The replicas are rebuilt on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} replicas:`,
-    { killed: lost.name, copies: had, seconds: Number(seconds) },
+    { killed: lost.name, replicas: had, seconds: Number(seconds) },
   )
   showPlacement(spaces, survivors, narrator)
   reportLoad(load, narrator)
@@ -147,7 +147,7 @@ async function untilTrue(
   const deadlineMs = performance.now() + LIMIT_MS
   for (;;) {
     const spaces = await listSpaces(client)
-    const isSettled = spaces.every(({ copies }) => copies.every(({ state }) => state === undefined))
+    const isSettled = spaces.every(({ replicas }) => replicas.every(({ state }) => state === undefined))
     if (isSettled && isTrue(spaces)) return spaces
     const placement = spaces.map(placementOf).join('; ')
     expect(
@@ -158,11 +158,11 @@ async function untilTrue(
   }
 }
 
-function placementOf({ name, copies, leader }: SpaceInfo): string {
-  const replicas = copies.map((replica) =>
+function placementOf({ name, replicas, leader }: SpaceInfo): string {
+  const places = replicas.map((replica) =>
     [replica.name, replica.memberId === leader ? 'leader' : replica.state].join(' ').trim(),
   )
-  return `${name}: ${replicas.join(', ')}`
+  return `${name}: ${places.join(', ')}`
 }
 
 const listSpaces = async (client: Client): Promise<readonly SpaceInfo[]> =>
@@ -181,11 +181,11 @@ function showPlacement(spaces: readonly SpaceInfo[], servers: readonly ServerVie
 }
 
 const replicasOn = (spaces: readonly SpaceInfo[], server: string): readonly string[] =>
-  spaces.filter(({ copies }) => copies.some(({ name }) => name === server)).map(({ name }) => name)
+  spaces.filter(({ replicas }) => replicas.some(({ name }) => name === server)).map(({ name }) => name)
 
 const ledBy = (spaces: readonly SpaceInfo[], server: string): readonly string[] =>
   spaces
-    .filter(({ copies, leader }) => copies.some(({ name, memberId }) => name === server && memberId === leader))
+    .filter(({ replicas, leader }) => replicas.some(({ name, memberId }) => name === server && memberId === leader))
     .map(({ name }) => name)
 
 const leaderCountOf = (

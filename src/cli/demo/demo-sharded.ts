@@ -32,17 +32,17 @@ export async function runShardedDemo(
   const deadlineMs = performance.now() + LIMIT_MS
   const leader = await waitForLeader(client, addresses, () => performance.now() > deadlineMs)
   expect(leader !== undefined, 'the servers have found no leader')
-  const users = client.space('users', { kind: 'wide' })
+  const users = client.space('users', { kind: 'sharded' })
 
   chapter(`Six servers form one space of ${SPLIT_KEYS.length + 1} shards.`)
-  await client.spaces.createWide('users', { cuts: SPLIT_KEYS })
+  await client.spaces.createSharded('users', { splits: SPLIT_KEYS })
   const shards = await untilAllHaveLeaders(client)
   const maxReplicas = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
   expect(maxReplicas < shards.length, `one server has a replica of each of the ${shards.length} shards`)
   narrate(
     `Each shard has its own keys, and replicas on three servers. No server has more than ${maxReplicas} of them.`,
     {
-      parts: shards.length,
+      shards: shards.length,
       most: maxReplicas,
     },
   )
@@ -132,7 +132,7 @@ async function forEachConcurrently(keys: readonly string[], action: (key: string
 async function untilAllHaveLeaders(client: Client): Promise<readonly SpaceInfo[]> {
   const deadlineMs = performance.now() + LIMIT_MS
   for (;;) {
-    const shards = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
+    const shards = (await client.spaces.list()).filter(({ shard }) => shard?.of === 'users')
     if (shards.every(({ leader }) => leader !== undefined)) return shards
     expect(performance.now() < deadlineMs, 'a shard has no leader')
     await pause(POLL_MS)
@@ -140,4 +140,4 @@ async function untilAllHaveLeaders(client: Client): Promise<readonly SpaceInfo[]
 }
 
 const replicasOn = (shards: readonly SpaceInfo[], server: string): readonly SpaceInfo[] =>
-  shards.filter(({ copies }) => copies.some(({ name }) => name === server))
+  shards.filter(({ replicas }) => replicas.some(({ name }) => name === server))

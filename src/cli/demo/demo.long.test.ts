@@ -50,7 +50,7 @@ test('a cluster grows from three to six servers and loses one, without losing a 
   )
   const healed = steps.find((step) => 'killed' in step)
   assert.ok(healed)
-  assert.ok((healed['copies'] as readonly string[]).length >= 2)
+  assert.ok((healed['replicas'] as readonly string[]).length >= 2)
   const last = steps.find((step) => 'acknowledged' in step)
   assert.ok(Number(last?.['acknowledged']) > 0)
 })
@@ -67,7 +67,7 @@ test('during a partition both sides write to an available space, and one side to
 test('a sharded space exceeds the per-server quota and survives the loss of a server', SLOW, async () => {
   const steps = await runDemo('wide')
   const made = steps.find((step) => 'parts' in step)
-  assert.ok(Number(made?.['most']) < Number(made?.['parts']))
+  assert.ok(Number(made?.['most']) < Number(made?.['shards']))
   const filled = steps.find((step) => 'quotaBytes' in step)
   assert.ok(Number(filled?.['sizeBytes']) >= 4 * Number(filled?.['quotaBytes']))
   assert.equal(steps.find((step) => 'found' in step)?.['found'], filled?.['keys'])

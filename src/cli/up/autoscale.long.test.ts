@@ -78,8 +78,8 @@ async function withAutoscaling(use: (local: Local) => Promise<void>, founders = 
 
 const holders = async ({ spaces }: Client): Promise<ReadonlySet<string>> =>
   new Set(
-    (await despiteElections(async () => spaces.list())).flatMap(({ copies }) =>
-      copies.flatMap(({ name, state }) => (state ? [] : [name])),
+    (await despiteElections(async () => spaces.list())).flatMap(({ replicas }) =>
+      replicas.flatMap(({ name, state }) => (state ? [] : [name])),
     ),
   )
 

@@ -148,7 +148,7 @@ async function makeSpaces(client: Client, replicas: number): Promise<void> {
     ['strong', BREAK_SPACES.strong],
     ['available', BREAK_SPACES.available],
   ] as const) {
-    await client.spaces.create(name, { copies: replicas, kind }).catch((error: unknown) => {
+    await client.spaces.create(name, { replicas, kind }).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
     })
   }

@@ -2,7 +2,7 @@
  * The client API of an available space: CRDT registers, counters, sets and maps. Any one reachable replica serves a
  * call, and writes are replicated asynchronously.
  */
-import { assertNotPromise, refuse, resolveAlias, text, type Warn } from '../../platform/base/index.ts'
+import { assertNotPromise, refuse, text, type Warn } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -45,8 +45,6 @@ export type AvailableDeleteOptions = CallOptions & {
    * be lower. Default: 1.
    */
   readonly replicas?: number
-  /** @deprecated Use `replicas`. */
-  readonly copies?: number
 }
 
 /** A write's result. `copies` is the number of replicas on which the write is known to be durable. */
@@ -156,8 +154,6 @@ export interface AvailableSpace extends AvailableValues {
   readonly backup: AvailableBackup
   /** Resolves with each replica's replication lag, the serving replica first. */
   replicationLag(options?: CallOptions): Promise<readonly ReplicaLag[]>
-  /** @deprecated Use `replicationLag`. */
-  distance(options?: CallOptions): Promise<readonly ReplicaLag[]>
   /** Returns the named map, a separate namespace of values. */
   map(name: Bytes): AvailableValues
   /** Issues a signed token with an offline client's permissions. See `skein/edge`. */
@@ -192,7 +188,7 @@ export function createAvailableSpace(
     warn,
     watch: watches.open,
     async write(operation, options) {
-      const replicas = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
+      const replicas = options?.replicas ?? 1
       if (!Number.isSafeInteger(replicas) || replicas < 1)
         refuse('invalid-request', `replicas must be a positive integer, not ${String(replicas)}`)
       const message = AVAILABLE_WRITE.encode({ operations: [operation], copies: replicas, own: own.names() })
@@ -246,7 +242,7 @@ export function createAvailableSpace(
   }
   const backup = createAvailableBackup(call, watches.all)
   const map: AvailableSpace['map'] = (name) => valuesIn(invoke, nonEmptyName('the name of a map', name), [name])
-  return { ...valuesIn(invoke, NONE), backup, replicationLag, distance: replicationLag, map, deviceToken, ...streams }
+  return { ...valuesIn(invoke, NONE), backup, replicationLag, map, deviceToken, ...streams }
 }
 
 /** Builds the value accessors of a map, or of the space's top level (then `map` and `maps` are empty). */

@@ -85,7 +85,6 @@ export function createLeases(
       },
       renewIfBlocked: () => stream.renewIfBlocked(known),
       stopKeepAlive,
-      letGo: stopKeepAlive,
       async revoke(options) {
         known.isKeptAlive = false
         try {

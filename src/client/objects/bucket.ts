@@ -5,11 +5,11 @@
 import { refuse, text, unknownOption, type OptionNames } from '../../platform/base/index.ts'
 import { LIST_OBJECTS_REQUEST, LIST_OBJECTS_RESPONSE, OBJECT_PATHS } from '../../protocol/wire/index.ts'
 import { checkTypes, type Call } from '../rpc/index.ts'
-import { createSingleObjectCalls } from '../single-objects.ts'
+import { createSingleObjectCalls, deleteObject } from '../single-objects.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import { getObject } from './download.ts'
 import { describeHeaders, versionField } from './headers.ts'
-import { patientCall, sendForXml, type ObjectName, type ObjectRequests } from './requests.ts'
+import { patientCall, type ObjectName, type ObjectRequests } from './requests.ts'
 import type { Bucket, BucketListOptions, ObjectSummary, PutObjectOptions } from './types.ts'
 import { putObject } from './upload.ts'
 
@@ -33,7 +33,7 @@ export function openBucket(requests: ObjectRequests, bucket: string): Bucket {
   if (typeof bucket !== 'string' || !/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
     refuse('invalid-request', `${JSON.stringify(bucket)} is not a bucket name: 3 to 63 of a to z, digits, . and -`)
   const call = patientCall(requests, bucket)
-  const { objectVersions, deleteObject } = createSingleObjectCalls(call)
+  const { objectVersions } = createSingleObjectCalls(call)
   const checked = (key: string, options: object): ObjectName => {
     checkTypes(options)
     // An empty key would address the bucket itself.
@@ -62,19 +62,9 @@ export function openBucket(requests: ObjectRequests, bucket: string): Bucket {
     },
     async delete(key, options = {}) {
       checked(key, options)
-      await deleteObject(bucket, key, options)
+      await deleteObject(call, bucket, key, options)
     },
     list: (options = {}) => listObjects(call, bucket, options),
-    signedBy(sign) {
-      const signed = (key: string): ObjectName => ({ ...checked(key, {}), sign })
-      return {
-        put: async (key, body, options = {}) => putObject(requests, () => signed(key), body, options),
-        get: async (key, options = {}) => getObject(requests, signed(key), options),
-        delete: async (key) => void (await sendForXml(requests, { ...signed(key), operation: 'DeleteObject' }, {})),
-        list: async (parameters) =>
-          (await sendForXml(requests, { bucket, key: '', sign, operation: 'ListObjectsV2', parameters }, {})).xml,
-      }
-    },
   }
 }
 

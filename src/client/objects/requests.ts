@@ -33,7 +33,6 @@ import { elementText, errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
 import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
 import { EMPTY_MD5, hasMd5Etag, isResultOf, notAResult } from './responses.ts'
 import { Slots } from './slots.ts'
-import type { SignRequest } from './types.ts'
 
 /** Further requests wait, so that a burst of calls cannot exhaust the servers' connections. */
 const MAX_CONCURRENT_REQUESTS = 64
@@ -42,7 +41,6 @@ const BACKOFF = { firstMs: 50, longestMs: 1_000 } as const
 const MAX_SILENCE_MS = 60_000
 /** A server also finds no content if that has just been moved or overwritten, so one report is no proof. */
 const DAMAGE_REPORTS = 5
-/** Enough for a listing of 1,000 percent-encoded keys. */
 const MAX_XML_BYTES = 4_194_304
 /** Servers presign an upload for one `Origin`. No web page can have this one. */
 const ORIGIN = 'skein://client'
@@ -54,12 +52,9 @@ const METHODS = {
   UploadPart: 'PUT',
   CompleteMultipartUpload: 'POST',
   AbortMultipartUpload: 'DELETE',
-  DeleteObject: 'DELETE',
-  ListObjectsV2: 'GET',
 } as const
 
-/** With `sign`, no server is asked to presign the object's requests. */
-export type ObjectName = { readonly bucket: string; readonly key: string; readonly sign?: SignRequest }
+export type ObjectName = { readonly bucket: string; readonly key: string }
 
 /** A request body that can be sent more than once. */
 export type ReplayableBody = {
@@ -71,8 +66,6 @@ export type ObjectRequest = ObjectName & {
   readonly operation: keyof typeof METHODS
   readonly uploadId?: string
   readonly partNumber?: number
-  /** The query of a listing. */
-  readonly parameters?: Readonly<Record<string, string>>
   /** By lower-case name, with Latin-1 values. */
   readonly headers?: ReadonlyMap<string, string>
   readonly body?: ReplayableBody
@@ -219,7 +212,7 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
   const { pool, calls } = requests
   const path = await untilAborted(requests, options, presign(transfer, address))
   const fields = new Map([['host', address], ...(request.headers ?? [])])
-  if (METHODS[operation] !== 'GET' && request.sign === undefined) fields.set('origin', ORIGIN)
+  if (METHODS[operation] !== 'GET') fields.set('origin', ORIGIN)
   if (METHODS[operation] !== 'GET') fields.set('content-length', String(body?.sizeBytes ?? 0))
   const hasBody = body !== undefined && body.sizeBytes > 0
   // Before `100 Continue`, the server reads the object's metadata. So a server without a quorum never gets the body.
@@ -259,9 +252,7 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
 }
 
 async function presign({ requests, request, options, silenceMs }: Transfer, host: Address): Promise<string> {
-  const { bucket, key, operation, uploadId = '', partNumber = 0, headers = [], sign, parameters = {} } = request
-  if (sign !== undefined && operation === 'CreateMultipartUpload') throw tooOld('an upload in parts', '0.7.0')
-  if (sign !== undefined) return sign({ host, method: METHODS[operation], bucket, key, parameters })
+  const { bucket, key, operation, uploadId = '', partNumber = 0, headers = [] } = request
   const metadata = Array.from(headers).flatMap(([name, value]) =>
     name.startsWith('x-amz-meta-') ? [{ name, value: fromLatin1(value) }] : [],
   )

@@ -17,7 +17,6 @@ const EMPTY_ETAG = new RegExp(`^"${EMPTY_MD5}"$|-1"$`)
 const RESULT_ELEMENTS: Readonly<Record<string, string>> = {
   CreateMultipartUpload: 'InitiateMultipartUploadResult',
   CompleteMultipartUpload: 'CompleteMultipartUploadResult',
-  ListObjectsV2: 'ListBucketResult',
 }
 
 /** Retryable, like a proxy's 502. */

@@ -96,21 +96,6 @@ export type BucketListOptions = CallOptions & {
   readonly limit?: number
 }
 
-/** @internal Returns the path and query of a presigned S3 request. */
-export type SignRequest = (request: {
-  readonly host: string
-  readonly method: string
-  readonly bucket: string
-  readonly key: string
-  readonly parameters: Readonly<Record<string, string>>
-}) => string
-
-/** @internal A bucket whose requests the caller signs. `list` resolves with the XML of one ListObjectsV2 page. */
-export type SignedBucket = Pick<Bucket, 'put' | 'get'> & {
-  delete(key: string): Promise<void>
-  list(parameters: Readonly<Record<string, string>>): Promise<string>
-}
-
 /**
  * The objects of one bucket. Calls reject with `not-found` if the bucket does not exist. `timeoutMs` limits how long a
  * call may make no progress, so a transfer can take longer.
@@ -140,8 +125,6 @@ export interface Bucket {
   delete(key: string, options?: DeleteObjectOptions): Promise<void>
   /** Lists the objects in the byte order of their keys, page by page. `buckets.listObjects` lists folders. */
   list(options?: BucketListOptions): AsyncIterable<ObjectSummary>
-  /** @internal Uses only the S3 API, for `skein bucket` on servers before 0.6.0. */
-  signedBy(sign: SignRequest): SignedBucket
 }
 
 /** The client's access to objects. */

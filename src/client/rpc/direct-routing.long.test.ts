@@ -17,9 +17,9 @@ async function farClient(it: ClusterTest, kind: 'strong' | 'sharded', more: Part
   const { simulation, cluster } = it
   await it.leader()
   const operator = connectClient(simulation.process('operator').world, { endpoints: cluster.endpoints })
-  if (kind === 'strong') await operator.spaces.create('orders', { copies: 1 })
-  else await operator.spaces.createWide('orders', { copies: 1 })
-  const holder = (await operator.spaces.list()).at(-1)?.copies[0]?.name ?? assert.fail('it has a replica')
+  if (kind === 'strong') await operator.spaces.create('orders', { replicas: 1 })
+  else await operator.spaces.createSharded('orders', { replicas: 1 })
+  const holder = (await operator.spaces.list()).at(-1)?.replicas[0]?.name ?? assert.fail('it has a replica')
   const far = cluster.servers.find(({ name }) => name !== holder) ?? assert.fail('there are two servers')
   const process = simulation.process('app')
   const client = connectClient(process.world, { endpoints: [far.address], ...more })
@@ -63,9 +63,11 @@ clusterTest('writes bypass an endpoint that is a follower, and reads do not', { 
   const operator = connectClient(it.simulation.process('operator').world, { endpoints: it.cluster.endpoints })
   await operator.spaces.createSharded('orders')
   await operator.space('orders', { kind: 'sharded' }).put('warm', '')
-  const { leader, copies } = (await operator.spaces.list()).at(-1) ?? assert.fail('it has a shard')
-  const follower = copies.find(({ memberId }) => memberId !== leader)?.name
-  const servers = it.cluster.servers.filter(({ name }) => name === follower || copies.every((one) => one.name !== name))
+  const { leader, replicas } = (await operator.spaces.list()).at(-1) ?? assert.fail('it has a shard')
+  const follower = replicas.find(({ memberId }) => memberId !== leader)?.name
+  const servers = it.cluster.servers.filter(
+    ({ name }) => name === follower || replicas.every((one) => one.name !== name),
+  )
   const client = connectClient(it.simulation.process('app').world, { endpoints: servers.map(({ address }) => address) })
   const space = client.space('orders', { kind: 'sharded' })
   for (let at = 0; at < 80; at++) await space.put(`key${at}`, 'value')

@@ -64,8 +64,8 @@ async function tell(kind: 'strong' | 'available', body: (told: Told) => Promise<
 const PUT = '/etcdserverpb.KV/Put'
 const RANGE = '/etcdserverpb.KV/Range'
 
-const leaderOf = ({ copies, leader }: SpaceInfo): string | undefined =>
-  copies.find(({ memberId }) => memberId === leader)?.name
+const leaderOf = ({ replicas, leader }: SpaceInfo): string | undefined =>
+  replicas.find(({ memberId }) => memberId === leader)?.name
 
 async function times(count: number, call: (i: number) => Promise<unknown>): Promise<void> {
   for (let i = 0; i < count; i++) await call(i)
@@ -79,7 +79,7 @@ test('writes go to the space’s leader, and reads to its replicas', async () =>
     const space = await info()
     const writers = await asked(PUT, async () => times(50, async (i) => orders.put('a', `${i}`)))
     assert.deepEqual([...writers], [leaderOf(space)])
-    const holders = space.copies.map(({ name }) => name)
+    const holders = space.replicas.map(({ name }) => name)
     const readers = await asked(RANGE, async () => times(50, async () => orders.get('a')))
     assert.deepEqual(
       [...readers].filter((name) => !holders.includes(name)),
@@ -137,10 +137,10 @@ test('calls follow replica moves and a leader failover without errors', async ()
     }
     const writing = write()
     await simulation.sleep(1_000)
-    for (const { memberId } of before.copies) await client.spaces.drain(memberId)
+    for (const { memberId } of before.replicas) await client.spaces.drain(memberId)
     const isMoved = async (): Promise<boolean> => {
-      const { copies } = await info()
-      return copies.length === 3 && copies.every(({ name }) => before.copies.every((one) => one.name !== name))
+      const { replicas } = await info()
+      return replicas.length === 3 && replicas.every(({ name }) => before.replicas.every((one) => one.name !== name))
     }
     while (!(await isMoved())) await simulation.sleep(500)
     await simulation.sleep(5_000)
@@ -163,7 +163,7 @@ test('calls for an available space stick to one replica', async () => {
     const cart = client.space('orders', { kind: 'available' }).set('ann')
     await times(2, async () => cart.add('book'))
     await simulation.sleep(1_000)
-    const holders = (await info()).copies.map(({ name }) => name)
+    const holders = (await info()).replicas.map(({ name }) => name)
     const writers = await asked('/skein.v1.Available/Write', async () => times(50, async (i) => cart.add(`book ${i}`)))
     const readers = await asked('/skein.v1.Available/Read', async () => times(50, async (i) => cart.has(`book ${i}`)))
     assert.equal(writers.size, 1)
@@ -187,7 +187,7 @@ test('a watch connects to a replica, so that it depends on no other server', asy
       })()
     }
     await simulation.sleep(1_000)
-    const holders = (await info()).copies.map(({ name }) => name)
+    const holders = (await info()).replicas.map(({ name }) => name)
     const others = cluster.servers.map(({ name }) => name).filter((name) => !holders.includes(name))
     for (const holder of holders) for (const other of others) simulation.partition(holder, other)
     const holder = cluster.servers.find(({ name }) => holders.includes(name))

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { connectClient, type Client, type ShardedSpace } from '../index.ts'
 import { withFakeShards } from './fake-shards.testkit.ts'
 
-const usersOf = (client: Client): ShardedSpace => client.space('users', { kind: 'wide' })
+const usersOf = (client: Client): ShardedSpace => client.space('users', { kind: 'sharded' })
 
 /** Reads `count` changes as `key=value`. */
 async function take(watch: ReturnType<ShardedSpace['watch']>, count: number): Promise<readonly string[]> {

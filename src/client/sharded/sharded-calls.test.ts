@@ -29,8 +29,8 @@ test('shards share the client’s connections, and writes go to their shard’s 
         server: () => undefined,
       }
       const client = connectClient({ ...world, network, tracing }, { endpoints: cluster.endpoints })
-      await client.spaces.createWide('users', { cuts: CUTS })
-      const users = client.space('users', { kind: 'wide' })
+      await client.spaces.createSharded('users', { splits: CUTS })
+      const users = client.space('users', { kind: 'sharded' })
       const keys = Array.from('aeimquz', (letter) => `${letter}/1`)
       const putAll = async (): Promise<void> => {
         for (const key of keys) await users.put(key, '1')
@@ -40,7 +40,7 @@ test('shards share the client’s connections, and writes go to their shard’s 
         await putAll()
         await simulation.sleep(4_000)
       }
-      const parts = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
+      const parts = (await client.spaces.list()).filter(({ shard }) => shard?.of === 'users')
       assert.equal(parts.length, CUTS.length + 1)
       const leaders = new Set(parts.map(({ leader }) => leader))
       sent.length = 0

@@ -40,7 +40,7 @@ async function createDesk(client: Client, splits: readonly string[], each: numbe
 
 async function split({ clients: [client], simulation }: Scene, at: string): Promise<void> {
   await client.spaces.split('desk', at)
-  while ((await client.spaces.list()).some(({ part }) => part?.cutFrom !== undefined)) await simulation.sleep(5)
+  while ((await client.spaces.list()).some(({ shard }) => shard?.parent !== undefined)) await simulation.sleep(5)
 }
 
 async function allPages(query: Query<Ticket>, limit: number, reverse: boolean): Promise<readonly string[]> {

@@ -21,7 +21,7 @@ async function withOrders(it: ClusterTest) {
   const operator = connect(...homes)
   for (const home of homes) await operator.spaces.drain(home.running?.memberId ?? 0n)
   const holdersOf = async (space: string): Promise<string[]> =>
-    ((await operator.spaces.list()).find(({ name }) => name === space)?.copies ?? []).map(({ name }) => name).sort()
+    ((await operator.spaces.list()).find(({ name }) => name === space)?.replicas ?? []).map(({ name }) => name).sort()
   await operator.spaces.create('orders')
   await operator.space('orders').put('a', '1')
   const names = await holdersOf('orders')
@@ -75,7 +75,7 @@ clusterTest(
     for (const home of homes) it.simulation.partition(home.name, isolated.name)
     await it.simulation.sleep(4 * REPLACE_AFTER_MS)
     assert.deepEqual(await holdersOf('orders'), names)
-    await operator.spaces.create('invoices', { copies: 4 })
+    await operator.spaces.create('invoices', { replicas: 4 })
     assert.ok(!(await holdersOf('invoices')).includes(isolated.name))
   },
 )

@@ -35,7 +35,7 @@ const SHORT: Readonly<Record<string, string>> = { 'permission-denied': 'no', 'au
 async function enable(it: ClusterTest, copies: number): Promise<Client> {
   await it.leader()
   const client = open(it)
-  await client.spaces.create('carts', { kind: 'available', copies })
+  await client.spaces.create('carts', { kind: 'available', replicas: copies })
   for (const { username, password } of [ROOT, ANN, BOB]) await client.users.add(username, password)
   await client.users.grant('root', 'root')
   await client.users.enable()

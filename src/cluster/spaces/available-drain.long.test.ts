@@ -23,13 +23,13 @@ type Left = {
 const OLDER = { ...FOUR, server: { beginsAsOlder: true } }
 
 const copiesOf = async (client: Client): Promise<readonly string[]> =>
-  (await client.spaces.list()).find(({ name }) => name === 'carts')?.copies.map(({ name }) => name) ?? []
+  (await client.spaces.list()).find(({ name }) => name === 'carts')?.replicas.map(({ name }) => name) ?? []
 
 /** Partitions a replica's server, declares its disk lost, waits until the replica is unlisted, then writes to it. */
 async function writeAtUnlisted(it: ClusterTest): Promise<Left> {
   await it.leader()
-  const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
-  const [first = '', second = ''] = made.copies.map(({ name }) => name)
+  const made = await clientOf(it).spaces.create('carts', { kind: 'available', replicas: 2 })
+  const [first = '', second = ''] = made.replicas.map(({ name }) => name)
   await untilEqual(it, async (space) => space.counter('views').get(), [first, second])
   const away = it.cluster.servers.find(({ name }) => name === first)
   assert.ok(away?.running)
@@ -74,8 +74,8 @@ async function healToOneWithout(it: ClusterTest, { away, holders, others }: Left
 
 clusterTest('a server that only clients reach stays a member until its writes are replicated', FOUR, async (it) => {
   await it.leader()
-  const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
-  const away = it.cluster.servers.find(({ name }) => name === made.copies[0]?.name)
+  const made = await clientOf(it).spaces.create('carts', { kind: 'available', replicas: 2 })
+  const away = it.cluster.servers.find(({ name }) => name === made.replicas[0]?.name)
   const id = away?.running?.memberId
   assert.ok(away && id !== undefined)
   const others = it.cluster.servers.filter((server) => server !== away).map(({ name }) => name)
@@ -104,7 +104,7 @@ clusterTest('a drained server replicates its isolated writes before deleting its
   const awayNow = async (): Promise<readonly string[]> => {
     const names = others.map(({ name }) => name)
     const [home] = await clientOf(it, names).spaces.list()
-    return home?.copies.flatMap(({ name, isAway }) => (isAway ? [name] : [])) ?? []
+    return home?.replicas.flatMap(({ name, isAway }) => (isAway ? [name] : [])) ?? []
   }
   assert.deepEqual(await awayNow(), [away.name])
   await healToOneWithout(it, left)
@@ -140,8 +140,8 @@ clusterTest('a server that is reassigned a replica reuses its existing data', OL
 clusterTest('a replica moves under continuous writes and expiring values', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const made = await client.spaces.create('carts', { kind: 'available', copies: 3 })
-  const holders = it.cluster.servers.filter(({ name }) => made.copies.some((copy) => copy.name === name))
+  const made = await client.spaces.create('carts', { kind: 'available', replicas: 3 })
+  const holders = it.cluster.servers.filter(({ name }) => made.replicas.some((copy) => copy.name === name))
   const free = it.cluster.servers.find((server) => !holders.includes(server))
   const [from] = holders
   assert.ok(from?.running && free?.running)
@@ -172,8 +172,8 @@ clusterTest('a replica moves under continuous writes and expiring values', FOUR,
 clusterTest('a replica is not relied on until its server has persisted it', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const made = await client.spaces.create('carts', { kind: 'available', copies: 1 })
-  const from = it.cluster.servers.find(({ name }) => name === made.copies[0]?.name)
+  const made = await client.spaces.create('carts', { kind: 'available', replicas: 1 })
+  const from = it.cluster.servers.find(({ name }) => name === made.replicas[0]?.name)
   const to = it.cluster.servers.find((server) => server !== from)
   assert.ok(from?.running && to?.running)
   await cartsAt(it, from.name).set('ann').add('pen')
@@ -197,7 +197,9 @@ async function moveToFull(
 ): Promise<{ readonly holders: readonly SimServer[]; readonly full: SimServer }> {
   await it.leader()
   const client = clientOf(it)
-  const names = (await client.spaces.create('carts', { kind: 'available', copies: 3 })).copies.map(({ name }) => name)
+  const names = (await client.spaces.create('carts', { kind: 'available', replicas: 3 })).replicas.map(
+    ({ name }) => name,
+  )
   const holders = it.cluster.servers.filter(({ name }) => names.includes(name))
   const full = it.cluster.servers.find((server) => !holders.includes(server))
   const [first, second] = holders

@@ -41,7 +41,7 @@ clusterTest(
     await it.until('the data server has joined', () => it.cluster.servers.some(isDataServer))
     const [first = '', ...others] = it.cluster.servers.map(({ address }) => address)
     const { spaces, users } = clientAt(it, first)
-    await spaces.create('crew', { kind: 'available', copies: 1 })
+    await spaces.create('crew', { kind: 'available', replicas: 1 })
     for (const { username, password } of [ROOT, ANN]) await users.add(username, password)
     await users.grant('root', 'root')
     await spaces.allow('crew', 'ann', 'readwrite')
@@ -68,7 +68,7 @@ clusterTest(
 
 clusterTest('an oversized message, or a move of the replica, closes the stream', { servers: 2 }, async (it) => {
   const client = clientAt(it, (await it.leader()).address)
-  await client.spaces.create('crew', { kind: 'available', copies: 1 })
+  await client.spaces.create('crew', { kind: 'available', replicas: 1 })
   assert.equal(await codeOf(request(await exchangeOf(client), importOf(1n, 2 ** 24))), 'request-too-large')
   // This fits the stream, but its log entry would not fit a frame to the other replicas.
   await assert.rejects(
@@ -77,7 +77,7 @@ clusterTest('an oversized message, or a move of the replica, closes the stream',
   )
 
   const exchange = await exchangeOf(client)
-  const from = (await client.spaces.list()).find(({ name }) => name === 'crew')?.copies[0]?.memberId ?? 0n
+  const from = (await client.spaces.list()).find(({ name }) => name === 'crew')?.replicas[0]?.memberId ?? 0n
   const to = it.cluster.servers.map(({ running }) => running?.memberId ?? 0n).find((member) => member !== from) ?? 0n
   await request(exchange, importOf(1n, 1))
   await client.spaces.move('crew', from, to)

@@ -10,7 +10,7 @@ const HUGE = Number.MAX_SAFE_INTEGER
 
 clusterTest('an offline client that sends zero or huge numbers gets a response', { servers: 1 }, async (it) => {
   await it.leader()
-  const { clusterId: life } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 1 })
+  const { clusterId: life } = await clientOf(it).spaces.create('carts', { kind: 'available', replicas: 1 })
   const carts = cartsAt(it, 'S1')
   const token = await carts.deviceToken({ person: 'ann', write: ['ann/'] })
   const place = { type: VALUE_TYPE.register, name: utf8('ann/cart'), map: EMPTY }

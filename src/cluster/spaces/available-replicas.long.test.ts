@@ -18,15 +18,15 @@ async function sayLost({ simulation }: ClusterTest, client: Client, id: bigint):
 clusterTest('replicas move with all their data, also off a permanently removed server', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const made = await client.spaces.create('carts', { kind: 'available', copies: 2 })
+  const made = await client.spaces.create('carts', { kind: 'available', replicas: 2 })
   for (let i = 0; i < 50; i++) await client.space('carts', { kind: 'available' }).set('ann').add(`book ${i}`)
-  const holders = made.copies.map(({ name }) => name)
+  const holders = made.replicas.map(({ name }) => name)
   const free = it.cluster.servers.find(({ name }) => !holders.includes(name))
   const idOf = (name: string | undefined): bigint =>
     it.cluster.servers.find((one) => one.name === name)?.running?.memberId ?? 0n
   const listed = async (): Promise<readonly string[]> => {
     const space = (await client.spaces.list()).find(({ name }) => name === 'carts')
-    return space?.copies.map(({ name, state }) => `${name}${state === undefined ? '' : ` ${state}`}`).toSorted() ?? []
+    return space?.replicas.map(({ name, state }) => `${name}${state === undefined ? '' : ` ${state}`}`).toSorted() ?? []
   }
   const untilListed = async (names: readonly (string | undefined)[]): Promise<void> => {
     const end = it.simulation.nowMs + 60_000
@@ -60,7 +60,7 @@ clusterTest('replicas move with all their data, also off a permanently removed s
   // The first attempt may have gone to the dead server.
   while (['config-change-refused', 'outcome-unknown'].includes(await remove())) await it.simulation.sleep(1_000)
   const space = (await client.spaces.list()).find(({ name }) => name === 'carts')
-  assert.ok(space?.copies.every(({ name }) => name !== dead?.name))
+  assert.ok(space?.replicas.every(({ name }) => name !== dead?.name))
   const last = it.cluster.servers.filter((server) => server !== dead)
   for (const { name } of last) assert.equal((await cartsAt(it, name).set('ann').values()).length, 50)
 })
@@ -76,17 +76,17 @@ clusterTest('spaces whose only replica is declared lost serve again, empty', {},
   const id = dead.running.memberId
   const lost: string[] = []
   for (const name of names) {
-    const { copies } = await client.spaces.create(name, { kind: 'available', copies: 1 })
-    if (copies[0]?.memberId === id) lost.push(name)
+    const { replicas } = await client.spaces.create(name, { kind: 'available', replicas: 1 })
+    if (replicas[0]?.memberId === id) lost.push(name)
     await views(name).add(1)
   }
   assert.equal(lost.length, 6)
   dead.crash()
   it.lose(dead)
   await sayLost(it, client, id)
-  for (const { name, copies } of (await client.spaces.list()).slice(1))
+  for (const { name, replicas } of (await client.spaces.list()).slice(1))
     assert.ok(
-      copies.every(({ memberId }) => memberId !== id),
+      replicas.every(({ memberId }) => memberId !== id),
       `${name} still waits for the lost disk`,
     )
   for (const name of names) assert.equal(await views(name).get(), lost.includes(name) ? 0 : 1)
@@ -98,7 +98,7 @@ clusterTest('a partitioned server accepts writes, and all replicas converge afte
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('carts', { kind: 'available' })
-  assert.deepEqual([made.kind, made.copies.length], ['available', 3])
+  assert.deepEqual([made.kind, made.replicas.length], ['available', 3])
   await cartsAt(it, 'S1').set('ann').add('book')
   await cartsAt(it, 'S1').counter('views').add(2)
   await cartsAt(it, 'S1').register('theme').put('light')
@@ -152,8 +152,8 @@ clusterTest('a bounded-staleness read is served by a replica that reaches all ot
 
 clusterTest('a forwarded bounded-staleness read also names the unreachable servers', { servers: 4 }, async (it) => {
   await it.leader()
-  const { copies } = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
-  const holders = copies.map(({ name }) => name)
+  const { replicas } = await clientOf(it).spaces.create('carts', { kind: 'available', replicas: 2 })
+  const holders = replicas.map(({ name }) => name)
   const other = NAMES.concat('S4').find((name) => !holders.includes(name)) ?? ''
   await untilEqual(it, async (space) => space.counter('views').get(), holders)
   it.cluster.servers.find(({ name }) => name === holders[1])?.crash()

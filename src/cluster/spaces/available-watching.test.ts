@@ -5,8 +5,8 @@ import { clusterTest } from '../member/scenario.testkit.ts'
 
 clusterTest('reading a set and then applying its watch events yields the set’s contents', {}, async (it) => {
   await it.leader()
-  const made = await clientOf(it).spaces.create('carts', { kind: 'available', copies: 2 })
-  const names = made.copies.map(({ name }) => name)
+  const made = await clientOf(it).spaces.create('carts', { kind: 'available', replicas: 2 })
+  const names = made.replicas.map(({ name }) => name)
   const [here, there] = [cartsAt(it, names[0] as string), cartsAt(it, names[1] as string)]
   await here.set('ann').add('book')
   await here.set('ann').add('pen')

@@ -15,7 +15,7 @@ async function createOrders(it: ClusterTest): Promise<Client> {
   await it.until('all serve', () => servers.every(({ running }) => running !== undefined))
   await it.leader()
   const client = clientOf(it, ['S2'])
-  await client.spaces.create('orders', { copies: servers.length })
+  await client.spaces.create('orders', { replicas: servers.length })
   for (let n = 0; n < 3 * (SMALL.tuning?.keepEntries ?? 0); n++) await client.space('orders').put(`key${n}`, 'value')
   await it.simulation.sleep(2_000)
   return client
@@ -72,7 +72,7 @@ clusterTest('a damaged replica stays listed while its space has no leader', { se
   const client = await createOrders(it)
   await client.spaces.resize('orders', 1)
   await it.simulation.sleep(5_000)
-  const replicas = async () => (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies ?? []
+  const replicas = async () => (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas ?? []
   const [only] = await replicas()
   const server = it.cluster.servers.find(({ name }) => name === only?.name) as SimServer
   await restartWithout(it, server, 'engine')
@@ -87,8 +87,8 @@ clusterTest(
   async (it) => {
     await it.leader()
     const client = clientOf(it)
-    const { copies } = await client.spaces.create('orders', { copies: 1 })
-    const holder = copies[0]?.memberId ?? 0n
+    const { replicas } = await client.spaces.create('orders', { replicas: 1 })
+    const holder = replicas[0]?.memberId ?? 0n
     for (const { member } of it.cluster.servers) if (member?.id !== holder) await client.spaces.drain(member?.id)
     await assert.rejects(client.memberRemove(holder), { code: 'invalid-request', message: /last replica of orders/ })
     await it.simulation.sleep(500)
@@ -99,8 +99,8 @@ clusterTest(
 clusterTest('a refused declaration of a lost disk drains no server', { server: FAST }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const { copies } = await client.spaces.create('carts', { kind: 'available', copies: 1 })
-  const holder = it.cluster.servers.find(({ name }) => name === copies[0]?.name) as SimServer
+  const { replicas } = await client.spaces.create('carts', { kind: 'available', replicas: 1 })
+  const holder = it.cluster.servers.find(({ name }) => name === replicas[0]?.name) as SimServer
   for (const server of it.cluster.servers) if (server !== holder) await client.spaces.drain(server.member?.id)
   holder.crash({ keepWrites: true, silent: false })
   await it.leader()

@@ -86,7 +86,7 @@ clusterTest('a repeated deletion waits for the lease', {}, async (it) =>
 clusterTest('a deletion waits out the lease that a lagging follower has renewed', { servers: 5 }, async (it) => {
   const { leader, home, read } = await withLease(it)
   const operator = clientAt(it, home)
-  const replicas = (await operator.spaces.list()).at(-1)?.copies.map(({ name }) => name) ?? []
+  const replicas = (await operator.spaces.list()).at(-1)?.replicas.map(({ name }) => name) ?? []
   const lagging = it.cluster.servers.find((one) => one !== leader && one !== home && replicas.includes(one.name))
   assert.ok(lagging)
   for (const server of [leader, lagging]) it.simulation.partition(server.name, home.name)

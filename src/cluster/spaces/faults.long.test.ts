@@ -14,8 +14,8 @@ function clientOf({ simulation, cluster }: ClusterTest): Client {
   })
 }
 
-const holdersOf = (it: ClusterTest, { copies }: SpaceInfo): readonly SimServer[] =>
-  it.cluster.servers.filter((server) => copies.some(({ name }) => name === server.name))
+const holdersOf = (it: ClusterTest, { replicas }: SpaceInfo): readonly SimServer[] =>
+  it.cluster.servers.filter((server) => replicas.some(({ name }) => name === server.name))
 
 clusterTest('a space without a quorum rejects requests while others work', SIX, async (it) => {
   await it.leader()
@@ -62,7 +62,7 @@ clusterTest('a replica moving to a full disk waits while its space keeps working
   for (let n = 0; n < 20; n++) await orders.put(`meanwhile/${n}`, value)
   await it.until('the disk is full', () => it.count('disk-full') + it.count('copies-not-saved') > 0)
   const copies = async (): Promise<string> => {
-    const now = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies ?? []
+    const now = (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas ?? []
     return now.map(({ name, state }) => `${name} ${state ?? 'stays'}`).join()
   }
   assert.match(await copies(), new RegExp(`${from.name} leaving.*${to.name} joining`))
@@ -85,7 +85,7 @@ async function settled(
 ): Promise<void> {
   const end = it.simulation.nowMs + 60_000
   for (;;) {
-    const copies = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies ?? []
+    const copies = (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas ?? []
     const areLeft = without.every((server) => copies.every((copy) => copy.name !== server.name))
     if (copies.length === count && areLeft && copies.every(({ state }) => state === undefined)) return
     const now = copies.map((copy) => `${copy.name} ${copy.state ?? 'stays'}`).join()
@@ -97,7 +97,7 @@ async function settled(
 clusterTest('no space is created while all servers are drained', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.create('first', { copies: 1 })
+  await client.spaces.create('first', { replicas: 1 })
   for (const { running } of it.cluster.servers) await client.spaces.drain(running?.memberId ?? 0n)
   assert.equal(await codeOf(client.spaces.create('orders')), 'config-change-refused')
   for (const { running } of it.cluster.servers) await client.spaces.drain(running?.memberId ?? 0n, { undo: true })
@@ -124,7 +124,7 @@ clusterTest(
 clusterTest('lowering the replication factor keeps the reachable replicas', { servers: 5 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.create('orders', { copies: 5 })
+  await client.spaces.create('orders', { replicas: 5 })
   const dead = (await it.followers()).slice(0, 2)
   for (const server of dead) server.crash()
   await it.simulation.sleep(1_000)
@@ -166,7 +166,7 @@ clusterTest('a drain waits for a restarting server', { servers: 4 }, async (it) 
 clusterTest('a space created during its server’s removal gets a leader or is rejected', { servers: 4 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.create('first', { copies: 1 })
+  await client.spaces.create('first', { replicas: 1 })
   const [gone] = (await it.followers()) as [SimServer]
   it.lose(gone)
   const removal = codeOf(client.memberRemove(gone.running?.memberId ?? 0n))
@@ -174,7 +174,7 @@ clusterTest('a space created during its server’s removal gets a leader or is r
   const made = await Promise.all(
     names.map(async (name, i) => {
       await it.simulation.sleep(i)
-      return codeOf(client.spaces.create(name, { copies: 1 }))
+      return codeOf(client.spaces.create(name, { replicas: 1 }))
     }),
   )
   assert.equal(await removal, 'ok')
@@ -187,7 +187,7 @@ clusterTest('a space created during its server’s removal gets a leader or is r
 clusterTest('a down server is not replaced if a space would lose its quorum', { servers: 3 }, async (it) => {
   const leader = await it.leader()
   const client = clientOf(it)
-  const made = await client.spaces.create('orders', { copies: 2 })
+  const made = await client.spaces.create('orders', { replicas: 2 })
   await client.space('orders').put('a', '1')
   const down = holdersOf(it, made).find((server) => server !== leader)
   const id = down?.running?.memberId
@@ -226,7 +226,7 @@ clusterTest(
     await it.until('the leader has died', () => down !== undefined)
     const id = down?.member?.id
     assert.ok(id !== undefined)
-    const listed = (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies
+    const listed = (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas
     assert.equal(listed?.length, 3)
     await client.memberAdd({ peerUrls: ['http://S5:2379'], replaces: id })
     const next = it.cluster.join('S5')

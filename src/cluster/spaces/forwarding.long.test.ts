@@ -15,9 +15,9 @@ clusterTest('a forwarded write with a lost response is not reported as rejected'
   const { simulation, cluster } = it
   const [first] = cluster.servers
   const operator = connectClient(simulation.process('operator').world, { endpoints: [first?.address ?? ''] })
-  const { copies } = await operator.spaces.create('orders')
+  const { replicas } = await operator.spaces.create('orders')
   await operator.space('orders').put('a', 'before')
-  const far = cluster.servers.find(({ name }) => copies.every((copy) => copy.name !== name))
+  const far = cluster.servers.find(({ name }) => replicas.every((copy) => copy.name !== name))
   const leader = (await operator.spaces.list()).find(({ name }) => name === 'orders')?.leader
   const leading = cluster.servers.find(({ running }) => running?.memberId === leader)
   assert.ok(far && leading)
@@ -54,9 +54,9 @@ type ServersAndClient = { readonly operator: Client; readonly far: SimServer; re
 async function place({ simulation, cluster }: ClusterTest): Promise<ServersAndClient> {
   const endpoints = cluster.servers.map(({ address }) => address)
   const operator = connectClient(simulation.process('operator').world, { endpoints })
-  const { copies } = await operator.spaces.create('orders')
+  const { replicas } = await operator.spaces.create('orders')
   await operator.space('orders').put('a', '1')
-  const far = cluster.servers.find(({ name }) => copies.every((copy) => copy.name !== name))
+  const far = cluster.servers.find(({ name }) => replicas.every((copy) => copy.name !== name))
   // The queried server may learn the leader only after the first write.
   const findLeading = async (): Promise<SimServer | undefined> => {
     const leader = (await operator.spaces.list()).find(({ name }) => name === 'orders')?.leader

@@ -35,7 +35,7 @@ async function fill(it: ClusterTest): Promise<Filled> {
   await client.spaces.create(SPACE, { replicas: 1 })
   const keys = client.space(SPACE)
   for (let i = 0; i < KEYS; i++) await keys.put(`k${10 + i}`, new Uint8Array(VALUE_BYTES).fill(i))
-  const holder = (await client.spaces.list()).find(({ name }) => name === SPACE)?.copies[0]?.name
+  const holder = (await client.spaces.list()).find(({ name }) => name === SPACE)?.replicas[0]?.name
   const near = cluster.servers.find(({ name }) => name === holder)
   const far = cluster.servers.find(({ name }) => name !== holder)
   assert.ok(near && far)

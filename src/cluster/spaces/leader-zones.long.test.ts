@@ -10,10 +10,10 @@ const clientOf = ({ simulation, cluster }: ClusterTest, name = 'operator'): Clie
 
 /** Creates the space and waits until each joining server has a replica. */
 async function createOrders({ simulation }: ClusterTest, client: Client, copies: number): Promise<void> {
-  await client.spaces.create('orders', { copies })
+  await client.spaces.create('orders', { replicas: copies })
   for (let waited = 0; waited < 300; waited++) {
     const orders = (await client.spaces.list()).find(({ name }) => name === 'orders')
-    if (orders?.copies.filter(({ state }) => state === undefined).length === copies) return
+    if (orders?.replicas.filter(({ state }) => state === undefined).length === copies) return
     await simulation.sleep(200)
   }
   assert.fail('the copies are not complete within a minute')
@@ -113,8 +113,8 @@ clusterTest('a space returns to its leader zone after the only server there was 
   await client.spaces.resize('orders', 2)
   const { running } = await untilLedBy(it, client, it.cluster.servers.slice(0, 1))
   await client.spaces.drain(running?.memberId ?? 0n)
-  const isOutside = ({ name, copies }: SpaceInfo): boolean =>
-    name === 'orders' && copies.every(({ zone }) => zone !== 'eu')
+  const isOutside = ({ name, replicas }: SpaceInfo): boolean =>
+    name === 'orders' && replicas.every(({ zone }) => zone !== 'eu')
   await it.simulation.sleep(30_000)
   assert.ok((await client.spaces.list()).some(isOutside))
   await client.spaces.drain(running?.memberId ?? 0n, { undo: true })

@@ -23,10 +23,10 @@ async function withDeadCopy(
   client: Client,
 ): Promise<{ readonly down: SimServer; readonly id: bigint }> {
   const leader = await it.leader()
-  const made = await client.spaces.create('orders', { copies: 2 })
+  const made = await client.spaces.create('orders', { replicas: 2 })
   await client.space('orders').put('a', '1')
   const down = it.cluster.servers.find(
-    (server) => server !== leader && made.copies.some(({ name }) => name === server.name),
+    (server) => server !== leader && made.replicas.some(({ name }) => name === server.name),
   )
   const id = down?.running?.memberId
   assert.ok(down !== undefined && id !== undefined)
@@ -103,8 +103,8 @@ clusterTest('the only server is replaced once its replicas have moved', { server
 clusterTest('a move to a replaced server is refused, and advises no undrain', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const { copies } = await client.spaces.create('orders', { copies: 1 })
-  const from = copies[0]?.memberId ?? assert.fail()
+  const { replicas } = await client.spaces.create('orders', { replicas: 1 })
+  const from = replicas[0]?.memberId ?? assert.fail()
   const to = (await client.memberList()).members.find(({ id }) => id !== from)?.id ?? assert.fail()
   const { member } = await client.memberAdd({ peerUrls: ['http://S4:2379'], replaces: to })
   await assert.rejects(client.spaces.move('orders', from, to), {

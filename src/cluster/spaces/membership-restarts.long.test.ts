@@ -36,7 +36,7 @@ async function until<T>({ it }: Pick<Given, 'it'>, ask: () => Promise<T>, isRigh
 }
 
 const copiesIn = async (client: Client): Promise<readonly bigint[]> =>
-  (await client.spaces.list()).find(({ name }) => name === 'orders')?.copies.map(({ memberId }) => memberId) ?? []
+  (await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas.map(({ memberId }) => memberId) ?? []
 
 const isMember = async (client: Client, id: bigint): Promise<boolean> =>
   (await client.memberList()).members.some((member) => member.id === id)
@@ -126,7 +126,7 @@ for (const servers of [1, 2, 3])
           endpoints: [...it.cluster.servers.map(({ address }) => address), 'NEW:2379'],
           timeoutMs: 10_000,
         })
-        await client.spaces.create('orders', { copies: Math.min(2, servers) })
+        await client.spaces.create('orders', { replicas: Math.min(2, servers) })
         await client.space('orders').put('a', '1')
         const server = it.cluster.servers.find((one) => one !== leader) ?? leader
         const id = server.running?.memberId

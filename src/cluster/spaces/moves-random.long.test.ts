@@ -55,7 +55,7 @@ for (const seed of [1, 2, 3]) {
     const areSettled = async (): Promise<boolean> =>
       (await client.spaces.list())
         .slice(1)
-        .every(({ copies }) => copies.length === 3 && copies.every((copy) => copy.state === undefined))
+        .every(({ replicas }) => replicas.length === 3 && replicas.every((copy) => copy.state === undefined))
     const endMs = it.simulation.nowMs + 60_000
     while (!(await areSettled())) {
       assert.ok(it.simulation.nowMs < endMs, 'every space has three copies again')

@@ -16,7 +16,7 @@ async function infoOf(client: Client, name: string): Promise<SpaceInfo> {
   return found
 }
 
-const serversOf = ({ copies }: SpaceInfo): readonly string[] => copies.map(({ name }) => name)
+const serversOf = ({ replicas }: SpaceInfo): readonly string[] => replicas.map(({ name }) => name)
 
 /** Polls until the condition holds. */
 async function until(it: ClusterTest, what: string, isTrue: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
@@ -82,7 +82,7 @@ clusterTest('replicas are rebalanced onto a new server without losing writes', {
   await it.simulation.sleep(30_000)
   assert.equal(await copiesOn('S4'), 3, 'nothing moves once the copies are spread')
   for (const name of names) {
-    assert.equal((await infoOf(client, name)).copies.length, 3)
+    assert.equal((await infoOf(client, name)).replicas.length, 3)
     assert.equal(text((await client.space(name).get('owner'))?.value ?? new Uint8Array()), name)
   }
 })
@@ -92,7 +92,7 @@ clusterTest('six servers become three, and nothing is lost', { servers: 6 }, asy
   const client = clientOf(it)
   const names = ['a', 'b', 'c', 'd', 'e', 'f']
   for (const name of names) {
-    await client.spaces.create(name, { copies: name === 'a' ? 1 : 3 })
+    await client.spaces.create(name, { replicas: name === 'a' ? 1 : 3 })
     for (let i = 0; i < 20; i++) await client.space(name).put(`key-${i}`, name)
   }
   const going = it.cluster.servers.filter((server) => server !== leader).slice(0, 3)
@@ -112,8 +112,8 @@ clusterTest('six servers become three, and nothing is lost', { servers: 6 }, asy
     it.lose(server)
   }
   for (const name of names) {
-    const { copies, wanted } = await infoOf(client, name)
-    assert.equal(copies.length, wanted, `space ${name}`)
+    const { replicas, wanted } = await infoOf(client, name)
+    assert.equal(replicas.length, wanted, `space ${name}`)
     assert.equal(text((await client.space(name).get('key-19'))?.value ?? new Uint8Array()), name)
   }
   // Removing one of three servers leaves two replicas of each space.
@@ -121,7 +121,7 @@ clusterTest('six servers become three, and nothing is lost', { servers: 6 }, asy
   assert.ok(last)
   await client.memberRemove(last.running?.memberId ?? 0n)
   it.lose(last)
-  assert.equal((await infoOf(client, 'b')).copies.length, 2)
+  assert.equal((await infoOf(client, 'b')).replicas.length, 2)
   assert.equal(text((await client.space('b').get('key-19'))?.value ?? new Uint8Array()), 'b')
 })
 
@@ -138,13 +138,13 @@ clusterTest(
     const [first = ''] = serversOf(made)
     const idOf = (name: string): bigint => ids.get(name) ?? 0n
     const moving = await client.spaces.move('orders', idOf(first), idOf(free))
-    assert.deepEqual(moving.copies.find(({ name }) => name === free)?.reason, 'asked')
+    assert.deepEqual(moving.replicas.find(({ name }) => name === free)?.reason, 'asked')
     const isOn = async (expected: readonly string[]): Promise<boolean> => {
-      const { copies } = await infoOf(client, 'orders')
-      const rests = copies.every(({ state }) => state === undefined)
+      const { replicas } = await infoOf(client, 'orders')
+      const rests = replicas.every(({ state }) => state === undefined)
       return (
         rests &&
-        copies
+        replicas
           .map(({ name }) => name)
           .toSorted()
           .join() === expected.toSorted().join()
@@ -162,7 +162,7 @@ clusterTest(
     await client.spaces.drain(idOf(free), { undo: true })
     await until(it, 'a fourth copy', async () => isOn([...rest, first, free]))
     await client.spaces.resize('orders', 1)
-    await until(it, 'one copy', async () => (await infoOf(client, 'orders')).copies.length === 1)
+    await until(it, 'one copy', async () => (await infoOf(client, 'orders')).replicas.length === 1)
     assert.equal(text((await client.space('orders').get('a'))?.value ?? new Uint8Array()), '1')
   },
 )
@@ -245,9 +245,9 @@ clusterTest('replicas in one zone spread to other zones', { servers: 3, server: 
   it.cluster.join('S4', { zone: 'b' })
   it.cluster.join('S5', { zone: 'c' })
   await until(it, 'a copy in each zone', async () => {
-    const { copies } = await infoOf(client, 'orders')
-    const zones = copies.map(({ zone = '' }) => zone).toSorted()
-    return copies.every(({ state }) => state === undefined) && zones.join() === 'a,b,c'
+    const { replicas } = await infoOf(client, 'orders')
+    const zones = replicas.map(({ zone = '' }) => zone).toSorted()
+    return replicas.every(({ state }) => state === undefined) && zones.join() === 'a,b,c'
   })
   assert.ok(it.count('copy-moves', { space: 'orders', why: 'apart' }) >= 1)
 })
@@ -265,11 +265,11 @@ clusterTest('a new replica on a full disk is placed elsewhere', { servers: 5 }, 
   const idOf = (server: SimServer): bigint => server.running?.memberId ?? 0n
   await client.spaces.move('orders', idOf(serverNamed(it, serversOf(made)[1])), idOf(full))
   await until(it, `a copy on ${other.name}`, async () => {
-    const { copies } = await infoOf(client, 'orders')
-    return copies.length === 3 && copies.some(({ name, state }) => name === other.name && state === undefined)
+    const { replicas } = await infoOf(client, 'orders')
+    return replicas.length === 3 && replicas.some(({ name, state }) => name === other.name && state === undefined)
   })
   assert.equal(it.count('copy-moves', { space: 'orders', to: other.name, why: 'full' }), 1)
-  await client.spaces.create('carts', { copies: 4 })
+  await client.spaces.create('carts', { replicas: 4 })
   assert.ok(!serversOf(await infoOf(client, 'carts')).includes(full.name), 'new copies go elsewhere too')
 })
 
@@ -279,8 +279,8 @@ clusterTest('replicas stay where an operator has moved them, although the server
   const spaces = [await client.spaces.create('a', { replicas: 1 }), await client.spaces.create('b', { replicas: 1 })]
   const free = it.cluster.servers.find(({ name }) => !spaces.flatMap(serversOf).includes(name))
   assert.ok(free?.running)
-  for (const { name, copies } of spaces)
-    await client.spaces.move(name, copies[0]?.memberId ?? 0n, free.running.memberId)
+  for (const { name, replicas } of spaces)
+    await client.spaces.move(name, replicas[0]?.memberId ?? 0n, free.running.memberId)
   await it.simulation.sleep(60_000)
   for (const { name } of spaces) assert.deepEqual(serversOf(await infoOf(client, name)), [free.name])
   client.close()

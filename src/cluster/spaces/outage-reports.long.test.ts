@@ -11,9 +11,9 @@ clusterTest('a replica that cannot catch up hides no outage', {}, async (it) => 
     endpoints: cluster.endpoints,
     timeoutMs: 30_000,
   })
-  const { copies } = await client.spaces.create('carts', { kind: 'available', replicas: 1 })
+  const { replicas } = await client.spaces.create('carts', { kind: 'available', replicas: 1 })
   await simulation.sleep(1_000)
-  const holder = cluster.servers.find(({ name }) => name === copies[0]?.name) ?? assert.fail()
+  const holder = cluster.servers.find(({ name }) => name === replicas[0]?.name) ?? assert.fail()
   holder.crash({ keepWrites: true, silent: false })
   await it.leader()
   await client.spaces.resize('carts', 2)

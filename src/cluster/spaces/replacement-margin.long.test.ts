@@ -34,9 +34,9 @@ async function announceSuccessor({ simulation, cluster }: Harness, client: Clien
 async function assertReplicasOn(client: Client, servers: string): Promise<void> {
   const [, ...spaces] = await client.spaces.list()
   assert.ok(spaces.length >= 3)
-  for (const { name, copies } of spaces)
+  for (const { name, replicas } of spaces)
     assert.equal(
-      copies
+      replicas
         .map((replica) => replica.name)
         .sort()
         .join(),
@@ -82,12 +82,12 @@ clusterTest(
   async (b) => {
     await using client = operatorOf(b)
     const { cluster } = b
-    const { copies } = await client.spaces.create('orders', { replicas: 1 })
+    const created = await client.spaces.create('orders', { replicas: 1 })
     await client.spaces.resize('orders', 2)
     const replicas = () => cluster.catalogue().find(({ name }) => name === 'orders')?.copies ?? []
     const isAtRest = (): boolean => replicas().length === 2 && replicas().every(({ state }) => state === 'stays')
     await until(b, 'two voters', isAtRest)
-    const from = replicas().find(({ server }) => server !== copies[0]?.memberId)?.server ?? assert.fail()
+    const from = replicas().find(({ server }) => server !== created.replicas[0]?.memberId)?.server ?? assert.fail()
     const isFree = (id: bigint): boolean => replicas().every(({ server }) => server !== id)
     const [first = assert.fail(), second = assert.fail()] = cluster.servers
       .flatMap(({ member }) => member?.id ?? [])

@@ -22,7 +22,7 @@ clusterTest('every server knows a space’s leader, even without a replica and a
         .filter(({ up }) => up)
         .map(async (server) => {
           const space = (await clientOf(it, [server]).spaces.list()).find(({ name }) => name === 'orders')
-          return space?.copies.find(({ memberId }) => memberId === space.leader)?.name
+          return space?.replicas.find(({ memberId }) => memberId === space.leader)?.name
         }),
     )
   /** The leader's name, once all servers agree on it. */
@@ -47,9 +47,9 @@ clusterTest('a space serves reads and writes and fails over while the home group
   const [absent] = await it.followers()
   assert.ok(absent)
   absent.crash()
-  const { copies } = await client.spaces.create('orders', { copies: 3 })
+  const { replicas } = await client.spaces.create('orders', { replicas: 3 })
   await client.space('orders').put('a', '1')
-  const isHolder = ({ name }: SimServer): boolean => copies.some((copy) => copy.name === name)
+  const isHolder = ({ name }: SimServer): boolean => replicas.some((copy) => copy.name === name)
   assert.ok(!isHolder(absent))
   const holders = it.cluster.servers.filter(isHolder)
   const leader = (await client.spaces.list()).find(({ name }) => name === 'orders')?.leader

@@ -16,16 +16,16 @@ type Orders = { readonly client: Client; readonly servers: Five }
 async function createOrders(it: ClusterTest): Promise<Orders> {
   await it.leader()
   const client = clientOf(it)
-  const { copies } = await client.spaces.create('orders', { copies: 5 })
+  const { replicas } = await client.spaces.create('orders', { replicas: 5 })
   await client.space('orders').put('key', 'before')
-  const servers = copies.map(({ name }) => it.cluster.servers.find((server) => server.name === name))
+  const servers = replicas.map(({ name }) => it.cluster.servers.find((server) => server.name === name))
   return { client, servers: servers as unknown as Five }
 }
 
 /** Returns the names of the replicas' servers, with the state of those that move. */
 async function replicasOf(client: Client): Promise<readonly string[]> {
-  const { copies = [] } = (await client.spaces.list()).find(({ name }) => name === 'orders') ?? {}
-  return copies.map(({ name, state }) => (state === undefined ? name : `${name} ${state}`)).toSorted()
+  const { replicas = [] } = (await client.spaces.list()).find(({ name }) => name === 'orders') ?? {}
+  return replicas.map(({ name, state }) => (state === undefined ? name : `${name} ${state}`)).toSorted()
 }
 
 async function untilReplicas(it: ClusterTest, client: Client, expected: readonly string[]): Promise<void> {

@@ -24,8 +24,8 @@ clusterTest('a space on three of six servers is used through any of them', SIX, 
   await it.leader()
   const client = clientOf(it)
   const made = await client.spaces.create('orders')
-  assert.deepEqual([made.name, made.wanted, made.copies.length], ['orders', 3, 3])
-  const holders = made.copies.map(({ name }) => name)
+  assert.deepEqual([made.name, made.wanted, made.replicas.length], ['orders', 3, 3])
+  const holders = made.replicas.map(({ name }) => name)
   for (const [at, { name }] of it.cluster.servers.entries()) {
     const one = clientOf(it, [name]).space('orders')
     const { revision, header } = await one.put(`key-${at}`, name)
@@ -35,9 +35,9 @@ clusterTest('a space on three of six servers is used through any of them', SIX, 
   }
   assert.equal(await valueAt(client, 'key-0'), undefined)
   const [first, second] = await client.spaces.list()
-  assert.deepEqual([first?.name, first?.copies.length], ['default', 6])
+  assert.deepEqual([first?.name, first?.replicas.length], ['default', 6])
   assert.deepEqual(
-    second?.copies.map(({ name }) => name),
+    second?.replicas.map(({ name }) => name),
     holders,
   )
 })
@@ -45,7 +45,7 @@ clusterTest('a space on three of six servers is used through any of them', SIX, 
 clusterTest('every server rejects an unknown space and lists the known ones', SIX, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.create('orders', { copies: 2 })
+  await client.spaces.create('orders', { replicas: 2 })
   await assert.rejects(client.space('carts').put('a', '1'), { code: 'space-unknown', message: /"default", "orders"/ })
   assert.equal(await codeOf(client.spaces.create('orders')), 'space-exists')
   assert.equal(await codeOf(client.spaces.create('Orders')), 'invalid-request')
@@ -60,7 +60,7 @@ async function sides(
   name: string,
 ): Promise<readonly [readonly string[], readonly string[]]> {
   const space = (await client.spaces.list()).find((one) => one.name === name)
-  const holders = space?.copies.map((copy) => copy.name) ?? []
+  const holders = space?.replicas.map((copy) => copy.name) ?? []
   return [holders, it.cluster.servers.map((server) => server.name).filter((server) => !holders.includes(server))]
 }
 
@@ -121,8 +121,8 @@ clusterTest('a server catches up with a creation and a deletion that it missed',
   await it.until('it has begun its copy', () => has('copy-serves'))
   absent.crash()
   await client.spaces.delete('orders')
-  const made = await client.spaces.create('all', { copies: 6 })
-  assert.equal(made.copies.length, 6)
+  const made = await client.spaces.create('all', { replicas: 6 })
+  assert.equal(made.replicas.length, 6)
   await client.space('all').put('a', '1')
   const isDone = (): boolean => it.count('copy-serves', { space: 'all' }) === 6 && has('copy-leaves')
   absent.start()
@@ -164,7 +164,7 @@ clusterTest('moving a space’s leader does not move the home group’s', SIX, a
   while ((await leader()) === undefined) await it.simulation.sleep(50)
   const first = await leader()
   // Avoid the home group's leader, which would rebalance the space away again.
-  const ids = made.copies.map(({ memberId }) => memberId)
+  const ids = made.replicas.map(({ memberId }) => memberId)
   const next = ids.find((id) => id !== first && id !== home.running?.memberId) ?? 0n
   await client.space('orders').moveLeader(next)
   const end = it.simulation.nowMs + 5_000
@@ -174,7 +174,7 @@ clusterTest('moving a space’s leader does not move the home group’s', SIX, a
   }
   assert.equal(await it.leader(), home)
   const none = it.cluster.servers.find(({ running }) =>
-    made.copies.every((copy) => copy.memberId !== running?.memberId),
+    made.replicas.every((copy) => copy.memberId !== running?.memberId),
   )
   await assert.rejects(client.space('orders').moveLeader(none?.running?.memberId ?? 0n), { code: 'invalid-request' })
 })

@@ -30,9 +30,9 @@ async function withOrders(it: ClusterTest) {
   await it.until('all can take replicas', () => it.cluster.ableServers() === it.cluster.servers.length)
   const operator = connect(it, home)
   await operator.spaces.drain(home.running?.memberId ?? 0n)
-  const { copies } = await operator.spaces.create('orders')
+  const { replicas } = await operator.spaces.create('orders')
   await operator.space('orders').put('a', '1')
-  const holds = ({ name }: SimServer): boolean => copies.some((copy) => copy.name === name)
+  const holds = ({ name }: SimServer): boolean => replicas.some((copy) => copy.name === name)
   const [holders, others] = [data.filter(holds), data.filter((one) => !holds(one))]
   return {
     home,
@@ -74,9 +74,9 @@ clusterTest('a server without links to a space knows its leader and its absent r
   const far = connect(it, others[0])
   const view = async (): Promise<{ leader: string | undefined; away: string[] }> => {
     await it.simulation.sleep(2_000)
-    const { leader, copies = [] } = { ...(await far.spaces.list()).find(({ name }) => name === 'orders') }
-    const away = copies.flatMap(({ name, isAway }) => (isAway === true ? [name] : []))
-    return { leader: copies.find(({ memberId }) => memberId === leader)?.name, away }
+    const { leader, replicas = [] } = { ...(await far.spaces.list()).find(({ name }) => name === 'orders') }
+    const away = replicas.flatMap(({ name, isAway }) => (isAway === true ? [name] : []))
+    return { leader: replicas.find(({ memberId }) => memberId === leader)?.name, away }
   }
   const before = await view()
   assert.deepEqual(before.away, [])
@@ -107,8 +107,8 @@ clusterTest('without a home server, replicas with different catalogues link and 
 
 clusterTest('calls are forwarded past replicas that have fallen silent', ONE_AND_FIVE, async (it) => {
   const { operator, others } = await withOrders(it)
-  const { copies } = await operator.spaces.create('carts', { kind: 'available', replicas: 3 })
-  const holders = copies.map(({ name }) => name)
+  const { replicas } = await operator.spaces.create('carts', { kind: 'available', replicas: 3 })
+  const holders = replicas.map(({ name }) => name)
   const relay = [...others, ...it.cluster.servers.slice(1)].find(({ name }) => !holders.includes(name))
   assert.ok(relay !== undefined)
   const client = connectClient(it.simulation.process('client').world, { endpoints: [relay.address], timeoutMs: 1_000 })

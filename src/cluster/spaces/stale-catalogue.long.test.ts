@@ -35,7 +35,7 @@ async function until(it: ClusterTest, what: string, isTrue: () => Promise<boolea
 async function move(it: ClusterTest, client: Client, from: SimServer, to: SimServer): Promise<void> {
   await client.spaces.move('orders', idOf(from), idOf(to))
   await until(it, `the copy of ${from.name} is on ${to.name}`, async () =>
-    (await infoOf(client)).copies.every(({ name, state }) => name !== from.name && state === undefined),
+    (await infoOf(client)).replicas.every(({ name, state }) => name !== from.name && state === undefined),
   )
 }
 
@@ -50,11 +50,11 @@ type ServersOfSpace = {
 
 async function placeOf(it: ClusterTest, client: Client, home: SimServer): Promise<ServersOfSpace> {
   await until(it, 'the leader is announced', async () => (await infoOf(client)).leader !== undefined)
-  const { copies, leader: id } = await infoOf(client)
+  const { replicas, leader: id } = await infoOf(client)
   const others = it.cluster.servers.filter((server) => server !== home)
-  const free = others.find(({ name }) => copies.every((copy) => copy.name !== name))
+  const free = others.find(({ name }) => replicas.every((copy) => copy.name !== name))
   assert.ok(free)
-  if (copies.some(({ name }) => name === home.name)) {
+  if (replicas.some(({ name }) => name === home.name)) {
     await move(it, client, home, free)
     return placeOf(it, client, home)
   }
@@ -109,8 +109,8 @@ clusterTest('a space that is created while a server is drained is placed on the 
 
 clusterTest('a move to a server that is no member is refused', { servers: 4 }, async (it) => {
   const client = clientOf(it, [await it.leader()])
-  const { copies } = await client.spaces.create('orders')
-  await assert.rejects(client.spaces.move('orders', copies[0]?.memberId ?? 0n, 12_345n), { code: 'member-not-found' })
+  const { replicas } = await client.spaces.create('orders')
+  await assert.rejects(client.spaces.move('orders', replicas[0]?.memberId ?? 0n, 12_345n), { code: 'member-not-found' })
 })
 
 test('an unlisted replica’s server is learned from its first message', () => {

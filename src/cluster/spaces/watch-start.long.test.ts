@@ -36,7 +36,7 @@ clusterTest('in strong and sharded spaces a watch starts after its client’s wr
   await it.leader()
   const client = clientOf(it)
   await client.spaces.create('orders')
-  await client.spaces.createWide('users')
+  await client.spaces.createSharded('users')
   for (const space of [client, client.space('orders')]) {
     const strong: Watched = {
       put: async (key, value) => space.put(key, value),
@@ -45,7 +45,7 @@ clusterTest('in strong and sharded spaces a watch starts after its client’s wr
     }
     assert.deepEqual(await firstNews(it, strong), ['paid'])
   }
-  const users = client.space('users', { kind: 'wide' })
+  const users = client.space('users', { kind: 'sharded' })
   const wide: Watched = {
     put: async (key, value) => users.put(key, value),
     watch: () => users.watch({ prefix: 'order/' }),
@@ -73,7 +73,7 @@ clusterTest(
       // The far server gets the write via the third one, which takes 250 ms.
       it.simulation.partition(home.name, far.name)
       await it.simulation.sleep(200)
-      await theme.put('before', { copies: 2 })
+      await theme.put('before', { replicas: 2 })
       home.crash()
       const watch = carts.watch({ name: `theme ${round}` })
       const told = watch[Symbol.asyncIterator]().next()

@@ -82,7 +82,7 @@ const CARTS = 'carts'
 const PEOPLE = 'people'
 const KINDS: readonly Kind[] = [
   { space: TEAM, attempts: of((client) => client.space(TEAM), STRONG) },
-  { space: PEOPLE, attempts: of((client) => client.space(PEOPLE, { kind: 'wide' }), SHARDED_CALLS) },
+  { space: PEOPLE, attempts: of((client) => client.space(PEOPLE, { kind: 'sharded' }), SHARDED_CALLS) },
   { space: CARTS, attempts: of((client) => client.space(CARTS, { kind: 'available' }), AVAILABLE) },
 ]
 
@@ -91,8 +91,8 @@ const KINDS: readonly Kind[] = [
  * `default`.
  */
 export async function createRestrictedUsers(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
-  await createSpaceWithRetries(client, CARTS, { kind: 'available', copies: 2 }, sleep)
-  await client.spaces.createWide(PEOPLE, { copies: 2 })
+  await createSpaceWithRetries(client, CARTS, { kind: 'available', replicas: 2 }, sleep)
+  await client.spaces.createSharded(PEOPLE, { replicas: 2 })
   const team = client.space(TEAM)
   for (const may of USERS) {
     const name = nameOf(may)

@@ -55,7 +55,7 @@ const TEMPLATE: ScenarioTemplate<AuthState & { readonly anonymous: PublicAccessC
     await client.users.add(EDITOR)
     await client.users.enable()
     await openKeepers(client)
-    await createSpaceWithRetries(client, TEAM, { copies: REPLICAS }, sleep)
+    await createSpaceWithRetries(client, TEAM, { replicas: REPLICAS }, sleep)
     const team = client.space(TEAM)
     await team.users.changePassword('root', SPACE_ROOT.password)
     // A trap: if a forwarded call ran under the forwarding server's certificate, it would get root permissions.

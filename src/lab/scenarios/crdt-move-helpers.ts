@@ -145,7 +145,7 @@ export async function awaitReplicas(
     const info = found?.find(({ name }) => name === space)
     if (info !== undefined && isRight(info)) return undefined
     if (simulation.nowMs > endMs) {
-      const replicas = info?.copies.map(({ name, state = 'stays' }) => `${name} ${state}`) ?? []
+      const replicas = info?.replicas.map(({ name, state = 'stays' }) => `${name} ${state}`) ?? []
       return `${CATCH_UP_MS} ms later the replicas are ${replicas.join(', ')}, while all clients write`
     }
     await simulation.sleep(POLL_MS)

@@ -42,7 +42,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     return { stage, ledger, visits: createCrdtWorkload(stage, ledger, [SPACE]), problems: [] }
   },
   prepare: async (client, _state, sleep) =>
-    createSpaceWithRetries(client, SPACE, { kind: 'available', copies: REPLICATION_FACTOR }, sleep),
+    createSpaceWithRetries(client, SPACE, { kind: 'available', replicas: REPLICATION_FACTOR }, sleep),
   act: async (turn, { visits }) => (turn.fraction(20) < CHANGES ? changeReplicas(turn) : visits.act(turn)),
   async settle(client, { stage, ledger, problems }) {
     // A move that is still under way may change the space's record first.
@@ -70,8 +70,9 @@ async function routeIn(
   choose: (count: number) => number,
 ): Promise<{ readonly from: bigint; readonly to: bigint } | undefined> {
   const [home, ...spaces] = await client.spaces.list()
-  const replicas = spaces.find(({ name }) => name === SPACE)?.copies ?? []
-  const others = home?.copies.filter(({ memberId }) => replicas.every((replica) => replica.memberId !== memberId)) ?? []
+  const replicas = spaces.find(({ name }) => name === SPACE)?.replicas ?? []
+  const others =
+    home?.replicas.filter(({ memberId }) => replicas.every((replica) => replica.memberId !== memberId)) ?? []
   const [from, to] = [replicas[choose(replicas.length)], others[choose(others.length)]]
   return from && to && { from: from.memberId, to: to.memberId }
 }

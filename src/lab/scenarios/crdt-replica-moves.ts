@@ -80,8 +80,8 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   await client.spaces.move(space, old, member)
   await simulation.sleep(APART_MS)
   heal()
-  const why = await awaitReplicas(trial, ({ copies }) =>
-    copies.some((replica) => replica.memberId === member && replica.state === undefined),
+  const why = await awaitReplicas(trial, ({ replicas }) =>
+    replicas.some((replica) => replica.memberId === member && replica.state === undefined),
   )
   comeBack()
   await Promise.all([endWrites(), endLooks()])
@@ -102,14 +102,14 @@ async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   await stage.simulation.sleep(POLL_MS)
   await client.spaces.resize(space, 1)
   let staying: readonly string[] = []
-  await awaitReplicas(trial, ({ copies }) => {
-    staying = copies.flatMap(({ name, state }) => (state === undefined ? [name] : []))
+  await awaitReplicas(trial, ({ replicas }) => {
+    staying = replicas.flatMap(({ name, state }) => (state === undefined ? [name] : []))
     return staying.length === 1
   })
   for (const [pair, heal] of heals) if (pair.every(({ name }) => !staying.includes(name))) heal()
   await stage.simulation.sleep(FAILURE_DETECTION_MS)
   for (const heal of heals.values()) heal()
-  const why = await awaitReplicas(trial, ({ copies }) => copies.length === 1)
+  const why = await awaitReplicas(trial, ({ replicas }) => replicas.length === 1)
   await endWrites()
   if (why !== undefined) return [`replica-removal: one replica should remain, and ${why}`]
   // The surviving replica must now have every write of the deleted ones.
@@ -157,7 +157,7 @@ async function addSeveral(trial: Trial): Promise<readonly string[]> {
   comeBack()
   const why = await awaitReplicas(
     trial,
-    ({ copies }) => copies.length > NEW_REPLICAS && copies.every(({ state }) => state === undefined),
+    ({ replicas }) => replicas.length > NEW_REPLICAS && replicas.every(({ state }) => state === undefined),
   )
   await Promise.all(looks.map(async (end) => end()))
   return why === undefined ? [] : [`catches-up: ${NEW_REPLICAS} servers should have replicas, and ${why}`]

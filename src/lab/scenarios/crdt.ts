@@ -69,7 +69,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     const most = cluster.servers.length - 1
     await createSpaceWithRetries(client, STRONG, {}, sleep)
     for (const [name, copies] of Object.entries(REPLICATION_FACTORS))
-      await createSpaceWithRetries(client, name, { kind: 'available', copies: Math.min(copies, most) }, sleep)
+      await createSpaceWithRetries(client, name, { kind: 'available', replicas: Math.min(copies, most) }, sleep)
   },
   act: (turn, { visits, strong }) =>
     turn.fraction(20) < ON_STRONG

@@ -103,7 +103,7 @@ async function change(
   const kind = draw(3, 10)
   const [name, keys] = Array.from(spaces)[draw(4, MAX_SPACES)] ?? []
   if (name === undefined || keys === undefined) {
-    await client.spaces.create(`space-${n}`, { copies: 3 })
+    await client.spaces.create(`space-${n}`, { replicas: 3 })
     spaces.set(`space-${n}`, [])
   } else if (kind === 0) {
     // Until the deletion is acknowledged, the space may or may not exist.

@@ -51,15 +51,15 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   begin: (stage) => ({ stage, made: new Set(STAYING.keys()), problems: [] }),
   async prepare(client, { stage }, sleep) {
     for (const [name, copies] of STAYING)
-      await createSpaceWithRetries(client, name, { copies: replicasFor(stage, copies) }, sleep)
-    await untilMade(async () => client.spaces.createWide(SHARDED, { cuts: SPLIT_KEYS }), sleep)
+      await createSpaceWithRetries(client, name, { replicas: replicasFor(stage, copies) }, sleep)
+    await untilMade(async () => client.spaces.createSharded(SHARDED, { splits: SPLIT_KEYS }), sleep)
   },
   async act(turn, { stage, made }) {
     const kind = turn.fraction(20)
     if (kind < MOVES) return changeReplicas(stage, turn)
     if (kind < MOVES + MADE) {
       const name = `of-${turn.id}`
-      await turn.client.spaces.create(name, { copies: replicasFor(stage, 1 + turn.integer(21, 3)) })
+      await turn.client.spaces.create(name, { replicas: replicasFor(stage, 1 + turn.integer(21, 3)) })
       return void made.add(name)
     }
     if (kind < MOVES + MADE + PARTS) return splitRandomShard(turn, SHARDED)
@@ -104,8 +104,9 @@ async function routeOf(
   choose: (count: number) => number,
 ): Promise<readonly (bigint | undefined)[]> {
   const [home, ...spaces] = await client.spaces.list()
-  const replicas = spaces.find((space) => space.name === name)?.copies ?? []
-  const others = home?.copies.filter(({ memberId }) => replicas.every((replica) => replica.memberId !== memberId)) ?? []
+  const replicas = spaces.find((space) => space.name === name)?.replicas ?? []
+  const others =
+    home?.replicas.filter(({ memberId }) => replicas.every((replica) => replica.memberId !== memberId)) ?? []
   return [replicas[choose(replicas.length)]?.memberId, others[choose(others.length)]?.memberId]
 }
 

@@ -21,8 +21,8 @@ async function measure(readShare: number, isRelayed: boolean): Promise<readonly 
   return simulation.runAsync(async () => {
     const admin = connectClient(world, { endpoints, timeoutMs: LOAD_TIMEOUT_MS })
     await simulation.sleep(10_000)
-    await admin.spaces.createWide('users')
-    const holders = (await admin.spaces.list()).at(-1)?.copies.map(({ name }) => name) ?? []
+    await admin.spaces.createSharded('users')
+    const holders = (await admin.spaces.list()).at(-1)?.replicas.map(({ name }) => name) ?? []
     const outside = servers.filter(({ name }) => !holders.includes(name)).map(({ address }) => address)
     const client = isRelayed ? connectClient(world, { endpoints: outside, dialLeaders: false }) : admin
     await simulation.sleep(10_000)

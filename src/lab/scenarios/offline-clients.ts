@@ -157,7 +157,7 @@ export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> =
     tunnels: 0,
   }),
   async prepare(client, _state, sleep) {
-    await createSpaceWithRetries(client, OFFLINE_SPACE, { kind: 'available', copies: 3 }, sleep)
+    await createSpaceWithRetries(client, OFFLINE_SPACE, { kind: 'available', replicas: 3 }, sleep)
   },
   act,
   async settle(client, state, sleep, servers) {

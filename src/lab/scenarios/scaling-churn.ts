@@ -125,7 +125,8 @@ async function untilReplicated(churn: Churn): Promise<void> {
   await until(churn, 'the strong spaces are fully replicated', async () => {
     const strong = (await churn.client.spaces.list()).filter(({ name }) => churn.spaces.includes(name))
     return strong.every(
-      ({ copies }) => copies.length === FOUNDERS && copies.every(({ state, isAway }) => !state && isAway !== true),
+      ({ replicas }) =>
+        replicas.length === FOUNDERS && replicas.every(({ state, isAway }) => !state && isAway !== true),
     )
   })
 }
@@ -149,10 +150,10 @@ async function reachStep(churn: Churn, step: (typeof STEPS)[number], slot: numbe
   await client.spaces.create('carts', { kind: 'available' })
   const id = serverOf()?.running?.memberId ?? 0n
   await until(churn, `S${slot} has a replica of carts`, async () => {
-    const { copies = [] } = (await client.spaces.list()).find(({ name }) => name === 'carts') ?? {}
-    if (copies.some(({ state }) => state !== undefined)) return false
-    if (copies.some(({ memberId }) => memberId === id)) return true
-    await client.spaces.move('carts', copies[0]?.memberId ?? 0n, id)
+    const { replicas = [] } = (await client.spaces.list()).find(({ name }) => name === 'carts') ?? {}
+    if (replicas.some(({ state }) => state !== undefined)) return false
+    if (replicas.some(({ memberId }) => memberId === id)) return true
+    await client.spaces.move('carts', replicas[0]?.memberId ?? 0n, id)
     return false
   })
   await setBounds(FOUNDERS, FOUNDERS)

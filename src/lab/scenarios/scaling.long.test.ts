@@ -81,13 +81,13 @@ test('a change of the policy undoes the sizerâ€™s drain, and never an operatorâ€
     await until(() => cluster.servers.every(({ running }) => running !== undefined))
     // The only replica is on a server that is down, so the drain cannot finish.
     const [, , , fourth, fifth] = cluster.servers.map(({ member }) => member?.id ?? 0n)
-    const { copies } = await client.spaces.create('lone', { copies: 1 })
-    if (copies[0]?.memberId !== fifth) await client.spaces.move('lone', copies[0]?.memberId ?? 0n, fifth ?? 0n)
+    const { replicas } = await client.spaces.create('lone', { replicas: 1 })
+    if (replicas[0]?.memberId !== fifth) await client.spaces.move('lone', replicas[0]?.memberId ?? 0n, fifth ?? 0n)
     await until(
       async () =>
         (await client.spaces.list())
           .at(-1)
-          ?.copies.map(({ name }) => name)
+          ?.replicas.map(({ name }) => name)
           .join() === 'S5',
     )
     cluster.servers[4]?.member?.park()

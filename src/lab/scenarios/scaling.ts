@@ -143,7 +143,8 @@ async function operate(run: Run): Promise<void> {
     stage.problems.push(`scaling: the cluster does not reach ${size} servers: ${JSON.stringify(status)}`)
   }
 
-  for (const [name, copies] of Object.entries(SPACES)) await createSpaceWithRetries(client, name, { copies }, sleep)
+  for (const [name, copies] of Object.entries(SPACES))
+    await createSpaceWithRetries(client, name, { replicas: copies }, sleep)
   run.isPrepared = true
   for (let n = 0; stage.running; n++) {
     const min = n % 2 === 0 ? FOUNDERS + 1 + draws.integer(4 * n, MOST - FOUNDERS) : FOUNDERS

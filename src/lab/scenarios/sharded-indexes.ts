@@ -319,7 +319,7 @@ async function problemsOfShards(root: Client, { extras, tally }: State): Promise
   })
   const keys = (await desk.scan().all()).map(({ key }) => key)
   const starts = (await root.spaces.list())
-    .flatMap(({ part }) => (part?.of === INDEXED_SPACE ? text(part.from ?? new Uint8Array()) : []))
+    .flatMap(({ shard }) => (shard?.of === INDEXED_SPACE ? text(shard.from ?? new Uint8Array()) : []))
     .toSorted()
   const owned = starts.map((start, at) => keys.filter((key) => key >= start && key < (starts[at + 1] ?? '~')).length)
   for (const { fields, shards = [] } of listed.filter((index) => !index.fields.join().includes('[words]'))) {

@@ -17,7 +17,7 @@ const REFUSED: ReadonlySet<string> = new Set(['config-change-refused', 'invalid-
 /** Starts a shard split at a random key, ignoring expected rejections. */
 export async function splitRandomShard({ client, integer }: OperationContext, space: string): Promise<void> {
   try {
-    await client.spaces.cut(space, KEYS[integer(4, KEYS.length)] ?? KEYS[0])
+    await client.spaces.split(space, KEYS[integer(4, KEYS.length)] ?? KEYS[0])
   } catch (error) {
     if (!(error instanceof SkeinError && REFUSED.has(error.code))) throw error
   }
@@ -32,8 +32,8 @@ export async function awaitSplits(
 ): Promise<readonly string[]> {
   const endMs = nowMs() + LIMIT_MS
   for (;;) {
-    const parts = (await client.spaces.list()).filter(({ part }) => part?.of === space)
-    const open = parts.filter(({ part }) => part?.cutFrom === undefined)
+    const parts = (await client.spaces.list()).filter(({ shard }) => shard?.of === space)
+    const open = parts.filter(({ shard }) => shard?.parent === undefined)
     if (open.length === parts.length) return gapsIn(parts)
     if (nowMs() > endMs)
       return [`splits: ${parts.length - open.length} splits did not complete within ${LIMIT_MS / 1000} s`]
@@ -42,7 +42,7 @@ export async function awaitSplits(
 }
 
 function gapsIn(parts: readonly SpaceInfo[]): readonly string[] {
-  const keys = parts.map(({ part }) => [part?.from, part?.to].map((key) => (key === undefined ? '' : text(key))))
+  const keys = parts.map(({ shard }) => [shard?.from, shard?.to].map((key) => (key === undefined ? '' : text(key))))
   const sorted = keys.sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
   const isWhole = sorted.every(([from], at) => from === (sorted[at - 1]?.[1] ?? '')) && sorted.at(-1)?.[1] === ''
   return isWhole ? [] : [`splits: the shards have ${JSON.stringify(sorted)}`]

@@ -72,7 +72,7 @@ export function createShardedWatcher(
       ...cluster.access,
       endpoints: cluster.endpoints,
     })
-    const users = client.space(space, { kind: 'wide' }).with({ codec: codecs.text })
+    const users = client.space(space, { kind: 'sharded' }).with({ codec: codecs.text })
     const goesOn = (): boolean => !isOver
     while (goesOn()) {
       try {

@@ -56,7 +56,7 @@ type State = {
 }
 
 const usersOf = (client: Client): ShardedSpace<number> =>
-  client.space(SHARDED_SPACE, { kind: 'wide' }).with({ codec: codecs.json<number>() })
+  client.space(SHARDED_SPACE, { kind: 'sharded' }).with({ codec: codecs.json<number>() })
 
 export const SHARDED_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'sharding',
@@ -108,7 +108,7 @@ export const SHARDED_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> = {
 async function createShardedSpace(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
   for (;;) {
     try {
-      await client.spaces.createWide(SHARDED_SPACE, { cuts: SPLIT_KEYS })
+      await client.spaces.createSharded(SHARDED_SPACE, { splits: SPLIT_KEYS })
       return
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error

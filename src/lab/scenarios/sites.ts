@@ -138,8 +138,8 @@ async function persistently<T>(sleep: (ms: number) => Promise<void>, act: () => 
 async function prepare(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void> {
   const { stage, layout, martians, mars } = state
   const [martian] = martians as [Client]
-  await createSpaceWithRetries(client, SITE_SPACE, { kind: 'available', copies: layout.earthReplicas }, sleep)
-  await createSpaceWithRetries(martian, SITE_SPACE, { kind: 'available', copies: layout.marsServers }, sleep)
+  await createSpaceWithRetries(client, SITE_SPACE, { kind: 'available', replicas: layout.earthReplicas }, sleep)
+  await createSpaceWithRetries(martian, SITE_SPACE, { kind: 'available', replicas: layout.marsServers }, sleep)
   const { world } = stage.simulation.process('martian')
   const marker = await persistently(sleep, async () => {
     const written = await markSpace(world, await spaceOf(client).exchange())
@@ -227,7 +227,7 @@ async function settle(client: Client, state: State, sleep: (ms: number) => Promi
 }
 
 const replicasOf = async (client: Client) =>
-  (await client.spaces.list()).find(({ name }) => name === SITE_SPACE)?.copies ?? []
+  (await client.spaces.list()).find(({ name }) => name === SITE_SPACE)?.replicas ?? []
 
 /** Moves a replica while Earth's agent catches up, unless the faults have left no server to move it to. */
 async function moveReplica(client: Client, { stage }: State): Promise<void> {

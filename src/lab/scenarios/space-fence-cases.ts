@@ -82,7 +82,7 @@ export async function runFenceCases(
     let isReached = false
     for (let attempt = 1; attempt <= MAX_ATTEMPTS && !isReached; attempt++) {
       const name = `${one.name}-${attempt}`
-      await fence.fencing(name, async () => client.spaces.create(name, { copies: one.copies }))
+      await fence.fencing(name, async () => client.spaces.create(name, { replicas: one.copies }))
       const leader = await warmLeaderOf(stage, fence, { client, name, servers })
       // An unused space stays for now, so that the next one is placed elsewhere.
       if (leader === undefined) unused.push(name)

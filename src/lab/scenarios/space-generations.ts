@@ -33,7 +33,7 @@ export function createSpaceGenerations(name: string, fence: FenceChecker): Space
   const create = async (client: Client, copies: number): Promise<void> => {
     // An earlier attempt with an unknown outcome may already have created the space.
     const made = await fence
-      .fencing(name, async () => client.spaces.create(name, { copies }))
+      .fencing(name, async () => client.spaces.create(name, { replicas: copies }))
       .catch(except('space-exists'))
     const known = made ?? (await client.spaces.list()).find((space) => space.name === name)
     stage = 'present'
@@ -81,8 +81,9 @@ export function createSpaceGenerations(name: string, fence: FenceChecker): Space
   /** Moves a replica to a server without one, if there is any. */
   const move = async (client: Client, integer: OperationContext['integer']): Promise<void> => {
     const [home, ...spaces] = await client.spaces.list()
-    const copies = spaces.find((space) => space.name === name)?.copies ?? []
-    const others = home?.copies.filter(({ memberId }) => copies.every((replica) => replica.memberId !== memberId)) ?? []
+    const copies = spaces.find((space) => space.name === name)?.replicas ?? []
+    const others =
+      home?.replicas.filter(({ memberId }) => copies.every((replica) => replica.memberId !== memberId)) ?? []
     const [from, to] = [copies[integer(2, copies.length)], others[integer(3, others.length)]]
     if (from !== undefined && to !== undefined) await client.spaces.move(name, from.memberId, to.memberId)
   }

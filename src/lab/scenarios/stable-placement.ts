@@ -49,7 +49,7 @@ export async function awaitStablePlacement(
     const wrong = spaces.filter(
       (space) => hasQuorum(space, dead) && !isFullyReplicated(space, started.length, able, dead),
     )
-    const now = JSON.stringify(spaces.map(({ name, copies }) => [name, copies.map((replica) => replica.name)]))
+    const now = JSON.stringify(spaces.map(({ name, replicas }) => [name, replicas.map((replica) => replica.name)]))
     restedMs = wrong.length === 0 && now === before ? restedMs + POLL_MS : 0
     before = now
     if (restedMs >= STABLE_MS) return []
@@ -73,7 +73,7 @@ function withoutBlobServers(space: SpaceInfo, cluster: Options['cluster']): Spac
   const servers = new Set<bigint>(replicas.map(({ server }) => server))
   return {
     ...space,
-    copies: space.copies.filter(({ memberId, state }) => state !== undefined || servers.has(memberId)),
+    replicas: space.replicas.filter(({ memberId, state }) => state !== undefined || servers.has(memberId)),
   }
 }
 
@@ -128,8 +128,8 @@ export async function awaitSizeMetrics(
 /**
  * Whether a space keeps its quorum without the `dead` server. If not, it cannot be repaired until that server returns.
  */
-function hasQuorum({ copies }: SpaceInfo, dead: string | undefined): boolean {
-  const voters = copies.filter(({ state }) => state !== 'joining')
+function hasQuorum({ replicas }: SpaceInfo, dead: string | undefined): boolean {
+  const voters = replicas.filter(({ state }) => state !== 'joining')
   return voters.filter(({ name }) => name !== dead).length > voters.length / 2
 }
 
@@ -138,20 +138,20 @@ function hasQuorum({ copies }: SpaceInfo, dead: string | undefined): boolean {
  * names of those eligible for replicas.
  */
 function isFullyReplicated(
-  { wanted, copies }: SpaceInfo,
+  { wanted, replicas }: SpaceInfo,
   started: number,
   able: readonly string[],
   dead: string | undefined,
 ): boolean {
   const living = able.filter((name) => name !== dead).length
-  const there = copies.filter(({ name }) => name !== dead).length
-  const isSettled = copies.every(({ state }) => state === undefined)
-  const isComplete = copies.length >= Math.min(wanted, able.length) && copies.length <= Math.min(wanted, started)
+  const there = replicas.filter(({ name }) => name !== dead).length
+  const isSettled = replicas.every(({ state }) => state === undefined)
+  const isComplete = replicas.length >= Math.min(wanted, able.length) && replicas.length <= Math.min(wanted, started)
   return isSettled && isComplete && there >= Math.min(wanted, living)
 }
 
-function complaint({ name, wanted, copies }: SpaceInfo, dead: string | undefined): string {
-  const there = copies
+function complaint({ name, wanted, replicas }: SpaceInfo, dead: string | undefined): string {
+  const there = replicas
     .map((replica) => `${replica.name} ${replica.state ?? ''} ${replica.reason ?? ''}`.trim())
     .join(', ')
   const since = dead === undefined ? 'the end of all faults' : `the crash of ${dead}`

@@ -33,9 +33,10 @@ clusterTest(
     await until(b, 'S4 has objects', () => filesOf(fourth).length > 0)
 
     // S5 is down with the only replica of a space, so the shrink empties S4 and can remove neither.
-    const { copies } = await client.spaces.create('lone', { copies: 1 })
-    const lone = async () => (await client.spaces.list()).find(({ name }) => name === 'lone')?.copies ?? []
-    if (copies[0]?.name !== 'S5') await client.spaces.move('lone', copies[0]?.memberId ?? 0n, fifth.member?.id ?? 0n)
+    const { replicas } = await client.spaces.create('lone', { replicas: 1 })
+    const lone = async () => (await client.spaces.list()).find(({ name }) => name === 'lone')?.replicas ?? []
+    if (replicas[0]?.name !== 'S5')
+      await client.spaces.move('lone', replicas[0]?.memberId ?? 0n, fifth.member?.id ?? 0n)
     await eventually(async () => (await lone()).map(({ name }) => name).join() === 'S5')
     fifth.member?.park()
     await resize(3)

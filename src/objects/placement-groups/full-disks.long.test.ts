@@ -24,7 +24,7 @@ async function drain(b: Harness, going: SimServer): Promise<void> {
   const id = going.running?.memberId ?? 0n
   const endMs = b.simulation.nowMs + 120_000
   let { spaces } = await client.spaces.drain(id)
-  while (spaces.some(({ name, copies }) => name !== 'default' && copies.some(({ memberId }) => memberId === id))) {
+  while (spaces.some(({ name, replicas }) => name !== 'default' && replicas.some(({ memberId }) => memberId === id))) {
     assert.ok(b.simulation.nowMs < endMs, 'the server is not empty after two minutes')
     await b.simulation.sleep(500)
     ;({ spaces } = await client.spaces.drain())

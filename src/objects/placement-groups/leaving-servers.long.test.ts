@@ -77,7 +77,7 @@ async function uploadWhileDraining(b: Harness, path: string, body: Uint8Array): 
   // Draining is idempotent, and only its response lists the object space.
   const holdsBlobs = async (): Promise<boolean> =>
     (await client.spaces.drain(ids[0] ?? 0n)).spaces.some(
-      ({ name, copies }) => name === OBJECT_METADATA_SPACE && copies.some(({ memberId }) => ids.includes(memberId)),
+      ({ name, replicas }) => name === OBJECT_METADATA_SPACE && replicas.some(({ memberId }) => ids.includes(memberId)),
     )
   assert.ok(await holdsBlobs())
   while (await holdsBlobs()) {

@@ -232,7 +232,7 @@ clusterTest(
     await client.spaces.createSharded('shards')
     const shards = client.space('shards', { kind: 'sharded' })
     await shards.put('key', '1')
-    const shard = (await client.spaces.list()).find(({ part }) => part !== undefined)?.name ?? ''
+    const shard = (await client.spaces.list()).find(({ shard }) => shard !== undefined)?.name ?? ''
     const compact = async (): Promise<void> => {
       const resume = it.simulation.process('operator').pause()
       await client.space(shard).compact((await shards.put('key', '2')).revision)

@@ -26,7 +26,7 @@ export async function findOmissions(client: Client, only: string | undefined): P
   const omissions: string[] = []
   if (spaces === undefined) omissions.push('any other spaces')
   else {
-    const names = new Set(spaces.map(({ name, part }) => part?.of ?? name))
+    const names = new Set(spaces.map(({ name, shard }) => shard?.of ?? name))
     const others = Array.from(names).filter((name) => name !== only && name !== OBJECT_METADATA_SPACE)
     if (others.length > 0) omissions.push(named('space', others))
   }

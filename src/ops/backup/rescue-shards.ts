@@ -84,7 +84,7 @@ const intervalOf = ({ start, end }: ShardBounds) => ({
   rangeEnd: end.length === 0 ? UNBOUNDED : end,
 })
 
-const startOf = (shard: SpaceInfo | undefined): Uint8Array => shard?.part?.from ?? EMPTY
+const startOf = (shard: SpaceInfo | undefined): Uint8Array => shard?.shard?.from ?? EMPTY
 
 async function locateRanges(survivors: Survivors, shards: readonly SpaceInfo[]): Promise<readonly KeyRange[]> {
   const sorted = shards.toSorted((a, b) => compareBytes(startOf(a), startOf(b)))
@@ -92,7 +92,7 @@ async function locateRanges(survivors: Survivors, shards: readonly SpaceInfo[]):
     const bounds = { start: startOf(shard), end: startOf(sorted[index + 1]) }
     const own = await findReplica(survivors, shard.name, bounds)
     // During a split, the keys stay in the parent until the child is open.
-    const parent = shard.part?.cutFrom ?? sorted[index - 1]?.name
+    const parent = shard.shard?.parent ?? sorted[index - 1]?.name
     if (own !== undefined || parent === undefined) return { ...bounds, replica: own }
     return { ...bounds, replica: await findReplica(survivors, parent, bounds), isFromParent: true }
   }

@@ -47,8 +47,8 @@ export async function rescueSpaces(
 }
 
 /** Survivors may not reach each other, so one without a replica cannot forward the call. */
-const holderOf = (survivors: Survivors, { copies }: SpaceInfo): Survivor =>
-  survivors.find((one) => copies.some(({ memberId, state }) => memberId === one.memberId && state !== 'joining')) ??
+const holderOf = (survivors: Survivors, { replicas }: SpaceInfo): Survivor =>
+  survivors.find((one) => replicas.some(({ memberId, state }) => memberId === one.memberId && state !== 'joining')) ??
   survivors[0]
 
 async function* availableReplica(
@@ -77,11 +77,11 @@ const hasHomeQuorum = async ([{ client }]: Survivors): Promise<boolean> =>
 /** Whether the shards can still be saved from a snapshot, which tears no transaction. */
 async function hasQuorums(survivors: Survivors, shards: readonly SpaceInfo[]): Promise<boolean> {
   const [{ client }] = survivors
-  const isReadable = async ({ name, part }: SpaceInfo): Promise<boolean> => {
-    const read = client.space(name).range({ key: part?.from ?? Uint8Array.of(0), countOnly: true })
+  const isReadable = async ({ name, shard }: SpaceInfo): Promise<boolean> => {
+    const read = client.space(name).range({ key: shard?.from ?? Uint8Array.of(0), countOnly: true })
     return (await read.catch(ignoreRejection)) !== undefined
   }
-  const open = shards.filter(({ part }) => part?.cutFrom === undefined)
+  const open = shards.filter(({ shard }) => shard?.parent === undefined)
   return (await Promise.all([hasHomeQuorum(survivors), ...open.map(isReadable)])).every(Boolean)
 }
 

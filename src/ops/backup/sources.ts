@@ -57,7 +57,7 @@ export async function ownerOf(
 }
 
 export const spaceNamesOf = async (client: Client): Promise<readonly string[]> =>
-  (await client.spaces.list()).map(({ name, part }) => part?.of ?? name)
+  (await client.spaces.list()).map(({ name, shard }) => shard?.of ?? name)
 
 const noOtherServers: SpaceSource['servers'] = async () => Promise.resolve([])
 
@@ -79,7 +79,7 @@ export function sourcesOf(
     return [name, source] as const
   })
   const unsharded = spaces.flatMap((space) => {
-    if (space.kind === 'wide') return []
+    if (space.kind === 'sharded') return []
     const spaceClient = space.name === 'default' ? client : client.space(space.name)
     return [
       [
@@ -135,10 +135,10 @@ function adviseSerializable(error: unknown): never {
 
 function historyOf(client: Client, found: readonly SpaceInfo[]): ClusterHistory {
   const spaces = new Map<string, LiveSpace>()
-  for (const { name, kind, clusterId, part } of found) {
+  for (const { name, kind, clusterId, shard } of found) {
     if (name === 'default') continue
     const history = kind === 'strong' ? spaceHistoryOf(client.space(name)) : undefined
-    spaces.set(part?.of ?? name, { generation: kind === 'wide' ? undefined : clusterId, history })
+    spaces.set(shard?.of ?? name, { generation: kind === 'sharded' ? undefined : clusterId, history })
   }
   return { home: spaceHistoryOf(client), spaces, hasBuckets: async () => (await client.buckets.list()).length > 0 }
 }

@@ -30,7 +30,7 @@ export async function examineUnfinishedCommands(
 ): Promise<readonly Finding[]> {
   // A space without a leader would only time out, and has a finding of its own.
   const serving = spaces.filter(({ kind, leader }) => kind === 'available' || leader !== undefined)
-  const kinds = new Map(serving.map(({ name, part, kind }) => [part?.of ?? name, kind]))
+  const kinds = new Map(serving.map(({ name, shard, kind }) => [shard?.of ?? name, kind]))
   const examine = async ([name, kind]: readonly [string, SpaceInfo['kind']]): Promise<readonly Finding[]> => {
     const skip = skipping(`restores and undos in ${name}`)
     const [marker, holders = [], users = []] = await Promise.all([

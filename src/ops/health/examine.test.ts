@@ -158,8 +158,8 @@ test('a server that a peer reaches is not reported as down', () => {
 })
 
 test('spaces are checked too', () => {
-  const copies = [{ memberId: 1n, name: 'S1' }]
-  const space = { name: 'orders', clusterId: 1n, wanted: 1, leader: undefined, kind: 'strong', copies } as const
+  const replicas = [{ memberId: 1n, name: 'S1' }]
+  const space = { name: 'orders', clusterId: 1n, wanted: 1, leader: undefined, kind: 'strong', replicas } as const
   assert.deepEqual(
     examine([1, 2, 3], { spaces: [space] }).findings.map(({ code, fix }) => [code, fix]),
     [['space-without-leader', 'Bring back the servers that have them: skein space list']],

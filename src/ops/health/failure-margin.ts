@@ -55,11 +55,11 @@ export function describeGroup(group: string): string {
 }
 
 function marginOfSpace(
-  { name, kind, copies }: SpaceInfo,
+  { name, kind, replicas }: SpaceInfo,
   { probes, leader, isParticipating }: ClusterState,
 ): GroupMargin {
-  const replicas = copies.filter(({ state }) => state !== 'joining')
-  const usable = replicas.filter((replica) => {
+  const complete = replicas.filter(({ state }) => state !== 'joining')
+  const usable = complete.filter((replica) => {
     const index = probes.findIndex(({ id }) => id === replica.memberId)
     const server = probes[index]
     // Prefer each server's own status to the space list's view of it: the server that listed the spaces may be
@@ -69,7 +69,7 @@ function marginOfSpace(
   })
   return {
     group: name,
-    servers: failureMargin(kind === 'available' ? 'one' : 'quorum', replicas.length, usable.length),
+    servers: failureMargin(kind === 'available' ? 'one' : 'quorum', complete.length, usable.length),
   }
 }
 

@@ -44,8 +44,8 @@ export async function summariseCluster(
 function summaryOf(members: readonly Member[], spaces: readonly SpaceInfo[]): LargeCluster {
   const [unreachable, full] = [new Set<bigint>(), new Set<bigint>()]
   const replicas = new Map<bigint, number>()
-  for (const { copies, dataServers = [] } of spaces)
-    for (const { memberId, isAway, isFull } of [...copies, ...dataServers]) {
+  for (const space of spaces)
+    for (const { memberId, isAway, isFull } of [...space.replicas, ...(space.dataServers ?? [])]) {
       replicas.set(memberId, (replicas.get(memberId) ?? 0) + 1)
       if (isAway === true) unreachable.add(memberId)
       if (isFull === true) full.add(memberId)

@@ -22,7 +22,7 @@ const space = (name: string, more: Partial<SpaceInfo>): SpaceInfo =>
     wanted: 2,
     leader: 1n,
     kind: 'strong',
-    copies: [{ memberId: ID, name: 'S3', state: 'leaving', reason: 'drained' }],
+    replicas: [{ memberId: ID, name: 'S3', state: 'leaving', reason: 'drained' }],
     ...more,
   }) as unknown as SpaceInfo
 const commands = { line: (words: string) => `skein ${words}` }
@@ -31,7 +31,7 @@ const codes = (server: ServerProbe, spaces: readonly SpaceInfo[]): readonly stri
 
 test('a leaving member whose replicas are moving is no finding', () => {
   assert.deepEqual(codes(probes({ leaves: true }), [space('default', {}), space('orders', {})]), [])
-  assert.equal(countReplicasOn(ID, [space('default', {}), space('orders', {}), space('carts', { copies: [] })]), 1)
+  assert.equal(countReplicasOn(ID, [space('default', {}), space('orders', {}), space('carts', { replicas: [] })]), 1)
 })
 
 test('a dead member that may have unreplicated writes is reported with the command that removes it', () => {

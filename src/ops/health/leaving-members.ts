@@ -4,8 +4,8 @@ import type { Commands } from './commands.ts'
 import type { Finding } from './findings.ts'
 import { isUp, type ServerProbe } from './cluster-state.ts'
 
-const isOn = (id: bigint, { name, copies }: SpaceInfo): boolean =>
-  name !== 'default' && copies.some(({ memberId }) => memberId === id)
+const isOn = (id: bigint, { name, replicas }: SpaceInfo): boolean =>
+  name !== 'default' && replicas.some(({ memberId }) => memberId === id)
 
 /** The number of replicas still on the member. The object metadata space, if listed, counts as one. */
 export const countReplicasOn = (id: bigint, spaces: readonly SpaceInfo[]): number =>
@@ -60,7 +60,7 @@ export function examineLeaving(
 }
 
 /** A leaving replica of an available space may have unreplicated writes, so it is kept until its server returns. */
-const isWaitedFor = (id: bigint, { kind, copies }: SpaceInfo): boolean =>
-  kind === 'available' && copies.some(({ memberId, state }) => memberId === id && state === 'leaving')
+const isWaitedFor = (id: bigint, { kind, replicas }: SpaceInfo): boolean =>
+  kind === 'available' && replicas.some(({ memberId, state }) => memberId === id && state === 'leaving')
 
 const namesOf = (spaces: readonly SpaceInfo[]): string => spaces.map(({ name }) => name).join(', ')

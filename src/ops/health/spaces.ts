@@ -15,7 +15,7 @@ export function examineSpaces(allSpaces: readonly SpaceInfo[], commands: Pick<Co
   )
   const withoutStorage = spaces.filter((space) => !leaderless.includes(space) && !canStore(space))
   const moving = spaces.filter((space) => movesOf(space) !== '')
-  const missing = spaces.filter((space) => !moving.includes(space) && space.copies.length < space.wanted)
+  const missing = spaces.filter((space) => !moving.includes(space) && space.replicas.length < space.wanted)
   return [
     ...finding(leaderless, placesOf, {
       code: 'space-without-leader',
@@ -27,11 +27,11 @@ export function examineSpaces(allSpaces: readonly SpaceInfo[], commands: Pick<Co
       code: 'space-not-stored',
       severity: 'error',
       what: `Nothing can be written to ${count(withoutStorage)}: too few replicas can persist writes.`,
-      fix: withoutStorage.some(({ copies }) => copies.some(({ isFull }) => isFull))
+      fix: withoutStorage.some(({ replicas }) => replicas.some(({ isFull }) => isFull))
         ? 'Free space on the full disks, or make them larger.'
         : `Bring back the servers that have them: ${commands.line('space list')}`,
     }),
-    ...finding(missing, ({ name, copies, wanted }) => `${name} has ${copies.length} of ${wanted} replicas`, {
+    ...finding(missing, ({ name, replicas, wanted }) => `${name} has ${replicas.length} of ${wanted} replicas`, {
       code: 'copies-missing',
       severity: 'warning',
       what: `Replicas of ${count(missing)} are missing.`,
@@ -46,15 +46,15 @@ export function examineSpaces(allSpaces: readonly SpaceInfo[], commands: Pick<Co
   ]
 }
 
-function lacksQuorum({ copies }: SpaceInfo): boolean {
-  const voters = copies.filter(({ state }) => state !== 'joining')
+function lacksQuorum({ replicas }: SpaceInfo): boolean {
+  const voters = replicas.filter(({ state }) => state !== 'joining')
   return voters.filter(({ isAway }) => isAway !== true).length < majorityOf(voters.length)
 }
 
-const nameAndState = ({ name, isFull, isAway }: SpaceInfo['copies'][number]): string =>
+const nameAndState = ({ name, isFull, isAway }: SpaceInfo['replicas'][number]): string =>
   isFull === true ? `${name} (disk full)` : isAway === true ? `${name} (unreachable)` : name
 
-const placesOf = ({ name, copies }: SpaceInfo): string => `${name} is on ${copies.map(nameAndState).join(', ')}`
+const placesOf = ({ name, replicas }: SpaceInfo): string => `${name} is on ${replicas.map(nameAndState).join(', ')}`
 
 const count = ({ length }: readonly SpaceInfo[]): string => (length === 1 ? 'one space' : `${length} spaces`)
 
@@ -70,10 +70,10 @@ function finding(
 }
 
 /** Whether enough replicas can store a write: a quorum in a strong space, one in an available space. */
-export function canStore({ kind, copies }: SpaceInfo): boolean {
-  const complete = copies.filter(({ state }) => state !== 'joining')
+export function canStore({ kind, replicas }: SpaceInfo): boolean {
+  const complete = replicas.filter(({ state }) => state !== 'joining')
   // A strong space with a leader has a reachable quorum, so reachability is checked only for available spaces.
-  const isReachable = (replica: (typeof copies)[number]): boolean => kind !== 'available' || replica.isAway !== true
+  const isReachable = (replica: (typeof replicas)[number]): boolean => kind !== 'available' || replica.isAway !== true
   const writableCount = complete.filter((replica) => replica.isFull !== true && isReachable(replica)).length
   return complete.length === 0 || writableCount >= (kind !== 'available' ? majorityOf(complete.length) : 1)
 }
@@ -90,8 +90,8 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 /** Describes replica moves, as in `S3 to S5: a server has been down for too long`. Empty if there are none. */
-export function movesOf({ copies }: SpaceInfo): string {
-  const moving = copies.filter(({ state }) => state !== undefined)
+export function movesOf({ replicas }: SpaceInfo): string {
+  const moving = replicas.filter(({ state }) => state !== undefined)
   const namesOf = (state: string): string =>
     moving.flatMap((replica) => (replica.state === state ? [replica.name] : [])).join(', ')
   const [from, to] = [namesOf('leaving'), namesOf('joining')]

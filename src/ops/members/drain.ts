@@ -24,8 +24,8 @@ export type DrainResult = DrainProgress &
     | { readonly type: 'undone' | 'no-target' }
   )
 
-const isHeldElsewhere = ({ kind, copies }: SpaceInfo, id: bigint): boolean =>
-  kind === 'available' && copies.some(({ memberId, state }) => memberId !== id && state === undefined)
+const isHeldElsewhere = ({ kind, replicas }: SpaceInfo, id: bigint): boolean =>
+  kind === 'available' && replicas.some(({ memberId, state }) => memberId !== id && state === undefined)
 
 export async function drainServer(
   { clock }: Pick<World, 'clock'>,
@@ -34,7 +34,7 @@ export async function drainServer(
   { onProgress, onStall }: DrainListeners = {},
 ): Promise<DrainResult> {
   const isHosted = (space: SpaceInfo): boolean =>
-    space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id)
+    space.name !== 'default' && space.replicas.some(({ memberId }) => memberId === id)
   let { spaces, drained } = await client.spaces.drain(id)
   let reportedCount = -1
   for (let quietMs = 0; ; quietMs += POLL_MS) {

@@ -11,8 +11,8 @@ const unexpected = (space: string): never => assert.fail(`${space} is emptied`)
 
 async function begin(it: ClusterTest, replicas: number) {
   await it.leader()
-  const { copies } = await clientOf(it).spaces.create('carts', { kind: 'available', replicas })
-  const { name, memberId: id } = copies[0] ?? assert.fail()
+  const carts = await clientOf(it).spaces.create('carts', { kind: 'available', replicas })
+  const { name, memberId: id } = carts.replicas[0] ?? assert.fail()
   const others = it.cluster.servers.map((server) => server.name).filter((other) => other !== name)
   const client = clientOf(it, others)
   const state = async () => {
@@ -21,7 +21,7 @@ async function begin(it: ClusterTest, replicas: number) {
     return [
       new Set(members.map((member) => member.id)),
       drained,
-      spaces.map((space) => new Set(space.copies.map(({ memberId }) => memberId))),
+      spaces.map((space) => new Set(space.replicas.map(({ memberId }) => memberId))),
     ]
   }
   const partition = async () => {

@@ -30,10 +30,10 @@ export async function declareLostForRemoval(client: Client, lost: bigint, onEmpt
   await declareLost(client, lost, onEmptied)
 }
 
-function needsForQuorum({ kind, leader, copies }: SpaceInfo, server: bigint): boolean {
+function needsForQuorum({ kind, leader, replicas }: SpaceInfo, server: bigint): boolean {
   const hasOtherLeader = leader !== undefined && leader !== server
   if (kind === 'available' || hasOtherLeader) return false
-  const voters = copies.filter(({ state }) => state !== 'joining')
+  const voters = replicas.filter(({ state }) => state !== 'joining')
   const reachable = voters.filter(({ memberId, isAway }) => memberId !== server && isAway !== true)
   return voters.some(({ memberId }) => memberId === server) && 2 * reachable.length <= voters.length
 }
@@ -66,8 +66,8 @@ export async function replaceLostMember(
 async function declareLost(client: Client, lost: bigint, onEmptied: OnEmptied): Promise<void> {
   const spaces = await client.spaces.list()
   await client.spaces.drain(lost, { diskLost: true })
-  for (const { name, kind, copies } of spaces) {
-    const hasOtherReplica = copies.some(({ memberId, state }) => memberId !== lost && state !== 'joining')
+  for (const { name, kind, replicas } of spaces) {
+    const hasOtherReplica = replicas.some(({ memberId, state }) => memberId !== lost && state !== 'joining')
     if (kind === 'available' && !hasOtherReplica) onEmptied(name)
   }
 }

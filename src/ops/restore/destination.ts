@@ -38,7 +38,7 @@ export async function observeSpace(cluster: Cluster, wanted: Wanted): Promise<De
   // The destination may be an etcd, which has no list of spaces.
   if (name === 'default')
     return file.kind === 'strong' ? observeOpen(client, wanted) : { type: 'other-kind', kind: 'strong' }
-  const info = (await client.spaces.list()).find((one) => (one.part?.of ?? one.name) === name)
+  const info = (await client.spaces.list()).find((one) => (one.shard?.of ?? one.name) === name)
   if (info === undefined) return { type: 'missing', denial: await denialOf(client) }
   if (info.kind !== file.kind) return { type: 'other-kind', kind: info.kind }
   // Anyone else could write the values, but would be rejected halfway, at the settings or the permissions.
@@ -46,9 +46,9 @@ export async function observeSpace(cluster: Cluster, wanted: Wanted): Promise<De
   if (denial !== undefined) throw new SkeinError(denial)
   const isOurs = info.clusterId === wanted.created
   if (values !== undefined) return observeAvailable(cluster, info, values, isOurs)
-  const found = info.kind === 'wide' ? await observeSharded(cluster, wanted) : await observeStrong(cluster, wanted)
+  const found = info.kind === 'sharded' ? await observeSharded(cluster, wanted) : await observeStrong(cluster, wanted)
   // A shard's generation is not that of its space.
-  const ignoresContent = info.kind === 'wide' ? wanted.created !== undefined : isOurs
+  const ignoresContent = info.kind === 'sharded' ? wanted.created !== undefined : isOurs
   return ignoresContent && 'content' in found ? { ...found, content: undefined } : found
 }
 
@@ -125,13 +125,13 @@ async function observeOpen(space: Client, wanted: Wanted): Promise<Destination> 
 }
 
 async function observeSharded(cluster: Cluster, wanted: Wanted): Promise<Destination> {
-  const space = cluster.client.space(wanted.name, { kind: 'wide' })
+  const space = cluster.client.space(wanted.name, { kind: 'sharded' })
   const marker = (await space.get(MARKER_KEY))?.value
   const some = await space.scan({ limit: 1, keysOnly: true }).all()
   const isInUse = marker === undefined && some.length > 0
   const isForeign = wanted.checksOrigin && isInUse && (await lacksSavedKeys(cluster, wanted))
   const content = some.length > 0 ? 'keys' : undefined
-  return { type: 'wide', marker, content, wasRestored: isForeign ? false : undefined }
+  return { type: 'sharded', marker, content, wasRestored: isForeign ? false : undefined }
 }
 
 const MAX_SAMPLED_KEYS = 100
@@ -141,7 +141,7 @@ const MAX_SAMPLED_KEYS = 100
  * trace, and clients may have deleted some keys since.
  */
 async function lacksSavedKeys({ world, client }: Cluster, { name, file }: Wanted): Promise<boolean> {
-  const space = client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes })
+  const space = client.space(name, { kind: 'sharded' }).with({ codec: codecs.bytes })
   const stride = Math.ceil(file.keys / MAX_SAMPLED_KEYS)
   let [seen, found, missing] = [0, 0, 0]
   await readPairs(world, file.path, async (pairs) => {

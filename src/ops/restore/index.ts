@@ -10,7 +10,6 @@ export { isComplete, previewObjects, restoreBucket } from './objects.ts'
 export type { ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
 export { awaitedSpaces, previewMissing, restoreMissing, type Filling } from './fill-missing.ts'
 export { abandonRestore, readAwaitedParts } from './missing-parts.ts'
-export { KIND_NAMES } from './plan.ts'
 export { withQueuesPaused } from './paused-backup.ts'
 export { backlogOf, type QueueBacklog } from './queue-census.ts'
 export {

@@ -18,7 +18,7 @@ export function restoreMarker(client: Client, name: string, kind: SpaceKind, dig
     const register = client.space(name, { kind }).register(MARKER_KEY)
     return { put: async () => register.put(digest), delete: async () => register.delete() }
   }
-  const space = kind === 'wide' ? client.space(name, { kind }) : strongSpace(client, name)
+  const space = kind === 'sharded' ? client.space(name, { kind }) : strongSpace(client, name)
   return { put: async () => space.put(MARKER_KEY, digest), delete: async () => space.delete(MARKER_KEY) }
 }
 

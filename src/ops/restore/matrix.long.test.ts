@@ -24,7 +24,7 @@ const create = async ({ spaces }: Client, name: string, format: Format): Promise
 function valueIn(client: Client, name: string, format: Format) {
   if (format === 'available') return client.space(name, { kind: format }).register(KEY)
   const space =
-    format === 'strong' ? client.space(name).with({ codec: codecs.text }) : client.space(name, { kind: 'wide' })
+    format === 'strong' ? client.space(name).with({ codec: codecs.text }) : client.space(name, { kind: 'sharded' })
   return {
     get: async () => (await space.get(KEY))?.value,
     put: async (value: string) => space.put(KEY, value),
@@ -200,7 +200,7 @@ clusterTest(
       }
       await assert.rejects(restoreWholeCluster({ ...(await wholeOf(restore)), onStep }), Interrupted)
       await create(client, format, format)
-      if (format === 'sharded') await client.space(format, { kind: 'wide' }).put('bob/name', 'own')
+      if (format === 'sharded') await client.space(format, { kind: 'sharded' }).put('bob/name', 'own')
       else await valueIn(client, format, format).put('own')
       const plan = (await previewWholeCluster(await wholeOf(restore))).spaces[0]?.plan
       assert.equal(plan?.type === 'in-use' && plan.wasRestored === false, true, format)

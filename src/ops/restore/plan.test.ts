@@ -16,8 +16,8 @@ function decide(changes: Partial<SpaceRequest>, destination: Destination): strin
 }
 
 test('any bump of the revision is refused where it would have no effect', () => {
-  assert.equal(decide({ kind: 'wide', bumpRevision: 1 }, NEW), 'usage')
-  assert.equal(decide({ kind: 'wide', bumpRevision: 1, isOneOfSeveral: true }, NEW), 'values')
+  assert.equal(decide({ kind: 'sharded', bumpRevision: 1 }, NEW), 'usage')
+  assert.equal(decide({ kind: 'sharded', bumpRevision: 1, isOneOfSeveral: true }, NEW), 'values')
 })
 
 test('a space in use is an error only if it lacks the backup’s authentication', () => {
@@ -48,10 +48,10 @@ const EMPTY = { marker: undefined, content: undefined, wasRestored: undefined }
 const NEW = { type: 'missing', denial: undefined } as const
 const STRONG = { ...EMPTY, type: 'strong', isRoot: true, hasAuth: false, history: 'unused' } as const
 const USED = { ...STRONG, history: 'used' } as const
-const WIDE = { ...EMPTY, type: 'wide' } as const
+const WIDE = { ...EMPTY, type: 'sharded' } as const
 const MERGE = { isBegun: false, round: 2, generation: 5n }
 const AVAILABLE = { ...EMPTY, type: 'available', isLinked: false, silence: undefined, merge: MERGE } as const
-const [wide, available] = [{ kind: 'wide' }, { kind: 'available' }] as const
+const [wide, available] = [{ kind: 'sharded' }, { kind: 'available' }] as const
 
 const PLANS: readonly (readonly [Partial<SpaceRequest>, Destination, RegExp])[] = [
   [{ bumpRevision: 9 }, NEW, /^revisions creates$/],
@@ -59,7 +59,7 @@ const PLANS: readonly (readonly [Partial<SpaceRequest>, Destination, RegExp])[] 
   [available, NEW, /^merge creates: 0 0 undefined$/],
   [{ name: '-' }, NEW, /^refused invalid-request: "-" is no name .* 63/],
   [{}, { ...NEW, denial: failure('permission-denied', 'no') }, /^refused permission-denied/],
-  [{}, { type: 'other-kind', kind: 'wide' }, /^refused space-kind: .* is sharded, .* is strong . Choose/],
+  [{}, { type: 'other-kind', kind: 'sharded' }, /^refused space-kind: .* is sharded, .* is strong . Choose/],
   [wide, { type: 'other-kind', kind: 'available' }, /^refused space-kind: .* is available, .* is sharded/],
   [{ ...wide, bumpRevision: 1 }, NEW, /^refused usage: --bump-revision is for strong spaces/],
   [{}, { type: 'locked', isRestoring: true }, /^refused permission-denied: .* unfinished.* skein space delete orders$/],

@@ -53,7 +53,7 @@ export type Destination =
       /** `restored`: the space has the revisions of a backup without keys, and nothing else. */
       readonly history: 'unused' | 'restored' | 'used'
     })
-  | (OpenSpace & { readonly type: 'wide' })
+  | (OpenSpace & { readonly type: 'sharded' })
   | (OpenSpace & {
       readonly type: 'available'
       readonly isLinked: boolean
@@ -91,7 +91,7 @@ export function planSpace(request: SpaceRequest, destination: Destination): Spac
     case 'other-kind':
       return refused(
         'space-kind',
-        `the space ${name} is ${KIND_NAMES[destination.kind]}, and this backup is of a space that is ${KIND_NAMES[kind]}`,
+        `the space ${name} is ${destination.kind}, and this backup is of a space that is ${kind}`,
         'Choose another name.',
       )
     case 'locked':
@@ -108,19 +108,13 @@ export function planSpace(request: SpaceRequest, destination: Destination): Spac
         : { type: 'revisions', creates: false, resumes: destination.backup === 'same' }
     case 'strong':
       return planStrong(request, destination)
-    case 'wide':
+    case 'sharded':
       return planValues(request, destination, undefined)
     case 'available':
       return planAvailable(request, destination)
     default:
       return destination satisfies never
   }
-}
-
-export const KIND_NAMES: Readonly<Record<SpaceKind, string>> = {
-  strong: 'strong',
-  available: 'available',
-  wide: 'sharded',
 }
 
 function planNew({ name, kind }: SpaceRequest): SpacePlan {
@@ -131,7 +125,7 @@ function planNew({ name, kind }: SpaceRequest): SpacePlan {
       'A name has up to 63 lower-case letters, digits and hyphens, and neither begins nor ends with a hyphen.',
     )
   const start = { creates: true, resumes: false }
-  if (kind === 'wide') return { ...start, type: 'values', obstacle: undefined }
+  if (kind === 'sharded') return { ...start, type: 'values', obstacle: undefined }
   if (kind === 'available') return { ...start, type: 'merge', round: 0, generation: 0n, silence: undefined }
   return { ...start, type: 'revisions' }
 }

@@ -22,7 +22,7 @@ export type SpaceBacklog = { readonly space: string; readonly queues: readonly Q
 /** The spaces that can have queues. */
 export async function strongSpaceNames(client: Client): Promise<readonly string[]> {
   const spaces = await client.spaces.list()
-  const names = spaces.filter(({ kind, part }) => kind === 'strong' && part === undefined).map(({ name }) => name)
+  const names = spaces.filter(({ kind, shard }) => kind === 'strong' && shard === undefined).map(({ name }) => name)
   return ['default', ...names.filter((name) => name !== 'default' && name !== OBJECT_METADATA_SPACE).toSorted()]
 }
 

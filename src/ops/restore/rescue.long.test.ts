@@ -96,7 +96,7 @@ async function assertMissing({ client, cluster }: Stage, expected: readonly stri
 async function place({ client, simulation }: Stage, name: string, server: SimServer): Promise<void> {
   const to = server.running?.memberId ?? assert.fail()
   const holders = async (): Promise<readonly bigint[]> =>
-    (await client.spaces.list()).find((space) => space.name === name)?.copies.map(({ memberId }) => memberId) ?? []
+    (await client.spaces.list()).find((space) => space.name === name)?.replicas.map(({ memberId }) => memberId) ?? []
   const [from = to] = await holders()
   if (from !== to) await client.spaces.move(name, from, to)
   while ((await holders()).some((id) => id !== to)) await simulation.sleep(200)
@@ -104,7 +104,7 @@ async function place({ client, simulation }: Stage, name: string, server: SimSer
 
 const usersOf = (client: Client) => client.space('users', { kind: 'sharded' })
 const firstShardOf = async (client: Client): Promise<string> =>
-  (await client.spaces.list()).find(({ part }) => part !== undefined && !part.from?.length)?.name ?? assert.fail()
+  (await client.spaces.list()).find(({ shard }) => shard !== undefined && !shard.from?.length)?.name ?? assert.fail()
 const entriesOf = async (client: Client): Promise<readonly string[]> =>
   (await usersOf(client).scan().all()).map(({ key, value }) => `${key}=${value}`)
 const photo = async (client: Client, key: string): Promise<string | undefined> =>
@@ -171,7 +171,7 @@ rescueTest('a rescue holds the index definitions of the shards that own their ke
   for (const key of ['ann/1', 'max/1', 'zoe/1']) await usersOf(client).put(key, '{"age":7}')
   for (const prefix of ['max/', 'zoe/']) await byAge(prefix).drop()
   await client.spaces.split('users', 't/')
-  while ((await client.spaces.list()).some(({ part }) => part?.cutFrom !== undefined)) await simulation.sleep(100)
+  while ((await client.spaces.list()).some(({ shard }) => shard?.parent !== undefined)) await simulation.sleep(100)
   // The parent still remembers this one as dropped.
   await byAge('zoe/').build()
   await byAge('').build()
@@ -302,7 +302,7 @@ rescueTest('a shard that was being split is rescued whole', 2, async (old, S1, S
   await simulation.sleep(1_000)
   client.spaces.split('users', 'm/').catch(() => {})
   const local = connectClient(world, { endpoints: [S1.address] })
-  while ((await local.spaces.list({ serializable: true })).every(({ part }) => part?.cutFrom === undefined))
+  while ((await local.spaces.list({ serializable: true })).every(({ shard }) => shard?.parent === undefined))
     await simulation.sleep(1)
   S2.crash()
   const fresh = await replace(old, await rescue(old))

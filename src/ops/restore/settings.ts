@@ -36,7 +36,8 @@ export async function restoreSettings(
   const usual = settingsAt(saved, EMPTY)?.copies
   if (saved.every(({ copies, leadZone }) => copies === usual && leadZone === '')) return
   for (const group of await client.spaces.list()) {
-    const settings = (group.part?.of ?? group.name) === name ? settingsAt(saved, group.part?.from ?? EMPTY) : undefined
+    const settings =
+      (group.shard?.of ?? group.name) === name ? settingsAt(saved, group.shard?.from ?? EMPTY) : undefined
     if (settings === undefined) continue
     if (!keepsReplicas && settings.copies !== usual && settings.copies !== group.wanted)
       await client.spaces.resize(group.name, settings.copies)

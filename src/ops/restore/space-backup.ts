@@ -64,10 +64,10 @@ export type SpaceBackup = {
   readonly size: ClusterSize
 }
 
-const SETTINGS_IN = { strong: settingsIn, available: settingsInAvailable, wide: settingsInSharded } as const
+const SETTINGS_IN = { strong: settingsIn, available: settingsInAvailable, sharded: settingsInSharded } as const
 
 const kindOf = (header: BackupHeader): SpaceInfo['kind'] =>
-  isShardedBackup(header) ? 'wide' : isAvailableBackup(header) ? 'available' : 'strong'
+  isShardedBackup(header) ? 'sharded' : isAvailableBackup(header) ? 'available' : 'strong'
 
 /** Reads and verifies a space's whole backup file, and collects its kind, key count, users and settings. */
 export async function describeBackup(world: World, path: string): Promise<SpaceBackup> {
@@ -88,9 +88,9 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     tear ??= tearIn(header, pairs)
     for (const pair of pairs) {
       settings = unwrap(SETTINGS_IN[kind](pair)) ?? settings
-      if (kind === 'wide') shards ??= shardsIn(pair)
-      if (kind === 'wide' && isShardedKey(pair)) keys++
-      const gap = kind === 'wide' ? gapIn(pair) : undefined
+      if (kind === 'sharded') shards ??= shardsIn(pair)
+      if (kind === 'sharded' && isShardedKey(pair)) keys++
+      const gap = kind === 'sharded' ? gapIn(pair) : undefined
       if (gap !== undefined) gaps.push(gap)
       if (kind !== 'strong') continue
       const live = liveRecordOf(pair.key, pair.value)

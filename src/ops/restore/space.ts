@@ -138,7 +138,7 @@ async function createWithIntent(restore: SpaceRestore): Promise<SpaceInfo | unde
 async function create(restore: SpaceRestore): Promise<SpaceInfo | undefined> {
   const { client, source, file } = restore
   const options = creationOptions(restore)
-  if (file.kind !== 'wide') return client.spaces.create(source.name, { ...options, kind: file.kind })
+  if (file.kind !== 'sharded') return client.spaces.create(source.name, { ...options, kind: file.kind })
   return (await client.spaces.createSharded(source.name, { ...options, splits: file.shards?.splits ?? [] }))[0]
 }
 
@@ -270,7 +270,7 @@ export async function warnOf(restore: SpaceRestore, plan: SpacePlan): Promise<vo
 
 async function restoreKeys(restore: SpaceRestore, plan: PlanOf<'values'>): Promise<void> {
   const marker = await beginByValue(restore, plan)
-  if (restore.file.kind === 'wide') return restoreSharded(restore, marker)
+  if (restore.file.kind === 'sharded') return restoreSharded(restore, marker)
   const space = strongSpace(restore.client, restore.source.name)
   if (hasAuthEnabled(restore.file.users)) await restoreAuthenticated(restore, space, plan)
   else {

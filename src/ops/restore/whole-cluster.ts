@@ -51,7 +51,7 @@ export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world
   if (status.restore !== undefined) return status
   const notRoot = (names: readonly string[]): number => names.filter((name) => name !== 'root').length
   const countAll = async (): Promise<Record<string, number>> => ({
-    space: new Set(spaces.map(({ name, part }) => part?.of ?? name)).size,
+    space: new Set(spaces.map(({ name, shard }) => shard?.of ?? name)).size,
     bucket: (await client.buckets.list()).length,
     'access key': (await client.accessKeys.list()).length,
     lease: (await client.leases()).filter((id) => id !== HOOK_LEASE).length,
@@ -211,7 +211,7 @@ async function findMissing(
   { failed }: ClusterRestore,
   lostObjects: readonly string[] | undefined,
 ): Promise<readonly MissingPart[]> {
-  const sharded = new Set((await restore.client.spaces.list()).map(({ part }) => part?.of))
+  const sharded = new Set((await restore.client.spaces.list()).map(({ shard }) => shard?.of))
   const parts = [...(restore.saved.rescue?.lacks ?? [])]
   for (const [index, name] of spaces.entries()) {
     if (failed.includes(index + 1)) parts.push({ type: 'space', name })

@@ -22,12 +22,11 @@ const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   limit: ['count', 'max', 'points', 'tokens'],
   previous: ['prevkv', 'returnprevious'],
   prevKv: ['previous', 'returnprevious'],
+  replicas: ['copies'],
+  splits: ['cuts'],
   endpoints: ['addresses', 'hosts', 'servers', 'url', 'urls'],
   dataDirectory: ['datadir', 'dir', 'directory', 'path'],
 }
-
-/** Old option names, which still work but are never suggested. */
-const DEPRECATED: ReadonlySet<string> = new Set(['copies', 'cuts'])
 
 /** A value that is passed as options by mistake can have any number of fields. */
 const MAX_NAMED = 10
@@ -38,10 +37,9 @@ export function unknownOption(functionName: string, options: unknown, names: rea
   const unknown = Object.keys(options).filter((name) => !names.includes(name))
   if (unknown.length === 0) return undefined
   const named = unknown.slice(0, MAX_NAMED)
-  const current = names.filter((name) => !DEPRECATED.has(name))
-  const suggestions = named.flatMap((name) => suggestOption(name, current) ?? [])
+  const suggestions = named.flatMap((name) => suggestOption(name, names) ?? [])
   const hints = [
-    ...(suggestions.length < named.length ? [`the options are ${current.join(', ')}`] : []),
+    ...(suggestions.length < named.length ? [`the options are ${names.join(', ')}`] : []),
     ...(suggestions.length > 0 ? [`did you mean ${suggestions.join(', ')}?`] : []),
   ]
   const others = unknown.length > named.length ? ` or ${unknown.length - named.length} others` : ''

@@ -145,7 +145,7 @@ async function finishUpgrade(soak: Soak): Promise<void> {
   const { root } = soak
   const at = PARTITION_KEYS[1]
   await retry(async () => {
-    const isSplit = (await root.spaces.list()).some(({ part }) => part?.from !== undefined && text(part.from) === at)
+    const isSplit = (await root.spaces.list()).some(({ shard }) => shard?.from !== undefined && text(shard.from) === at)
     if (!isSplit) await root.spaces.split(SHARDED_SPACE, at)
   })
 }

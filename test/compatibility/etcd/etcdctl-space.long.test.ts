@@ -63,8 +63,8 @@ async function createSpace(endpoints: readonly string[]): Promise<readonly strin
   })
   const client = connectClient(world, { endpoints })
   try {
-    const { copies } = await client.spaces.create('orders')
-    return copies.map((copy) => copy.name)
+    const { replicas } = await client.spaces.create('orders')
+    return replicas.map((copy) => copy.name)
   } finally {
     client.close()
     world.stop()

@@ -33,8 +33,8 @@ test(
     try {
       const unknown = await etcdctl(ports, 'get a')
       assert.match(unknown.stderr, /there is no space "orders"; this cluster has "default"/)
-      const { copies } = await client.spaces.create('orders')
-      const far = ports.filter((_, place) => copies.every(({ name }) => name !== cluster.servers[place]?.name))
+      const { replicas } = await client.spaces.create('orders')
+      const far = ports.filter((_, place) => replicas.every(({ name }) => name !== cluster.servers[place]?.name))
       assert.equal(far.length, 1)
       await run(far, 'put a 1')
       await client.put('a', 'of default')

@@ -46,8 +46,8 @@ async function writeSpaces(client: Client, round: string): Promise<void> {
   await client.users.grant(`ann ${round}`, `reader ${round}`)
   const { spaces } = client
   if ((await spaces.list()).length === 1) {
-    await spaces.create('orders', { copies: 1 })
-    await spaces.create('carts', { copies: 1, kind: 'available' })
+    await spaces.create('orders', { replicas: 1 })
+    await spaces.create('carts', { replicas: 1, kind: 'available' })
   }
   await spaces.allow('carts', `ann ${round}`, 'readwrite')
   await client.space('orders').put(round, 'order')
@@ -66,11 +66,11 @@ const FILES = { small: Buffer.from('a small file'), large: Buffer.alloc(3_000_00
 async function writeFiles(client: Client, round: string, endpoint: string, key: AccessKey): Promise<void> {
   const { spaces, buckets } = client
   if ((await buckets.list()).length === 0) {
-    await spaces.createWide('visitors', { copies: 1, cuts: ['m/'] })
-    await spaces.create('jobs', { copies: 1 })
+    await spaces.createSharded('visitors', { replicas: 1, splits: ['m/'] })
+    await spaces.create('jobs', { replicas: 1 })
     await buckets.create('photos')
   }
-  const visitors = client.space('visitors', { kind: 'wide' })
+  const visitors = client.space('visitors', { kind: 'sharded' })
   for (const folder of ['a', 'z']) await visitors.put(`${folder}/${round}`, round)
   const mails = client.space('jobs').queue('mails', codecs.text)
   await mails.push(`done ${round}`)
@@ -132,7 +132,7 @@ async function writeJobOrder(client: Client, round: string): Promise<void> {
   await ordered.push('second', { front: true })
   await ordered.push('first', { priority: 1000 })
   await client.space('jobs').queue(`scheduled ${round}`, codecs.text).schedules.set('leap', { cron: '0 0 29 2 *' }, 'x')
-  const visitors = client.space('visitors', { kind: 'wide' })
+  const visitors = client.space('visitors', { kind: 'sharded' })
   const puts = ['a', 'z'].map((folder) => visitors.op.put(`${folder}/${round}`, round))
   await visitors
     .txn({ acrossPartitions: true })
@@ -315,7 +315,7 @@ async function assertFiles(client: Client, endpoint: string, directory: string):
 
 async function assertWide(client: Client): Promise<void> {
   const found: string[] = []
-  for await (const { key, value } of client.space('visitors', { kind: 'wide' }).scan({ prefix: '' }))
+  for await (const { key, value } of client.space('visitors', { kind: 'sharded' }).scan({ prefix: '' }))
     found.push(`${key}=${value}`)
   assert.deepEqual(
     found,

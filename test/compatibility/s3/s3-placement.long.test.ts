@@ -43,8 +43,8 @@ test('a server counts as drained only after its objects have moved too', async (
   t.after(() => client.close())
   await client.buckets.create('photos', { timeoutMs: 30_000 })
   const holders = async (asked: Client = client): Promise<readonly string[]> =>
-    (await asked.spaces.drain()).spaces.flatMap(({ name, copies }) =>
-      name === '.files' ? copies.map((copy) => copy.name) : [],
+    (await asked.spaces.drain()).spaces.flatMap(({ name, replicas }) =>
+      name === '.files' ? replicas.map((copy) => copy.name) : [],
     )
   // Until a server has loaded the blob placement, it reports that every server may hold blobs.
   for (const endpoint of cluster.endpoints) {

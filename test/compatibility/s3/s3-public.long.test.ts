@@ -235,7 +235,7 @@ test('a mistaken option does not make the whole bucket public', async () => {
 
 test('a mistaken option does not delete the current version of an object', async () => {
   for (const options of [{ version: oldVersion }, { versionId: oldVersion }, oldVersion, { ifMatch: null }])
-    await assert.rejects(client.buckets.deleteObject('photos', 'pub/cat', options as never), {
+    await assert.rejects(client.bucket('photos').delete('pub/cat', options as never), {
       code: 'invalid-request',
     })
   assert.equal((await unsigned('GET /photos/pub/cat')).body, 'meow')

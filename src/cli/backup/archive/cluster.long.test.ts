@@ -25,7 +25,7 @@ test('one command restores a lost cluster, even with the archive of a removed me
       () => false,
     ),
   )
-  await client.spaces.create('shop', { copies: 2 })
+  await client.spaces.create('shop', { replicas: 2 })
   await run(['member', 'remove', 'S3', '--endpoints', address])
   await client.buckets.create('photos')
   const accessKey = await client.accessKeys.create()

@@ -137,8 +137,8 @@ clusterTest(
 )
 
 clusterTest('a search covers one partition or all shards of a sharded space', async ({ clients: [ann] }) => {
-  await ann.spaces.createWide('desks', { cuts: ['m/'] })
-  const desks = ann.space('desks', { kind: 'wide' })
+  await ann.spaces.createSharded('desks', { splits: ['m/'] })
+  const desks = ann.space('desks', { kind: 'sharded' })
   const everyone = desks.with<Article>({})
   const titles = { 'a/t/1': 'printer jam', 'z/t/2': 'printer', 'a/t/3': 'jam', 'z/t/4': 'the printer has a jam' }
   for (const [n, [key, title]] of Object.entries(titles).entries()) await everyone.put(key, { title, n })

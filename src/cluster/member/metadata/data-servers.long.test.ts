@@ -34,7 +34,7 @@ clusterTest('of many servers that join at once, as many vote as are missing', {}
   assert.equal(await it.put(data, 'key', 'value'), 'ok')
   assert.equal(await it.get(data, 'key', 'serializable'), 'value')
   const [home] = await connect(it, data).spaces.list()
-  assert.deepEqual([home?.copies.length, home?.dataServers?.length], [5, 4])
+  assert.deepEqual([home?.replicas.length, home?.dataServers?.length], [5, 4])
 })
 
 clusterTest(
@@ -113,7 +113,7 @@ clusterTest(
   async (it) => {
     const { home, data } = await started(it)
     const open = connect(it, data[0])
-    await open.spaces.create('notes', { kind: 'available', copies: 5 })
+    await open.spaces.create('notes', { kind: 'available', replicas: 5 })
     for (const name of ['root', 'alice', 'bob']) await open.users.add(name, 'secret')
     await open.users.grant('root', 'root')
     for (const name of ['alice', 'bob']) await open.spaces.allow('notes', name, 'readwrite')
@@ -280,9 +280,9 @@ clusterTest('a data server leaves, or is replaced, only after its replicas have 
   const { home, data } = await started(it)
   const client = connect(it, home[0] as SimServer)
   const holders = async (name: string): Promise<readonly string[]> =>
-    (await client.spaces.list()).find((space) => space.name === name)?.copies.map((copy) => copy.name) ?? []
+    (await client.spaces.list()).find((space) => space.name === name)?.replicas.map((copy) => copy.name) ?? []
   for (let n = 0; n < 5; n++) {
-    await client.spaces.create(`only-${n}`, { copies: 1 })
+    await client.spaces.create(`only-${n}`, { replicas: 1 })
     await client.space(`only-${n}`).put('key', `${n}`)
   }
   const all = async (): Promise<readonly string[]> =>
@@ -322,8 +322,8 @@ clusterTest('the replacement of a data server can be undone until the new one st
   await assert.rejects(replace('http://N1:2379'), { code: 'member-exists' })
   await it.simulation.sleep(3_000)
   await client.memberRemove(mistyped)
-  const { copies } = await client.spaces.create('orders', { copies: 5 })
-  assert.deepEqual(copies.map(({ name }) => name).toSorted(), names(it.cluster.servers))
+  const { replicas } = await client.spaces.create('orders', { replicas: 5 })
+  assert.deepEqual(replicas.map(({ name }) => name).toSorted(), names(it.cluster.servers))
 
   // The real replacement has the old server's name and address.
   old.member?.retire()

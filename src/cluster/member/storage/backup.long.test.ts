@@ -83,7 +83,7 @@ test('backups of all spaces share the limit of their server', async () => {
     await simulation.sleep(3_000)
     const client = connectClient(simulation.process('client').world, { endpoints: cluster.endpoints })
     const spaces = [client, ...['a', 'b', 'c', 'd'].map((name) => client.space(name))]
-    for (const name of ['a', 'b', 'c', 'd']) await client.spaces.create(name, { copies: 1 })
+    for (const name of ['a', 'b', 'c', 'd']) await client.spaces.create(name, { replicas: 1 })
     // Larger than the client's flow control window, so that an unread backup stays open.
     const value = new Uint8Array(1_000_000)
     for (const space of spaces.slice(0, 2)) for (let key = 0; key < 8; key++) await space.put(String(key), value)

@@ -65,7 +65,7 @@ clusterTest('a replica of an available space on a full disk forwards reads', {},
   const leader = await it.leader()
   const [full] = (await it.followers()) as [SimServer]
   const [client, others] = [clientOf(it, full), clientOf(it, leader)]
-  await others.spaces.create('carts', { kind: 'available', copies: 3 })
+  await others.spaces.create('carts', { kind: 'available', replicas: 3 })
   const priceOf = (by: Client): Register<string> => by.space('carts', { kind: 'available' }).register('price')
   await priceOf(others).put('old')
   await it.simulation.sleep(2_000)

@@ -210,7 +210,7 @@ outageTest('a single rejection costs no history', {}, async (it) => {
 })
 
 outageTest('the full state of an available space waits for room, and reads are forwarded', {}, async (it) => {
-  await it.client.spaces.create('carts', { kind: 'available', copies: 3 })
+  await it.client.spaces.create('carts', { kind: 'available', replicas: 3 })
   const carts = it.client.space('carts', { kind: 'available' })
   await it.during(async () => {
     for (let i = 0; i < 48; i++) await carts.register(`rows/${i}`).put(VALUE)

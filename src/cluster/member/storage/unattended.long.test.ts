@@ -197,7 +197,7 @@ clientTest('only a queue without keys, settings and history is swept, and it wor
 clientTest('a shard indexes no queue, so it needs no sweep', async (scene) => {
   const [client] = scene.clients
   await client.spaces.createSharded('users')
-  const { name } = (await client.spaces.list()).find(({ part }) => part !== undefined) ?? assert.fail()
+  const { name } = (await client.spaces.list()).find(({ shard }) => shard !== undefined) ?? assert.fail()
   const queue = client.space(name).queue('mails')
   await assert.rejects(queue.push('first'), { code: 'space-kind' })
   await assert.rejects(queue.take(), { code: 'space-kind' })

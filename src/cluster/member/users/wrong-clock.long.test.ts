@@ -120,8 +120,8 @@ for (const isDown of [false, true])
         [right, wrong],
       ] as const) {
         const space = holder.name.toLowerCase()
-        const { copies } = await client.spaces.create(space, { copies: 1 })
-        if (copies[0]?.name === other.name)
+        const { replicas } = await client.spaces.create(space, { replicas: 1 })
+        if (replicas[0]?.name === other.name)
           await client.spaces.move(space, other.member?.id ?? 0n, holder.member?.id ?? 0n)
         const serves = ({ name }: SimServer): boolean => it.cluster.copyAt(name, space) !== undefined
         await it.until('the replica is in place', () => serves(holder) && !serves(other))

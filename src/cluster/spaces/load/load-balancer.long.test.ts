@@ -37,7 +37,7 @@ async function stepsUnder(it: ClusterTest, hotShare: number, forMs: number): Pro
   const { simulation, cluster } = it
   const client = connectLoadClient(simulation, cluster, 'load')
   await simulation.sleep(10_000)
-  await client.spaces.createWide('users')
+  await client.spaces.createSharded('users')
   const steps = (): readonly unknown[] =>
     it.logged.filter(({ event }) => event === 'load-step').map(({ fields }) => fields?.['step'])
   const endMs = simulation.nowMs + forMs

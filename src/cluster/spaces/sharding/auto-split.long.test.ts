@@ -11,21 +11,21 @@ const VALUE = 'v'.repeat(400)
 const small = { tuning: { ...SMALL.tuning, cutBytes: CUT_BYTES, givenKeptMs: 1_000 } }
 
 const partsOf = async (it: ClusterTest): Promise<readonly SpaceInfo[]> =>
-  (await clientOf(it).spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part !== undefined)
+  (await clientOf(it).spaces.list({ timeoutMs: 20_000 })).filter(({ shard }) => shard !== undefined)
 
 async function begin(it: ClusterTest): Promise<ShardedSpace> {
   await it.leader()
   const client = clientOf(it)
-  const parts = await client.spaces.createWide('users')
+  const parts = await client.spaces.createSharded('users')
   assert.equal(parts.length, 1)
-  return client.space('users', { kind: 'wide' })
+  return client.space('users', { kind: 'sharded' })
 }
 
 /** Waits until no split is in progress, and returns the shards. */
 async function settled(it: ClusterTest): Promise<readonly SpaceInfo[]> {
   for (let quiet = 0; ;) {
     const parts = await partsOf(it)
-    quiet = parts.every(({ part }) => part?.cutFrom === undefined) ? quiet + 1 : 0
+    quiet = parts.every(({ shard }) => shard?.parent === undefined) ? quiet + 1 : 0
     if (quiet > 3) return parts
     await it.simulation.sleep(1_000)
   }
@@ -48,7 +48,7 @@ clusterTest(
       found.map(({ key }) => key),
       names.toSorted(),
     )
-    const servers = new Set(parts.flatMap(({ copies }) => copies.map(({ name }) => name)))
+    const servers = new Set(parts.flatMap(({ replicas }) => replicas.map(({ name }) => name)))
     assert.equal(servers.size, 4)
   },
 )
@@ -76,7 +76,7 @@ clusterTest(
     }
     const [only, ...others] = await settled(it)
     assert.deepEqual(others, [])
-    assert.equal(only?.part?.cutWhy, 'folder-full')
+    assert.equal(only?.shard?.splitReason, 'folder-full')
     assert.equal(it.count('folder-full'), 1)
     assert.equal(it.count('part-grown'), 0)
   },
@@ -135,7 +135,7 @@ clusterTest('a full partition key rejects only growing writes, and at once', { s
   for (const { address, name } of it.cluster.servers) {
     const { world } = it.simulation.process('another client')
     const client = connectClient(world, { endpoints: [address], timeoutMs: 20_000 })
-    const other = client.space('users', { kind: 'wide' })
+    const other = client.space('users', { kind: 'sharded' })
     assert.equal(await codeOf(other.put(`all/by ${name}`, VALUE)), 'folder-full', name)
     client.close()
   }
@@ -151,9 +151,9 @@ clusterTest('a full shard still redirects clients with a stale shard map', { ser
   const { address } = await it.leader()
   const { world } = it.simulation.process('client with an old map')
   const client = connectClient(world, { endpoints: [address], timeoutMs: 20_000 })
-  const others = client.space('users', { kind: 'wide' })
+  const others = client.space('users', { kind: 'sharded' })
   await others.put('z/1', 'x')
-  await clientOf(it).spaces.cut('users', 'm/')
+  await clientOf(it).spaces.split('users', 'm/')
   assert.equal((await settled(it)).length, 2)
   let code = 'ok'
   for (let n = 0; code === 'ok'; n++) {
@@ -175,6 +175,6 @@ clusterTest('a hot shard is split at the partition key that halves the writes', 
     await it.simulation.sleep(800)
   }
   const [first, second, ...others] = await settled(it)
-  assert.deepEqual([first?.part?.to, second?.part?.from, others], [utf8('c/'), utf8('c/'), []])
+  assert.deepEqual([first?.shard?.to, second?.shard?.from, others], [utf8('c/'), utf8('c/'), []])
   assert.equal(it.count('part-grown', { why: 'load' }), 1)
 })

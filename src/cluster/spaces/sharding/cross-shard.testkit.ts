@@ -44,15 +44,15 @@ export async function bank(it: ClusterTest, { isUpgraded = true }: { isUpgraded?
 
 /** In key order. */
 export async function shardsOf(client: Client): Promise<readonly SpaceInfo[]> {
-  const shards = (await client.spaces.list()).filter(({ part }) => part?.of === SPACE)
-  return shards.toSorted((a, b) => compareBytes(a.part?.from ?? EMPTY, b.part?.from ?? EMPTY))
+  const shards = (await client.spaces.list()).filter(({ shard }) => shard?.of === SPACE)
+  return shards.toSorted((a, b) => compareBytes(a.shard?.from ?? EMPTY, b.shard?.from ?? EMPTY))
 }
 
 /** Resolves once the split has completed. */
 export async function splitAt(it: ClusterTest, client: Client, key: string): Promise<void> {
   await client.spaces.split(SPACE, key)
   const endMs = it.simulation.nowMs + 30_000
-  while ((await shardsOf(client)).some(({ part }) => part?.cutFrom !== undefined)) {
+  while ((await shardsOf(client)).some(({ shard }) => shard?.parent !== undefined)) {
     assert.ok(it.simulation.nowMs < endMs, 'the split does not complete')
     await it.simulation.sleep(50)
   }

@@ -22,7 +22,7 @@ function clientAs(
 async function enable(it: ClusterTest): Promise<Client> {
   await it.leader()
   const open = clientOf(it)
-  await open.spaces.createWide('users', { cuts: ['m/'] })
+  await open.spaces.createSharded('users', { splits: ['m/'] })
   for (const name of ['root', 'ann', 'eve']) await open.users.add(name, 'secret')
   await open.users.grant('root', 'root')
   await open.users.enable()
@@ -31,7 +31,7 @@ async function enable(it: ClusterTest): Promise<Client> {
 
 /** Each shard's start key, as `client` sees it in the space list. */
 const splitsSeenBy = async (client: Client): Promise<readonly (string | undefined)[]> =>
-  (await client.spaces.list()).flatMap(({ part }) => (part === undefined ? [] : [part.from && text(part.from)]))
+  (await client.spaces.list()).flatMap(({ shard }) => (shard === undefined ? [] : [shard.from && text(shard.from)]))
 
 clusterTest('only permitted users see a sharded space’s boundaries', FOUR, async (it) => {
   const root = await enable(it)
@@ -40,7 +40,7 @@ clusterTest('only permitted users see a sharded space’s boundaries', FOUR, asy
   assert.deepEqual(await splitsSeenBy(root), [undefined, 'm/'])
   assert.deepEqual(await splitsSeenBy(ann), [undefined, 'm/'])
   assert.deepEqual(await splitsSeenBy(eve), [undefined, undefined])
-  assert.equal(await codeOf(eve.space('users', { kind: 'wide' }).scan().all()), 'permission-denied')
+  assert.equal(await codeOf(eve.space('users', { kind: 'sharded' }).scan().all()), 'permission-denied')
 
   // Listing the shards directly is rejected too.
   const { address } = it.cluster.servers[0] ?? assert.fail('there is a server')
@@ -59,7 +59,7 @@ clusterTest('only permitted users see a sharded space’s boundaries', FOUR, asy
 clusterTest('a new permission applies at once, even on a server that has not applied it yet', FOUR, async (it) => {
   const root = await enable(it)
   for (const { address, name } of it.cluster.servers) {
-    const users = clientAs(it, 'ann', [address]).space('users', { kind: 'wide' })
+    const users = clientAs(it, 'ann', [address]).space('users', { kind: 'sharded' })
     // Complete the login before the permission is granted.
     assert.equal(await codeOf(users.put('a', '1')), 'permission-denied')
     await root.spaces.allow('users', 'ann', 'readwrite')
@@ -76,7 +76,7 @@ clusterTest('a new permission applies at once, even on a server that has not app
 clusterTest('a watch on a deleted sharded space reports the deletion, not a missing permission', FOUR, async (it) => {
   const root = await enable(it)
   await root.spaces.allow('users', 'ann', 'read')
-  const watch = clientAs(it, 'ann').space('users', { kind: 'wide' }).watch()
+  const watch = clientAs(it, 'ann').space('users', { kind: 'sharded' }).watch()
   await watch.started
   const ended = codeOf(watch[Symbol.asyncIterator]().next())
   await root.spaces.delete('users')
@@ -87,7 +87,7 @@ clusterTest('a watch on a deleted sharded space reports the deletion, not a miss
 clusterTest('clients that predate sharding see no shards in the space list', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users', { cuts: ['m/'] })
+  await client.spaces.createSharded('users', { splits: ['m/'] })
   await client.spaces.create('orders')
   const { endpoints } = it.cluster
   const calls = createCalls(it.simulation.process('older').world, { endpoints })

@@ -16,11 +16,11 @@ clusterTest('a shard map is sent again only after a split or an election', {}, a
     const message = SHARDS_REQUEST.encode({ name: 'users', fresh: true, fingerprint })
     return calls.call({ path: SPACE_PATHS.parts, message, writes: false, decode: SPACES_RESPONSE.decode }, undefined)
   }
-  await client.spaces.createWide('users')
+  await client.spaces.createSharded('users')
   const first = await poll({})
   await client.spaces.create('other')
   assert.deepEqual([first.spaces.length, (await poll(first)).spaces.length], [1, 0])
-  await client.spaces.cut('users', 'm/')
+  await client.spaces.split('users', 'm/')
   const split = await poll(first)
   assert.equal(split.spaces.length, 2)
   cluster.servers.find(({ running }) => running?.memberId === split.spaces[0]?.leader)?.crash()

@@ -10,16 +10,16 @@ const FOUR = { servers: 4 } as const
 clusterTest('keys are spread over shards, and a scan reads them all in order', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const parts = await client.spaces.createWide('users', { cuts: ['g/', 'p'] })
+  const parts = await client.spaces.createSharded('users', { splits: ['g/', 'p'] })
   assert.deepEqual(
-    parts.map(({ kind, part }) => [kind, part?.of, part?.from && text(part.from), part?.to && text(part.to)]),
+    parts.map(({ kind, shard }) => [kind, shard?.of, shard?.from && text(shard.from), shard?.to && text(shard.to)]),
     [
-      ['wide', 'users', undefined, 'g/'],
-      ['wide', 'users', 'g/', 'p'],
-      ['wide', 'users', 'p', undefined],
+      ['sharded', 'users', undefined, 'g/'],
+      ['sharded', 'users', 'g/', 'p'],
+      ['sharded', 'users', 'p', undefined],
     ],
   )
-  const users = client.space('users', { kind: 'wide' })
+  const users = client.space('users', { kind: 'sharded' })
   const names = ['a', 'a-b', 'a/', 'a/1', 'fz', 'g', 'g/', 'g/1', 'o/9', 'p', 'p/1', 'zoe/profile', '/', '/x/1']
   for (const name of names.toReversed()) await users.put(name, `of ${name}`)
   const found = await users.scan().all()
@@ -40,8 +40,8 @@ clusterTest('keys are spread over shards, and a scan reads them all in order', F
 clusterTest('a transaction is limited to one partition key, even within one shard', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users', { cuts: ['m/'] })
-  const users = client.space('users', { kind: 'wide' }).with({ codec: codecs.json<number>() })
+  await client.spaces.createSharded('users', { splits: ['m/'] })
+  const users = client.space('users', { kind: 'sharded' }).with({ codec: codecs.json<number>() })
   const { op, when } = users
   const move = async (from: string, to: string): Promise<boolean> =>
     (await users.txn().if(when(from).exists()).do(op.put(from, 1), op.put(to, 2)).commit()).succeeded
@@ -59,7 +59,7 @@ clusterTest('a transaction is limited to one partition key, even within one shar
 clusterTest('a shard rejects keys outside its range', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const [first, last] = await client.spaces.createWide('users', { cuts: ['m/'] })
+  const [first, last] = await client.spaces.createSharded('users', { splits: ['m/'] })
   const part = client.space(first?.name ?? '')
   await part.put('a', '1')
   await assert.rejects(part.put('z', '1'), { code: 'part-moved' })
@@ -74,23 +74,23 @@ clusterTest('invalid names and split keys are rejected', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   const { spaces } = client
-  await assert.rejects(spaces.createWide('users', { cuts: ['ann/profile'] }), /inside the partition key "ann\/"/)
-  await assert.rejects(spaces.createWide('users', { cuts: ['m', 'c'] }), { code: 'invalid-request' })
-  await assert.rejects(spaces.createWide('users', { cuts: [''] }), { code: 'invalid-request' })
-  await assert.rejects(spaces.createWide('users', { copies: 9 }), { code: 'invalid-request' })
+  await assert.rejects(spaces.createSharded('users', { splits: ['ann/profile'] }), /inside the partition key "ann\/"/)
+  await assert.rejects(spaces.createSharded('users', { splits: ['m', 'c'] }), { code: 'invalid-request' })
+  await assert.rejects(spaces.createSharded('users', { splits: [''] }), { code: 'invalid-request' })
+  await assert.rejects(spaces.createSharded('users', { replicas: 9 }), { code: 'invalid-request' })
   await spaces.create('orders')
-  await assert.rejects(spaces.createWide('orders'), { code: 'space-exists' })
-  await spaces.createWide('users')
+  await assert.rejects(spaces.createSharded('orders'), { code: 'space-exists' })
+  await spaces.createSharded('users')
   await assert.rejects(spaces.create('users'), { code: 'space-exists' })
-  await assert.rejects(client.space('orders', { kind: 'wide' }).get('a'), { code: 'space-kind' })
-  await assert.rejects(client.space('nobody', { kind: 'wide' }).get('a'), { code: 'space-unknown' })
+  await assert.rejects(client.space('orders', { kind: 'sharded' }).get('a'), { code: 'space-kind' })
+  await assert.rejects(client.space('nobody', { kind: 'sharded' }).get('a'), { code: 'space-unknown' })
 })
 
 clusterTest('deleting a sharded space deletes all shards, and a recreated one is empty', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users', { cuts: ['m/'] })
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users', { splits: ['m/'] })
+  const users = client.space('users', { kind: 'sharded' })
   for (const key of ['a', 'z']) await users.put(key, '1')
   await client.spaces.delete('users')
   assert.deepEqual(
@@ -98,7 +98,7 @@ clusterTest('deleting a sharded space deletes all shards, and a recreated one is
     ['default'],
   )
   await assert.rejects(users.put('a', '2'), { code: 'space-unknown' })
-  await client.spaces.createWide('users', { cuts: ['c', 'x'] })
+  await client.spaces.createSharded('users', { splits: ['c', 'x'] })
   await users.put('z', '3')
   assert.deepEqual(
     (await users.scan().all()).map(({ key, value }) => [key, value]),
@@ -109,8 +109,8 @@ clusterTest('deleting a sharded space deletes all shards, and a recreated one is
 clusterTest('every shard keeps its data and stays available when a server is lost', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users', { cuts: ['g/', 'p/'] })
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users', { splits: ['g/', 'p/'] })
+  const users = client.space('users', { kind: 'sharded' })
   const names = Array.from('abghpqz', (letter) => `${letter}/1`)
   for (const name of names) await users.put(name, '1')
   it.cluster.servers[0]?.crash()
@@ -126,12 +126,12 @@ clusterTest('every shard keeps its data and stays available when a server is los
 
 clusterTest('a shard with a quorum works while the home group has none, even for new clients', FOUR, async (it) => {
   await it.leader()
-  const [part] = await clientOf(it).spaces.createWide('users')
-  await clientOf(it).space('users', { kind: 'wide' }).put('a/1', '1')
-  const holds = (name: string): boolean => part?.copies.some((copy) => copy.name === name) === true
+  const [part] = await clientOf(it).spaces.createSharded('users')
+  await clientOf(it).space('users', { kind: 'sharded' }).put('a/1', '1')
+  const holds = (name: string): boolean => part?.replicas.some((copy) => copy.name === name) === true
   const lost = [it.cluster.servers.find(({ name }) => !holds(name)), it.cluster.servers.find(({ name }) => holds(name))]
   for (const server of lost) server?.crash()
-  const users = clientOf(it).space('users', { kind: 'wide' })
+  const users = clientOf(it).space('users', { kind: 'sharded' })
   await users.put('a/2', '2', { timeoutMs: 20_000 })
   const watch = users.watch()
   await watch.started
@@ -149,19 +149,19 @@ clusterTest('a shard with a quorum works while the home group has none, even for
 clusterTest('a shard’s replicas move like those of a space', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const [first] = await client.spaces.createWide('users', { cuts: ['m/'] })
+  const [first] = await client.spaces.createSharded('users', { splits: ['m/'] })
   assert.ok(first)
   await assert.rejects(client.spaces.resize('users', 1), /name one of its shards, such as users\.\d/)
   await assert.rejects(client.spaces.lead('users', 'eu'), { code: 'space-kind' })
-  const users = client.space('users', { kind: 'wide' })
+  const users = client.space('users', { kind: 'sharded' })
   for (let n = 0; n < 50; n++) await users.put(`a/${n}`, String(n))
-  const free = it.cluster.servers.find(({ name }) => first.copies.every((copy) => copy.name !== name))
-  await client.spaces.move(first.name, first.copies[0]?.memberId ?? 0n, free?.running?.memberId ?? 0n)
+  const free = it.cluster.servers.find(({ name }) => first.replicas.every((copy) => copy.name !== name))
+  await client.spaces.move(first.name, first.replicas[0]?.memberId ?? 0n, free?.running?.memberId ?? 0n)
   const endMs = it.simulation.nowMs + 30_000
   const isThere = async (): Promise<boolean> => {
     const part = (await client.spaces.list()).find(({ name }) => name === first.name)
     return (
-      part?.copies.length === 3 && part.copies.some(({ name, state }) => name === free?.name && state === undefined)
+      part?.replicas.length === 3 && part.replicas.some(({ name, state }) => name === free?.name && state === undefined)
     )
   }
   while (!(await isThere())) {

@@ -26,8 +26,8 @@ const inFolder = (seen: readonly Seen[], folder: string): readonly string[] =>
 clusterTest('a watch delivers the changes of all shards, and resumes from its token', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users', { cuts: ['m/'] })
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users', { splits: ['m/'] })
+  const users = client.space('users', { kind: 'sharded' })
   await users.put('a/0', 'before')
   const watch = users.watch()
   await watch.started
@@ -60,14 +60,14 @@ clusterTest('a watch finds the shards of a deleted and recreated space', FOUR, a
   await it.leader()
   // With a single endpoint, nothing else refreshes the client's shard map.
   const client = clientOf(it, ['S1'])
-  await client.spaces.createWide('users', { cuts: ['m/'] })
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users', { splits: ['m/'] })
+  const users = client.space('users', { kind: 'sharded' })
   const first = users.watch()
   await first.started
   const ended = assert.rejects(take(first, 1), { code: 'space-unknown' })
   await client.spaces.delete('users')
   await ended
-  await client.spaces.createWide('users')
+  await client.spaces.createSharded('users')
   const second = users.watch()
   await second.started
   await users.put('a/1', '1')
@@ -80,13 +80,13 @@ clusterTest('a resume token is invalid in another cluster with the same shard na
   await it.until('the other cluster leads itself', () => other.leader() !== undefined)
   const theirs = connectClient(it.simulation.process('operator').world, { endpoints: other.endpoints })
   const names: (string | undefined)[] = []
-  for (const client of [clientOf(it), theirs]) names.push((await client.spaces.createWide('users'))[0]?.name)
+  for (const client of [clientOf(it), theirs]) names.push((await client.spaces.createSharded('users'))[0]?.name)
   assert.equal(names[0], names[1])
-  const watch = clientOf(it).space('users', { kind: 'wide' }).watch()
+  const watch = clientOf(it).space('users', { kind: 'sharded' }).watch()
   await watch.started
   const { token = '' } = watch
   watch.close()
-  const restored = theirs.space('users', { kind: 'wide' })
+  const restored = theirs.space('users', { kind: 'sharded' })
   await assert.rejects(take(restored.watch({ after: token }), 1), { code: 'wrong-cluster' })
   theirs.close()
 })
@@ -101,15 +101,15 @@ function clientAs({ simulation, cluster }: ClusterTest, username: string): Clien
 clusterTest('users of `default` have the permissions that root grants on a sharded space', FOUR, async (it) => {
   await it.leader()
   const open = clientOf(it)
-  const [part] = await open.spaces.createWide('users', { cuts: ['m/'] })
-  await open.space('users', { kind: 'wide' }).put('a', '1')
+  const [part] = await open.spaces.createSharded('users', { splits: ['m/'] })
+  await open.space('users', { kind: 'sharded' }).put('a', '1')
   for (const name of ['root', 'ann', 'bob', 'eve']) await open.users.add(name, 'secret')
   await open.users.grant('root', 'root')
   await open.users.enable()
   const root = clientAs(it, 'root')
   await root.spaces.allow('users', 'ann', 'readwrite')
   await root.spaces.allow('users', 'bob', 'read')
-  const [ann, bob, eve] = ['ann', 'bob', 'eve'].map((name) => clientAs(it, name).space('users', { kind: 'wide' }))
+  const [ann, bob, eve] = ['ann', 'bob', 'eve'].map((name) => clientAs(it, name).space('users', { kind: 'sharded' }))
   assert.ok(ann && bob && eve)
   for (const key of ['a', 'z']) await ann.put(key, '2')
   assert.equal(await ann.update('z', (value) => `${value}3`).then(({ value }) => value), '23')
@@ -122,7 +122,7 @@ clusterTest('users of `default` have the permissions that root grants on a shard
   )
   await assert.rejects(bob.put('a', '3'), { code: 'permission-denied' })
   await assert.rejects(eve.get('a'), { code: 'permission-denied' })
-  await assert.rejects(open.space('users', { kind: 'wide' }).get('a'))
+  await assert.rejects(open.space('users', { kind: 'sharded' }).get('a'))
 
   // Only root may run maintenance on a single shard.
   const [byRoot, byAnn] = ['root', 'ann'].map((name) => clientAs(it, name).space(part?.name ?? '').maintenance)
@@ -162,8 +162,8 @@ clusterTest(
   async (it) => {
     await it.leader()
     const client = clientOf(it)
-    await client.spaces.createWide('users', { cuts: ['m/'] })
-    const users = client.space('users', { kind: 'wide' })
+    await client.spaces.createSharded('users', { splits: ['m/'] })
+    const users = client.space('users', { kind: 'sharded' })
     const value = 'x'.repeat(20_000)
     const fill = async (): Promise<void> => {
       for (let n = 0; n < 100; n++) await users.put(`a/${n}`, value)
@@ -181,8 +181,8 @@ clusterTest(
   async (it) => {
     await it.leader()
     const client = clientOf(it)
-    const [first] = await client.spaces.createWide('users')
-    const users = client.space('users', { kind: 'wide' })
+    const [first] = await client.spaces.createSharded('users')
+    const users = client.space('users', { kind: 'sharded' })
     const write = async (): Promise<number> => (await users.put('a', 'x'.repeat(20_000))).revision
     let revision = 0
     const fill = async (): Promise<void> => {

@@ -16,24 +16,24 @@ const STALLED_MS = 3_000
 type Watch = ReturnType<ShardedSpace['watch']>
 
 async function createUsers({ simulation, clients: [writer, watcher] }: Scene) {
-  await writer.spaces.createWide('users', { copies: 1 })
+  await writer.spaces.createSharded('users', { replicas: 1 })
   const latest = new Map<string, number>()
   return {
     /** The last version of each key that was read. */
     versions: latest,
     async watch(after?: string): Promise<Watch> {
-      const watch = watcher.space('users', { kind: 'wide' }).watch(after === undefined ? {} : { after })
+      const watch = watcher.space('users', { kind: 'sharded' }).watch(after === undefined ? {} : { after })
       await watch.started
       return watch
     },
     /** Each round changes every key. */
     async write(rounds: number, value = 'small'): Promise<void> {
       for (let round = 0; round < rounds; round++)
-        for (const key of KEYS) await writer.space('users', { kind: 'wide' }).put(key, value)
+        for (const key of KEYS) await writer.space('users', { kind: 'sharded' }).put(key, value)
     },
     async split(at: string): Promise<void> {
-      await writer.spaces.cut('users', at)
-      while ((await writer.spaces.list()).some(({ part }) => part?.cutFrom !== undefined)) await simulation.sleep(20)
+      await writer.spaces.split('users', at)
+      while ((await writer.spaces.list()).some(({ shard }) => shard?.parent !== undefined)) await simulation.sleep(20)
     },
     /** Reads until this many changes were read in all, and checks that each is the next version of its key. */
     async read(watch: Watch, total: number, versions = latest): Promise<void> {
@@ -101,7 +101,7 @@ clusterTest('a watch resumes from its token before, at and after the last revisi
   const positions = []
   // One change at a time, because changes that arrive together share a token.
   for (const [i, key] of KEYS.entries()) {
-    await scene.clients[0].space('users', { kind: 'wide' }).put(key, 'small')
+    await scene.clients[0].space('users', { kind: 'sharded' }).put(key, 'small')
     await users.read(watch, KEYS.length + i + 1)
     positions.push({ token: watch.token, versions: new Map(users.versions) })
   }
@@ -120,7 +120,7 @@ clusterTest(
     await users.read(watch, 2 * KEYS.length)
     watch.close()
     // Only the last change before the split is missing. An open watch might get it in one batch with an earlier one.
-    await scene.clients[0].space('users', { kind: 'wide' }).put('y/key', 'small')
+    await scene.clients[0].space('users', { kind: 'sharded' }).put('y/key', 'small')
     await users.split('m/')
     await users.write(1)
     await scene.simulation.sleep(DISCARD_MS)

@@ -14,8 +14,8 @@ const MAX_LATENCY_RATIO = 1.5
 clusterTest('a write to a key that moves in a split is barely slower than others', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   /** Writes at a fixed rate, and returns the maximum latency. */
   const load = async (folder: string, goesOn: () => boolean): Promise<number> => {
     const times: Promise<number>[] = []
@@ -35,7 +35,7 @@ clusterTest('a write to a key that moves in a split is barely slower than others
     const endMs = it.simulation.nowMs + BEFORE_MS
     usualMs += await load(folder, () => it.simulation.nowMs < endMs)
     const done = it.count('part-cut', { step: 'done' })
-    await client.spaces.cut('users', folder)
+    await client.spaces.split('users', folder)
     let after = 0
     pausedMs += await load(folder, () => it.count('part-cut', { step: 'done' }) === done || after++ < WRITES_AFTER)
   }

@@ -38,7 +38,7 @@ async function follow(
 /** Retries the split, which is rejected while the shard's replicas move. */
 async function splitWithRetry(it: ClusterTest, at: string): Promise<void> {
   const endMs = it.simulation.nowMs + 60_000
-  while ((await codeOf(clientOf(it).spaces.cut('users', at))) !== 'ok') {
+  while ((await codeOf(clientOf(it).spaces.split('users', at))) !== 'ok') {
     assert.ok(it.simulation.nowMs < endMs, 'the cut does not begin')
     await it.simulation.sleep(200)
   }
@@ -47,8 +47,8 @@ async function splitWithRetry(it: ClusterTest, at: string): Promise<void> {
 async function untilParts(it: ClusterTest, count: number): Promise<void> {
   const endMs = it.simulation.nowMs + 60_000
   for (;;) {
-    const parts = (await clientOf(it).spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part !== undefined)
-    if (parts.length === count && parts.every(({ part }) => part?.cutFrom === undefined)) return
+    const parts = (await clientOf(it).spaces.list({ timeoutMs: 20_000 })).filter(({ shard }) => shard !== undefined)
+    if (parts.length === count && parts.every(({ shard }) => shard?.parent === undefined)) return
     assert.ok(it.simulation.nowMs < endMs, 'the cut does not end')
     await it.simulation.sleep(50)
   }
@@ -57,8 +57,8 @@ async function untilParts(it: ClusterTest, count: number): Promise<void> {
 clusterTest('writes, scans and watches across splits lose and duplicate nothing', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   const [first, early] = [users.watch(), users.watch()]
   await Promise.all([first.started, early.started])
   const before = early.token

@@ -17,8 +17,8 @@ async function untilSplit(it: ClusterTest, count: number): Promise<readonly Spac
   const client = clientOf(it)
   const endMs = it.simulation.nowMs + 60_000
   for (;;) {
-    const parts = (await client.spaces.list({ timeoutMs: 20_000 })).filter(({ part }) => part !== undefined)
-    if (parts.length === count && parts.every(({ part }) => part?.cutFrom === undefined)) return parts
+    const parts = (await client.spaces.list({ timeoutMs: 20_000 })).filter(({ shard }) => shard !== undefined)
+    if (parts.length === count && parts.every(({ shard }) => shard?.parent === undefined)) return parts
     assert.ok(it.simulation.nowMs < endMs, 'the cut does not end')
     await it.simulation.sleep(50)
   }
@@ -27,15 +27,15 @@ async function untilSplit(it: ClusterTest, count: number): Promise<readonly Spac
 clusterTest('after a split both shards have their keys', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   const names = Array.from({ length: 60 }, (_, n) => `${'agmtz'[n % 5]}/${n}`)
   for (const name of names) await users.put(name, `of ${name}`)
-  const child = await client.spaces.cut('users', 'm/')
-  assert.equal(child.part?.cutFrom?.startsWith('users.'), true)
+  const child = await client.spaces.split('users', 'm/')
+  assert.equal(child.shard?.parent?.startsWith('users.'), true)
   const parts = await untilSplit(it, 2)
   assert.deepEqual(
-    parts.map(({ part }) => [part?.from && text(part.from), part?.to && text(part.to)]),
+    parts.map(({ shard }) => [shard?.from && text(shard.from), shard?.to && text(shard.to)]),
     [
       [undefined, 'm/'],
       ['m/', undefined],
@@ -47,8 +47,8 @@ clusterTest('after a split both shards have their keys', FOUR, async (it) => {
     names.toSorted().map((name) => [name, `of ${name}`]),
   )
   assert.equal((await users.put('m/1', 'new')).revision > 0, true)
-  await assert.rejects(client.spaces.cut('users', ''), { code: 'invalid-request' })
-  await assert.rejects(client.spaces.cut('users', 'z'.repeat(1_901)), { code: 'invalid-request' })
+  await assert.rejects(client.spaces.split('users', ''), { code: 'invalid-request' })
+  await assert.rejects(client.spaces.split('users', 'z'.repeat(1_901)), { code: 'invalid-request' })
   const [parent] = parts
   await assert.rejects(client.space(parent?.name ?? '').get('m/1'), { code: 'part-moved' })
 })
@@ -57,8 +57,8 @@ clusterTest('after a split both shards have their keys', FOUR, async (it) => {
 clusterTest('a new leader resumes a split after a crash at any step', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   const model = new Map<string, string>()
   const put = async (key: string, value: string): Promise<void> => {
     await users.put(key, value, { timeoutMs: 20_000 })
@@ -79,7 +79,7 @@ clusterTest('a new leader resumes a split after a crash at any step', { servers:
     const folder = 'hgfedc'[at] ?? 'b'
     killed = undefined
     wanted = step
-    await client.spaces.cut('users', `${folder}/`, { timeoutMs: 20_000 })
+    await client.spaces.split('users', `${folder}/`, { timeoutMs: 20_000 })
     for (const other of 'abh') await put(`${other}/${at}`, step)
     await put(`${folder}/1`, step)
     const parts = await untilSplit(it, at + 2)
@@ -98,7 +98,7 @@ clusterTest('a new leader resumes a split after a crash at any step', { servers:
 clusterTest('a write retried after a split gets its original response', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  const [part] = await client.spaces.createWide('users')
+  const [part] = await client.spaces.createSharded('users')
   const [server] = it.cluster.servers
   const { world } = it.simulation.process('raw')
   const connection = createServerConnection(world, server?.address ?? '', undefined, 2_000)
@@ -120,24 +120,24 @@ clusterTest('a write retried after a split gets its original response', FOUR, as
     })
   }
   assert.equal(await put(1), 'ok')
-  await client.spaces.cut('users', 'm/')
+  await client.spaces.split('users', 'm/')
   await untilSplit(it, 2)
   assert.deepEqual([await put(1), await put(2), await put(1)], ['ok', 'part-moved', 'ok'])
-  assert.equal((await client.space('users', { kind: 'wide' }).get('z/1'))?.version, 1)
+  assert.equal((await client.space('users', { kind: 'sharded' }).get('z/1'))?.version, 1)
   connection.close()
 })
 
 clusterTest('the parent shard eventually deletes moved keys, and tells late watches so', BRIEF, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   const first = users.watch()
   await first.started
   const token = first.token ?? ''
   first.close()
   for (const key of ['a/1', 'z/1', 'z/2']) await users.put(key, '1')
-  await client.spaces.cut('users', 'm/')
+  await client.spaces.split('users', 'm/')
   await it.until('the cut is done', () => it.count('part-cut', { step: 'done' }) > 0)
   const early: string[] = []
   for await (const { events } of users.watch({ after: token })) {
@@ -164,15 +164,15 @@ clusterTest('the parent shard eventually deletes moved keys, and tells late watc
 clusterTest('after a split each shard’s size reflects its own keys', BRIEF, async (it) => {
   await it.leader()
   const client = clientOf(it)
-  await client.spaces.createWide('users')
-  const users = client.space('users', { kind: 'wide' })
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
   const value = 'x'.repeat(1_000)
   for (let n = 0; n < 60; n++) await users.put(n % 6 === 0 ? `a/${n}` : `z/${n}`, value)
   await it.simulation.sleep(12_000)
-  await client.spaces.cut('users', 'm/')
+  await client.spaces.split('users', 'm/')
   await untilSplit(it, 2)
   await it.simulation.sleep(KEPT_MS + 20_000)
-  const [parent, child] = (await client.spaces.list()).filter(({ part }) => part !== undefined)
+  const [parent, child] = (await client.spaces.list()).filter(({ shard }) => shard !== undefined)
   assert.ok(
     (parent?.sizeBytes ?? 0) > 10_000 && (parent?.sizeBytes ?? 0) < 20_000,
     `the old part: ${parent?.sizeBytes}`,

@@ -87,9 +87,9 @@ deployed('a replacement is unready while it copies objects, across a restart, an
 })
 
 deployed('a space without a quorum holds a replacement back until an operator releases it', 3, async (rig) => {
-  const { copies } = await rig.client.spaces.create('pair', { replicas: 2 })
+  const { replicas } = await rig.client.spaces.create('pair', { replicas: 2 })
   await rig.client.space('pair').put('a', 'b')
-  const [lost = '', survivor = ''] = copies.map(({ name }) => name)
+  const [lost = '', survivor = ''] = replicas.map(({ name }) => name)
   const address = addressOf(rig.replace(lost).machine)
   await rig.untilReason(lost, new RegExp(`skein member release ${lost}$`))
   assert.equal(await rig.platform.isAnyReadyWithin([rig.instance(lost)], 45_000), false)
@@ -129,7 +129,7 @@ deployed('an empty directory does not replace the only holder of objects', 1, as
     await rig.client.maintenance.release(addressOf(instance(name).machine), id)
   await platform.poll(async () => {
     const { spaces } = await rig.client.spaces.drain()
-    return spaces.find(({ copies }) => copies.some(({ state }) => state === 'joining'))?.name
+    return spaces.find(({ replicas }) => replicas.some(({ state }) => state === 'joining'))?.name
   })
   instance('S1').kill()
   const unmounted = platform.startOn(platform.newMachine(), 'S1')
@@ -166,7 +166,7 @@ deployed('a replacement that still copies gets no space that could not spare it'
     await client.spaces.create(`small-${number}`, { replicas: 1 + (number % 2) })
   const hosted = async (): Promise<number> =>
     (await client.spaces.list()).filter(
-      ({ name, copies }) => name.startsWith('small') && copies.some((one) => one.name === 'S3'),
+      ({ name, replicas }) => name.startsWith('small') && replicas.some((one) => one.name === 'S3'),
     ).length
   await platform.simulation.sleep(10_000)
   assert.equal(await hosted(), 0)

@@ -63,7 +63,10 @@ export async function liveContents(client: Client, name: string, kind: SavedKind
   if (kind === 'available')
     for await (const record of client.space(name, { kind }).backup.save()) addValues(contents, record)
   else if (kind === 'sharded')
-    for await (const { keyBytes, bytes } of client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes }).scan())
+    for await (const { keyBytes, bytes } of client
+      .space(name, { kind: 'sharded' })
+      .with({ codec: codecs.bytes })
+      .scan())
       contents.set(latin1(keyBytes), { value: shown(bytes), expires: false })
   else
     for (const { key, value, lease } of (await spaceOf(client, name).range({ prefix: '' })).kvs)
@@ -78,7 +81,7 @@ export async function revisionsOf(
   kind: Exclude<SavedKind, 'available'>,
   isIgnored: (key: string) => boolean,
 ): Promise<readonly string[]> {
-  const space = kind === 'sharded' ? client.space(name, { kind: 'wide' }) : spaceOf(client, name)
+  const space = kind === 'sharded' ? client.space(name, { kind: 'sharded' }) : spaceOf(client, name)
   const lines: string[] = []
   for await (const { keyBytes, modRevision, lease } of space.with({ codec: codecs.bytes }).scan()) {
     const key = latin1(keyBytes)

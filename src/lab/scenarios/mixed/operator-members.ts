@@ -158,19 +158,19 @@ export const RESIZE: MixedOperator = {
       const list = async () => insist(async () => client.spaces.list())
       // The shards of a sharded space are resized one by one.
       const candidates = (await list()).filter(
-        (one) => one.name !== 'default' && names.includes(one.part?.of ?? one.name),
+        (one) => one.name !== 'default' && names.includes(one.shard?.of ?? one.name),
       )
       if (candidates.length === 0) return
-      const { name, part } = pick('space', candidates)
+      const { name, shard } = pick('space', candidates)
       const replicas = resizeTargetOf(stage.seed)
       await perform({
         title: `space resize ${name} --replicas ${replicas}`,
         steps: 1,
         run: async (process) => process.client.spaces.resize(name, replicas),
-        allows: (error) => (part !== undefined && hasCode(error, 'space-unknown') ? 'race' : isUnsafeNow(error)),
+        allows: (error) => (shard !== undefined && hasCode(error, 'space-unknown') ? 'race' : isUnsafeNow(error)),
         async checkDone() {
           const space = (await list()).find((one) => one.name === name)
-          if (space === undefined) return part === undefined ? [`${name} is gone`] : []
+          if (space === undefined) return shard === undefined ? [`${name} is gone`] : []
           return space.wanted === replicas ? [] : [`${name} wants ${space.wanted} replicas`]
         },
       })

@@ -182,12 +182,12 @@ async function restoreInto(
 
 /** The spaces of a cluster, the revisions of their keys, and its buckets. */
 async function describeCluster(client: Client): Promise<string> {
-  const kinds = new Map((await client.spaces.list()).map(({ name, part, kind }) => [part?.of ?? name, kind]))
+  const kinds = new Map((await client.spaces.list()).map(({ name, shard, kind }) => [shard?.of ?? name, kind]))
   const lines: string[] = []
   for (const [name, kind] of kinds) {
     lines.push(`space ${name}`)
     if (kind === 'available') continue
-    lines.push(...(await revisionsOf(client, name, kind === 'wide' ? 'sharded' : kind, (key) => HOOK_LOCK.test(key))))
+    lines.push(...(await revisionsOf(client, name, kind, (key) => HOOK_LOCK.test(key))))
   }
   for (const { name } of await client.buckets.list()) lines.push(`bucket ${name}`)
   return lines.join('\n')
@@ -203,12 +203,12 @@ async function differences(
   const problems: string[] = []
   const spaces = await insist(async () => client.spaces.list())
   for (const { name } of snapshot.manifest.spaces) {
-    const info = spaces.find((one) => (one.part?.of ?? one.name) === name)
+    const info = spaces.find((one) => (one.shard?.of ?? one.name) === name)
     if (info === undefined) {
       problems.push(`the space ${name} is missing`)
       continue
     }
-    const kind = info.kind === 'wide' ? 'sharded' : info.kind
+    const kind = info.kind
     const saved = (await savedContents(context, snapshot.manifest, name, kind)) ?? new Map()
     const found = await onceConverged(operator, kind, async () => {
       const contents = await insist(async () => liveContents(client, name, kind))

@@ -85,7 +85,7 @@ async function put(
   value: string,
 ): Promise<void> {
   await insist(async (): Promise<unknown> => {
-    if (kind === 'sharded') return client.space(name, { kind: 'wide' }).put(key, value)
+    if (kind === 'sharded') return client.space(name, { kind: 'sharded' }).put(key, value)
     if (kind === 'strong') return client.space(name).with({ codec: codecs.text }).put(key, value)
     return client.space(name, { kind }).register(key).put(value)
   })
@@ -157,7 +157,7 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
     checkDone: async (_report, isFirst) => differences(!isFirst),
     async state() {
       const spaces = await insist(async () => client.spaces.list())
-      if (!spaces.some((one) => (one.part?.of ?? one.name) === name)) return 'there is no space'
+      if (!spaces.some((one) => (one.shard?.of ?? one.name) === name)) return 'there is no space'
       // Replicas of an available space differ for a while, so it is compared with the backup after each run instead.
       if (kind === 'available') return 'the space exists'
       return (await insist(async () => revisionsOf(client, name, kind, (key) => writer.keys.has(key)))).join('\n')

@@ -51,9 +51,9 @@ async function growAndShrink(operator: OperatorStage): Promise<void> {
   const id = server?.member?.id
   if (server === undefined || id === undefined) return report(`terminates: ${NEW_SERVER} does not start`)
 
-  for (const { name, copies } of await insist(async () => client.spaces.list())) {
+  for (const { name, replicas } of await insist(async () => client.spaces.list())) {
     if (name === 'default' || !workloads.some((one) => one.name === name)) continue
-    await client.spaces.move(name, copies[0]?.memberId ?? 0n, id).catch(ignoreFailure)
+    await client.spaces.move(name, replicas[0]?.memberId ?? 0n, id).catch(ignoreFailure)
   }
   await stage.simulation.sleep(draw('grown') * MAX_GROWN_MS)
   // A space that is resized to two replicas would lose its quorum with the machine.

@@ -35,7 +35,7 @@ export const LEAD: MixedOperator = {
       async act(round) {
         const wanted = round === 1 ? shared.name : pick('space', names)
         const groups = (await insist(async () => client.spaces.list())).filter(
-          ({ name, part }) => (part?.of ?? name) === wanted,
+          ({ name, shard }) => (shard?.of ?? name) === wanted,
         )
         if (groups.length === 0) return
         const space = pick('shard', groups)
@@ -55,10 +55,10 @@ export const LEAD: MixedOperator = {
 }
 
 /** Sets the zone of a replica, if possible one that makes the leader move. */
-async function lead(operator: OperatorStage, { name, copies, leader }: SpaceInfo, model: Model): Promise<void> {
+async function lead(operator: OperatorStage, { name, replicas, leader }: SpaceInfo, model: Model): Promise<void> {
   const { mix, pick, perform } = operator
   const leaderZone = zoneOfMember(operator, leader)
-  const others = copies
+  const others = replicas
     .flatMap(({ memberId }) => zoneOfMember(operator, memberId) ?? [])
     .filter((one) => one !== leaderZone)
   const zone = pick('zone', others.length > 0 ? others : ZONES)
@@ -94,24 +94,24 @@ async function checkLeader(operator: OperatorStage, name: string, model: Model):
   for (const endMs = simulation.nowMs + RETURN_MS; ; await simulation.sleep(POLL_MS)) {
     const space = (await insist(async () => client.spaces.list())).find((one) => one.name === name)
     if (space === undefined) return report(`outcome: ${name} is gone`)
-    const { leadZone, leader, copies } = space
+    const { leadZone, leader, replicas } = space
     if (leadZone !== model.acknowledged && !model.interrupted.has(leadZone))
       return report(`outcome: the leader zone of ${name} is ${leadZone}, not ${model.acknowledged}`)
     if (leadZone === undefined) return undefined
     if (zoneOfMember(operator, leader) === leadZone) return count('ledInZone')
     if (!(await canReturn(operator, space))) return count('emptyZones')
     if (simulation.nowMs < endMs) continue
-    const replicas = copies.map((replica) => `${replica.name} in ${replica.zone}`).join(', ')
+    const places = replicas.map((replica) => `${replica.name} in ${replica.zone}`).join(', ')
     return report(
-      `leader-zone: ${name} is led from ${zoneOfMember(operator, leader)}, not ${leadZone}, and has ${replicas}`,
+      `leader-zone: ${name} is led from ${zoneOfMember(operator, leader)}, not ${leadZone}, and has ${places}`,
     )
   }
 }
 
 /** Whether a server in the space's zone has a replica, or must get one. */
-async function canReturn(operator: OperatorStage, { leadZone, copies }: SpaceInfo): Promise<boolean> {
+async function canReturn(operator: OperatorStage, { leadZone, replicas }: SpaceInfo): Promise<boolean> {
   const { client, mix, insist } = operator
-  if (copies.some(({ memberId }) => zoneOfMember(operator, memberId) === leadZone)) return true
+  if (replicas.some(({ memberId }) => zoneOfMember(operator, memberId) === leadZone)) return true
   // That operator moves replicas by hand, and those are not moved back for an hour.
   if (mix.operators.includes('scaling')) return false
   const { members } = await insist(async () => client.memberList({ linearizable: true }))
@@ -132,9 +132,9 @@ export function expectLeaderZones({
   const zoned = stage.cluster.catalogue().flatMap(({ name, leadZone }) => (leadZone === undefined ? [] : name))
   return async (restored, printed) => {
     if (zoned.length === 0) return
-    for (const { name, part, leadZone } of await insist(async () => restored.spaces.list())) {
+    for (const { name, shard, leadZone } of await insist(async () => restored.spaces.list())) {
       // Restored shards have other names.
-      if (part !== undefined || !zoned.includes(name)) continue
+      if (shard !== undefined || !zoned.includes(name)) continue
       if (leadZone !== undefined) count('leaderZones')
       else if (!printed.some((line) => line.includes(`no replica of ${name} is in the zone`)))
         report(`outcome: the restored space ${name} has lost its leader zone`)

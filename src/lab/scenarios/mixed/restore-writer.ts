@@ -37,7 +37,7 @@ export function createRestoreWriter(
   const writes = new Map<string, Writes>()
   const available = () => client.space(name, { kind: 'available' })
   const keyed = () =>
-    kind === 'sharded' ? client.space(name, { kind: 'wide' }) : client.space(name).with({ codec: codecs.text })
+    kind === 'sharded' ? client.space(name, { kind: 'sharded' }) : client.space(name).with({ codec: codecs.text })
   const isCounter = (key: string): boolean => kind === 'available' && key.startsWith('counter:')
   let hasBegun = false
   let busy: Promise<void> | undefined

@@ -32,8 +32,8 @@ export function settingsInAvailable({ key }: BackupPair): Result<readonly SpaceS
   return startsWith(key, SETTINGS) ? decodeSpaceSettings(key.subarray(SETTINGS.length)) : undefined
 }
 
-export function settingsOfInfo({ part, wanted, leadZone = '' }: SpaceInfo): SpaceSettings {
-  return { start: part?.from ?? EMPTY, copies: wanted, leadZone }
+export function settingsOfInfo({ shard, wanted, leadZone = '' }: SpaceInfo): SpaceSettings {
+  return { start: shard?.from ?? EMPTY, copies: wanted, leadZone }
 }
 
 export const isAvailableBackup = ({ space, group }: { readonly space: number; readonly group: number }): boolean =>

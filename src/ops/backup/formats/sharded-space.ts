@@ -93,7 +93,7 @@ export function shardedCapture(
     const snapshot = pending.open()
     try {
       // A busy shard may have compacted the instant while the other spaces were saved.
-      for (const { part } of space.shards) await snapshot.get(part?.from ?? Uint8Array.of(0))
+      for (const { shard } of space.shards) await snapshot.get(shard?.from ?? Uint8Array.of(0))
       return snapshot
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'compacted') throw error
@@ -189,7 +189,7 @@ export async function* encodeShardedSpace(
   })
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVEL }
   yield encoder.header({ clusterId: shards[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
-  const splitKeys = shards.flatMap(({ part }) => part?.from ?? [])
+  const splitKeys = shards.flatMap(({ shard }) => shard?.from ?? [])
   const createRequest = CREATE_SHARDED_REQUEST.encode({ name, copies: shards[0]?.wanted ?? 0, cuts: splitKeys })
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
   let block: BackupPair[] = []
@@ -248,7 +248,7 @@ async function* entriesOf(
 }
 
 const bytesOf = (client: Client, name: string): ShardedSpace<Uint8Array> =>
-  client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes })
+  client.space(name, { kind: 'sharded' }).with({ codec: codecs.bytes })
 
 export const isShardedKey = ({ key }: BackupPair): boolean => key[0] === RECORD.key
 
@@ -284,7 +284,7 @@ export async function restoreShardedPairs(
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_TXNS }, worker))
   const indexes = pairs.find(({ key }) => key[0] === RECORD.indexes)
-  if (indexes !== undefined) await restoreIndexes(client.space(name, { kind: 'wide' }), indexes.value)
+  if (indexes !== undefined) await restoreIndexes(client.space(name, { kind: 'sharded' }), indexes.value)
   const users = pairs.find(({ key }) => key[0] === RECORD.users)
   return users === undefined ? [] : restorePermissions(client, name, users.value)
 }
@@ -318,6 +318,7 @@ function groupIntoTxns(pairs: readonly BackupPair[]): BackupPair[][] {
 export function shardedSpacesIn(spaces: readonly SpaceInfo[]): ReadonlyMap<string, readonly SpaceInfo[]> {
   const shardsBySpace = new Map<string, readonly SpaceInfo[]>()
   for (const space of spaces)
-    if (space.part !== undefined) shardsBySpace.set(space.part.of, [...(shardsBySpace.get(space.part.of) ?? []), space])
+    if (space.shard !== undefined)
+      shardsBySpace.set(space.shard.of, [...(shardsBySpace.get(space.shard.of) ?? []), space])
   return shardsBySpace
 }

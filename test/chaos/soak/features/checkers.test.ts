@@ -37,12 +37,12 @@ const replica = (id: number, zone: string, state?: string) => ({
   zone,
   ...(state && { state }),
 })
-const spaceWith = (...others: ListedSpace['copies']): ListedSpace => ({
+const spaceWith = (...others: ListedSpace['replicas']): ListedSpace => ({
   name: 'orders',
   wanted: 3,
   leader: 1n,
   leadZone: 'a',
-  copies: [replica(1, 'a'), replica(2, 'b'), ...others],
+  replicas: [replica(1, 'a'), replica(2, 'b'), ...others],
 })
 
 test('data servers: the replicas and blobs of a lost server must be rebuilt', () => {

@@ -105,12 +105,12 @@ async function moveReplicasTo({ root }: Soak, server: number): Promise<void> {
   const { id } = await memberOf(root, server)
   await awaitNoProblems(async () => {
     const problems: string[] = []
-    for (const { name, copies } of await listSpaces(root)) {
+    for (const { name, replicas } of await listSpaces(root)) {
       if (name !== STRONG_SPACE && name !== AVAILABLE_SPACE) continue
-      const isSettled = copies.every(({ state }) => state === undefined)
-      if (isSettled && copies.some(({ memberId }) => memberId === id)) continue
+      const isSettled = replicas.every(({ state }) => state === undefined)
+      if (isSettled && replicas.some(({ memberId }) => memberId === id)) continue
       problems.push(`move: no replica of ${name} has moved to ${serverName(server)}`)
-      const source = copies.find(({ zone }) => zone === zoneOf(server))
+      const source = replicas.find(({ zone }) => zone === zoneOf(server))
       if (isSettled && source !== undefined) await root.spaces.move(name, source.memberId, id)
     }
     return problems
