@@ -21,28 +21,21 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const PROGRAM = join('dist', 'src', 'cli', 'main.js')
 
-export type Release = {
-  readonly version: string
-  readonly commit: string
-  readonly knowsSpaces: boolean
-  readonly knowsFiles: boolean
-  /** Object versions, lifecycle rules, and backups that include objects. */
-  readonly knowsVersions: boolean
-}
+export type Release = { readonly version: string; readonly commit: string }
 
 /** Every later version must open the data of these releases. */
 export const RELEASES: readonly Release[] = [
-  { version: '0.1.0', commit: 'f240efe', knowsSpaces: false, knowsFiles: false, knowsVersions: false },
-  { version: '0.2.0', commit: '429339d', knowsSpaces: true, knowsFiles: false, knowsVersions: false },
-  { version: '0.3.0', commit: '2287e28f', knowsSpaces: true, knowsFiles: true, knowsVersions: false },
-  { version: '0.4.0', commit: 'ed8413a5', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.5.0', commit: '89cf807f', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.6.0', commit: 'c73ce2f3', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.7.0', commit: '0b318e76', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.8.0', commit: '6b3d9b65', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.9.0', commit: '8623394c2', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.10.0', commit: '80c7d089a', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
-  { version: '0.11.0', commit: '31339bb9a', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
+  { version: '0.1.0', commit: 'f240efe' },
+  { version: '0.2.0', commit: '429339d' },
+  { version: '0.3.0', commit: '2287e28f' },
+  { version: '0.4.0', commit: 'ed8413a5' },
+  { version: '0.5.0', commit: '89cf807f' },
+  { version: '0.6.0', commit: 'c73ce2f3' },
+  { version: '0.7.0', commit: '0b318e76' },
+  { version: '0.8.0', commit: '6b3d9b65' },
+  { version: '0.9.0', commit: '8623394c2' },
+  { version: '0.10.0', commit: '80c7d089a' },
+  { version: '0.11.0', commit: '31339bb9a' },
 ]
 
 /** The only release whose servers, clients and commands must work beside the current ones. */
