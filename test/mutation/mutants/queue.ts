@@ -50,7 +50,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'packed-under-narrow-role',
-    bug: 'a queue stays packed although a worker’s role forbids take',
+    bug: 'a queue stays packed although a user’s role covers only a part of it',
     edits: [
       {
         file: 'src/storage/mvcc/queue/auto-packing.ts',
@@ -58,7 +58,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
     ],
-    test: { file: PACKING_TESTS, name: 'a worker with a narrow role gets the jobs that were packed before' },
+    test: { file: PACKING_TESTS, name: 'after one denied take, the leader unpacks the whole backlog' },
   },
   {
     name: 'undo-drops-packed-options',
@@ -254,21 +254,6 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/replication/replica/cluster-time.test.ts',
       name: 'time advances without clocks, and at half speed after a leader that ran ahead',
-    },
-  },
-  {
-    name: 'jobs-before-the-upgrade',
-    bug: 'servers hand out jobs before the upgrade of the cluster is finished',
-    edits: [
-      {
-        file: 'src/cluster/member/requests/maintenance-requests.ts',
-        text: 'levels.current >= LEVELS[name]',
-        replacement: 'levels.current >= 0',
-      },
-    ],
-    test: {
-      file: 'src/cluster/member/requests/jobs.long.test.ts',
-      name: 'a queue works before and after the upgrade is finished',
     },
   },
   {
