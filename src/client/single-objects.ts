@@ -51,9 +51,9 @@ export type DeleteObjectOptions = CallOptions & {
 
 /** The options of `buckets.presign`. */
 export type PresignOptions = CallOptions & {
-  /** Presigns an upload (PUT) instead, which only a web page of this origin can make. Needs servers of 0.5.0. */
+  /** Presigns an upload (PUT) instead, which only a web page of this origin can make. */
   readonly uploadOrigin?: string
-  /** How long a download is valid, up to seven days. Default: 60. Needs servers of 0.6.0, as do the next two. */
+  /** How long a download is valid, up to seven days. Default: 60. */
   readonly validSeconds?: number
   /** The id of the version to download. Default: the version that is current at the time of the download. */
   readonly version?: string
@@ -99,12 +99,7 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
     }
     const message = PRESIGN_REQUEST.encode({ bucket, key: utf8(key), host, uploadOrigin, ...download })
     const rpc = { path: OBJECT_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
-    const response = await call(rpc, options)
-    if (uploadOrigin !== '' && !response.isUpload)
-      refuse('unimplemented', 'a server older than 0.5.0 cannot presign an upload')
-    if (Object.keys(download).length > 0 && response.validSeconds === undefined)
-      refuse('unimplemented', 'a server older than 0.6.0 presigns only plain downloads')
-    return response.path
+    return (await call(rpc, options)).path
   }
   return {
     async objectVersions(bucket, key, { after = '', limit = 0, ...options } = {}) {

@@ -177,7 +177,7 @@ export interface SpaceCalls {
       member?: bigint,
       options?: CallOptions & { readonly undo?: boolean; readonly diskLost?: boolean },
     ): Promise<DrainInfo>
-    /** Rejects if `drain` with `diskLost` would, and changes nothing. Servers before 0.7.0 check nothing. @internal */
+    /** Rejects if `drain` with `diskLost` would, and changes nothing. @internal */
     checkDiskLost(member: bigint, options?: CallOptions): Promise<void>
     /**
      * Sets the permission on an available or sharded space for a user of the `default` space; it applies once authentication is

@@ -75,26 +75,17 @@ async function* listObjects(call: Call, bucket: string, given: BucketListOptions
     refuse('invalid-request', 'prefix and after must be strings')
   if (!(limit >= 0 && (Number.isInteger(limit) || limit === Infinity)))
     refuse('invalid-request', `limit must be a whole number, not ${limit}`)
+  const range = { bucket, prefix: encodeWritableName('the prefix', prefix), isRecursive: true }
   let last = encodeWritableName('after', after)
-  let left = limit
-
-  async function* below(folder: Uint8Array): AsyncGenerator<ObjectSummary> {
-    while (left > 0) {
-      const request = { bucket, prefix: folder, after: last, most: Math.min(left, PAGE_SIZE), isRecursive: true }
-      const message = LIST_OBJECTS_REQUEST.encode(request)
-      const rpc = { path: OBJECT_PATHS.list, message, writes: false, decode: LIST_OBJECTS_RESPONSE.decode }
-      const { entries, next } = await call(rpc, options)
-      for (const { name, sizeBytes, modifiedMs } of entries) {
-        // A server before 0.7.0 lists a folder in the place of its objects.
-        if (modifiedMs === 0) yield* below(name)
-        else if (left > 0) {
-          last = name
-          left--
-          yield { key: text(name), sizeBytes, modifiedMs }
-        }
-      }
-      if (next.length === 0) return
+  for (let left = limit; left > 0;) {
+    const message = LIST_OBJECTS_REQUEST.encode({ ...range, after: last, most: Math.min(left, PAGE_SIZE) })
+    const rpc = { path: OBJECT_PATHS.list, message, writes: false, decode: LIST_OBJECTS_RESPONSE.decode }
+    const { entries, next } = await call(rpc, options)
+    for (const { name, sizeBytes, modifiedMs } of entries.slice(0, left)) {
+      last = name
+      left--
+      yield { key: text(name), sizeBytes, modifiedMs }
     }
+    if (next.length === 0) return
   }
-  yield* below(encodeWritableName('the prefix', prefix))
 }

@@ -51,7 +51,7 @@ export function errorOfResponse(
     const damage = `the content of ${JSON.stringify(key)} in the bucket ${bucket} ${PHRASE.objectDamaged}`
     return new SkeinError(failure('object-damaged', damage, { s3Code }))
   }
-  // S3 has one code for a full disk and a full quota. A server before 0.11.0 does not say which.
+  // S3 has one code for a full disk and a full quota. A header says which, unless a proxy has dropped it.
   if (status === 507)
     return new SkeinError(fullFailure(parseFull(fields.get(FULL_METADATA)) ?? 'object-quota', message, { s3Code }))
   const code =
@@ -61,14 +61,14 @@ export function errorOfResponse(
   return s3Code === 'AccessDenied' ? denied(bucket, message) : explained(bucket, error)
 }
 
-/** The error of an object RPC. Released servers report a missing bucket and a failed condition as `invalid-request`. */
+/** The error of an object RPC. Servers report a missing bucket and a failed condition as `invalid-request`. */
 export function errorOfRpc(bucket: string, error: unknown): unknown {
   if (!(error instanceof SkeinError)) return error
   const { code, message } = error
   if (code === 'permission-denied' || message.includes(PHRASE.noGrant)) return denied(bucket, message)
   if (message.includes(PHRASE.overwritten) || message.includes(PHRASE.noObject))
     return new SkeinError(failure('precondition-failed', 'the object does not have the ETag of ifMatch'))
-  if (code === 'unimplemented') return tooOld('client.bucket', '0.6.0')
+  if (code === 'unimplemented') return new SkeinError(failure(code, `client.bucket needs a Skein server: ${message}`))
   return explained(bucket, error)
 }
 
@@ -82,9 +82,4 @@ function explained(bucket: string, error: SkeinError): SkeinError {
 function denied(bucket: string, message: string): SkeinError {
   const hint = `Root can grant the permission: skein bucket allow ${bucket} USER readwrite`
   return new SkeinError({ ...failure('permission-denied', message.replace(PHRASE.noGrant, 'this user may not')), hint })
-}
-
-export function tooOld(what: string, version: string): SkeinError {
-  const message = `${what} needs a Skein server of ${version} or later`
-  return new SkeinError({ ...failure('unimplemented', message), hint: 'Upgrade the servers, or use an S3 client.' })
 }

@@ -29,7 +29,7 @@ import type { Http1ResponseHead } from '../../protocol/http/index.ts'
 import { OBJECT_PATHS, PRESIGN_REQUEST, PRESIGN_RESPONSE } from '../../protocol/wire/index.ts'
 import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../rpc/index.ts'
 import { untilAborted } from './cancellation.ts'
-import { elementText, errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
+import { elementText, errorOfResponse, errorOfRpc } from './errors.ts'
 import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
 import { EMPTY_MD5, hasMd5Etag, isResultOf, notAResult } from './responses.ts'
 import { Slots } from './slots.ts'
@@ -270,9 +270,6 @@ async function presign({ requests, request, options, silenceMs }: Transfer, host
   const presigned = await requests.calls.callAt(host, rpc, callOptions).catch((error: unknown) => {
     throw errorOfRpc(bucket, error)
   })
-  // An older server ignores the fields that it does not know, and so has signed another request.
-  if (presigned.validSeconds === undefined) throw tooOld('client.bucket', '0.6.0')
-  if (!isPlain && presigned.operation !== operation) throw tooOld('metadata, or a stream of more than 8 MiB,', '0.7.0')
   return presigned.path
 }
 

@@ -130,9 +130,7 @@ test('a malformed schedule is rejected with the reason', () => {
     [{}, /a schedule is/],
     [null, /a schedule is/],
     [90_000, /a schedule is/],
-    [() => new Date(), /next tick after .* not another object/],
-    [() => null, /not null/],
-    [(after: number) => after, /next tick after/],
+    [(after: number) => after + 1, /a schedule is/],
   ]
   for (const [schedule, why] of wrong)
     assert.throws(
