@@ -5,12 +5,12 @@
 import type { World } from '../platform/world/index.ts'
 import type { AvailableSpace } from './available/available.ts'
 import { createCore, type CoreCalls } from './client.ts'
-import type { Codec } from './codec.ts'
+import type { Codec } from './base/codec.ts'
 import type { Bucket } from './objects/types.ts'
 import { openAdminQueue, type AdminQueue } from './queue/job-queue.ts'
 import type { ClientOptions } from './rpc/index.ts'
 import type { ShardedSpace } from './sharded/sharded-space.ts'
-import { deleteObject } from './single-objects.ts'
+import { deleteObject } from './objects/single-objects.ts'
 
 export type AdminClient = CoreCalls & {
   queue<T>(name: string, codec: Codec<T>): AdminQueue<T>

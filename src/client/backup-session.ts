@@ -2,7 +2,7 @@
 import { failure, refuse, SkeinError } from '../platform/base/index.ts'
 import type { Clock, Timer } from '../platform/world/index.ts'
 import { BACKUP_SESSION_REQUEST, BACKUP_STEP } from '../protocol/wire/index.ts'
-import type { InstantSource } from './instant.ts'
+import type { InstantSource } from './base/instant.ts'
 import type { CallOptions } from './rpc/index.ts'
 
 /** A snapshot stream on which the client can send further requests. */

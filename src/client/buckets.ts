@@ -29,7 +29,7 @@ import {
   type RuleSummary,
 } from '../protocol/wire/index.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
-import { createSingleObjectCalls, type SingleObjectCalls } from './single-objects.ts'
+import { createSingleObjectCalls, type SingleObjectCalls } from './objects/single-objects.ts'
 
 /** A bucket, as `buckets.list` reports it. */
 export type BucketInfo = {

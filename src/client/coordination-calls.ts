@@ -1,8 +1,8 @@
 /** The client's coordination API. It is built on leases and transactions, so it also works with etcd. */
 import { createBarrier, createDoubleBarrier, type Barrier, type DoubleBarrier } from './locks/barrier.ts'
 import { reportMistake, text, type Warn } from '../platform/base/index.ts'
-import { toBytes, type Bytes } from './bytes.ts'
-import type { Codec } from './codec.ts'
+import { toBytes, type Bytes } from './base/bytes.ts'
+import type { Codec } from './base/codec.ts'
 import type { ClusterTime } from './primitives/cluster-time.ts'
 import { createCounter, type Counter } from './primitives/counter.ts'
 import { createNames } from './primitives/name-collisions.ts'
@@ -23,10 +23,10 @@ import { createKeyCleanup } from './leases/key-cleanup.ts'
 import { createLeasePool } from './leases/lease-pool.ts'
 import type { JobQueue } from './queue/types.ts'
 import { lock, tryLock, type Lock, type LockName, type LockOptions } from './locks/lock.ts'
-import type { ClientEnvironment } from './wait-scope.ts'
-import type { StoreCalls } from './store-calls.ts'
-import { encodeWritableName, rejectWritesIfMalformed } from './well-formed-names.ts'
-import { inMilliseconds, type Duration } from './durations.ts'
+import type { ClientEnvironment } from './base/wait-scope.ts'
+import type { StoreCalls } from './store-calls/store-calls.ts'
+import { encodeWritableName, rejectWritesIfMalformed } from './base/well-formed-names.ts'
+import { inMilliseconds, type Duration } from './base/durations.ts'
 
 /**
  * Locks, elections, queues and other primitives, shared by all clients that use the same name. Names become keys or key

@@ -1,6 +1,6 @@
 /** What adapters in this package need of a client beyond its public interface. */
 import type { CallOptions } from './rpc/index.ts'
-import type { ClientEnvironment } from './wait-scope.ts'
+import type { ClientEnvironment } from './base/wait-scope.ts'
 
 /** Makes one RPC by calling `attempt`, perhaps repeatedly. */
 export type Persist = <T>(attempt: (limits: CallOptions) => Promise<T>, isIdempotent: boolean) => Promise<T>

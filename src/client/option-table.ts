@@ -13,8 +13,8 @@ import type {
   DeviceTokenOptions,
   Register,
 } from './available/available.ts'
-import type { Bytes } from './bytes.ts'
-import type { Codec } from './codec.ts'
+import type { Bytes } from './base/bytes.ts'
+import type { Codec } from './base/codec.ts'
 import type { Bucket } from './objects/types.ts'
 import type { Client } from './interface.ts'
 import type { DeleteOptions, Operations, PutOptions, ViewRange } from './keys/operations.ts'
@@ -26,17 +26,17 @@ import type { Election } from './locks/election.ts'
 import type { PushOptions } from './queue/producer/push-options.ts'
 import type { JobQueue } from './queue/types.ts'
 import { createOverlapCheck } from './queue/view-overlap.ts'
-import type { HoldOptions, WaitOptions } from './wait-scope.ts'
+import type { HoldOptions, WaitOptions } from './base/wait-scope.ts'
 import type { Counter } from './primitives/counter.ts'
 import type { RateLimiter } from './primitives/rate-limiter.ts'
 import type { RateLimit } from './primitives/rate-limit-algorithms.ts'
 import type { CallOptions, ClientOptions, ReadOptions } from './rpc/index.ts'
-import type { Keys } from './types.ts'
+import type { Keys } from './base/types.ts'
 import type { View, ViewOptions } from './watches/view-types.ts'
 import type { ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
 import type { ShardedSnapshot } from './sharded/snapshot.ts'
 
-import { createNameCheck, warnUnknownOptions, type Table } from './unknown-options.ts'
+import { createNameCheck, warnUnknownOptions, type Table } from './base/unknown-options.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }

@@ -58,9 +58,9 @@ export type {
   PutObjectResult,
   StoredObject,
 } from './objects/types.ts'
-export type { Bytes } from './bytes.ts'
-export type { Duration } from './durations.ts'
-export type { Codec } from './codec.ts'
+export type { Bytes } from './base/bytes.ts'
+export type { Duration } from './base/durations.ts'
+export type { Codec } from './base/codec.ts'
 export type { CoordinationCalls } from './coordination-calls.ts'
 export type { Client } from './interface.ts'
 export type { Entry } from './keys/entry.ts'
@@ -79,7 +79,7 @@ export type {
   When,
 } from './keys/transaction.ts'
 export type { TransactCalls, TransactionFunction, Tx, TxRange, TxView } from './keys/transact/types.ts'
-export type { GrantOptions, Lease, LeaseCalls, LeaseName, LeaseTimes } from './lease-types.ts'
+export type { GrantOptions, Lease, LeaseCalls, LeaseName, LeaseTimes } from './base/lease-types.ts'
 export type { TtlOptions } from './leases/ttl-leases.ts'
 export type { Barrier, BarrierParticipant, DoubleBarrier } from './locks/barrier.ts'
 export type { Election, Leader, Leadership } from './locks/election.ts'
@@ -142,7 +142,7 @@ export type {
   ObjectVersionsOptions,
   PresignOptions,
   SingleObjectCalls,
-} from './single-objects.ts'
+} from './objects/single-objects.ts'
 export type {
   DrainInfo,
   NewShardedSpaceOptions,
@@ -153,12 +153,12 @@ export type {
   SpaceInfo,
   SpaceUser,
 } from './spaces.ts'
-export type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schema.ts'
-export type { StoreCalls } from './store-calls.ts'
-export type { Keys, Watch, WatchBatch, WatchCalls, WatchEvent, WatchOptions, WriteResponse } from './types.ts'
+export type { SchemaIssue, SchemaResult, StandardSchema } from './base/standard-schema.ts'
+export type { StoreCalls } from './store-calls/store-calls.ts'
+export type { Keys, Watch, WatchBatch, WatchCalls, WatchEvent, WatchOptions, WriteResponse } from './base/types.ts'
 export type { UndoOptions, UndoResult, ReorderedGroup, UndoneKey } from './undo/types.ts'
 export type { IfNotExists, PermissionType, RolePermission, UserCalls } from './users.ts'
-export type { HoldOptions, WaitOptions } from './wait-scope.ts'
+export type { HoldOptions, WaitOptions } from './base/wait-scope.ts'
 export type {
   FollowOptions,
   Following,
@@ -187,6 +187,6 @@ export type {
   Query,
 } from './keys/indexes/types.ts'
 export type { BoundValue, FieldRange, OneOf } from './keys/indexes/operators.ts'
-export type { EventStreamOptions } from './event-stream.ts'
+export type { EventStreamOptions } from './base/event-stream.ts'
 export type { BestOptions, Search, SearchableQuery, SearchFilters } from './keys/indexes/types.ts'
 export type { WordsField, WordsOptions } from './keys/search/words-field.ts'

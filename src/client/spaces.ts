@@ -15,7 +15,6 @@ import {
   SPACE_USERS_REQUEST,
   permissionToNumber,
   permissionFromNumber,
-  SPACE_METADATA,
   SPACE_PATHS,
   type AllowRequest,
   type SpaceReplicaView,
@@ -23,9 +22,9 @@ import {
   type SpaceUserView,
   type SpaceView,
 } from '../protocol/wire/index.ts'
-import type { Bytes } from './bytes.ts'
+import type { Bytes } from './base/bytes.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
-import { encodeWritableName } from './well-formed-names.ts'
+import { encodeWritableName } from './base/well-formed-names.ts'
 import type { IfNotExists, PermissionType } from './users.ts'
 
 /** A replica of a space. */
@@ -357,17 +356,3 @@ const replicaInfoOf = ({
   ...(isAway && { isAway }),
   ...(isFull && { isFull }),
 })
-
-/** Returns the gRPC metadata that addresses calls to a space. */
-export function inSpace(
-  metadata: Readonly<Record<string, string>> | undefined,
-  name: string,
-): Readonly<Record<string, string>> {
-  const others = Object.entries(metadata ?? {}).filter(([key]) => key.toLowerCase() !== SPACE_METADATA)
-  return { ...Object.fromEntries(others), [SPACE_METADATA]: name }
-}
-
-/** The space to which this gRPC metadata addresses calls. */
-export function spaceOf(metadata: Readonly<Record<string, string>> = {}): string {
-  return Object.entries(metadata).find(([key]) => key.toLowerCase() === SPACE_METADATA)?.[1] ?? 'default'
-}

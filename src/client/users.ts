@@ -12,10 +12,10 @@ import {
   USER_ADD_REQUEST,
   PERMISSION_TYPE,
 } from '../protocol/etcd/index.ts'
-import { keysOf } from './bytes.ts'
+import { keysOf } from './base/bytes.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
-import type { Keys } from './types.ts'
-import { encodeWritableName } from './well-formed-names.ts'
+import type { Keys } from './base/types.ts'
+import { encodeWritableName } from './base/well-formed-names.ts'
 
 /** Makes a call repeatable, for a set-up that every instance runs at each start. */
 export type IfNotExists = {

@@ -90,7 +90,7 @@ const EXAMPLES: readonly {
     rule: 'only entry point',
     bad: [
       ['src/replication/replica/a.ts', "import { x } from '../../raft/progress.ts'"],
-      ['web/console/a.tsx', "import { x } from '../../src/client/types.ts'"],
+      ['web/console/a.tsx', "import { x } from '../../src/client/base/types.ts'"],
     ],
     good: [
       ['src/replication/replica/a.ts', "import { x } from './b.ts'\nimport { y } from '../../raft/index.ts'"],
@@ -130,7 +130,7 @@ const EXAMPLES: readonly {
   {
     rule: 'depend on its core',
     bad: [
-      ['src/client/bytes.ts', "import { x } from './leases/b.ts'"],
+      ['src/client/base/bytes.ts', "import { x } from './leases/b.ts'"],
       ['src/client/keys/a.ts', "import { x } from '../watches/b.ts'"],
       ['src/client/queue/a.ts', "import type { Client } from '../interface.ts'"],
     ],

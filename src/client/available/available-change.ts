@@ -1,7 +1,7 @@
 /** The change events of a watch on an available space. */
 import { text } from '../../platform/base/index.ts'
 import { VALUE_TYPE, type AvailableChange as WireChange } from '../../protocol/wire/index.ts'
-import { decodeValue, type Codec } from '../codec.ts'
+import { decodeValue, type Codec } from '../base/codec.ts'
 
 /**
  * The state of a value after a change. `map` is absent for top-level values. If the codec fails, `bytes` has the raw

@@ -10,9 +10,9 @@ import { EMPTY, failure, fromBase64, refuse, SkeinError, toBase64, type Failure 
 import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import { AVAILABLE_PATHS, AVAILABLE_WATCH_RESPONSE, AVAILABLE_WATCH } from '../../protocol/wire/index.ts'
 import { changeOf, type AvailableChange } from './available-change.ts'
-import { toOwnBytes, type Bytes } from '../bytes.ts'
+import { toOwnBytes, type Bytes } from '../base/bytes.ts'
 import { cancelled, createFailoverStream, RENEW_AFTER_MS, type Signals, type StreamPool } from '../rpc/index.ts'
-import { codecs, type Codec } from '../codec.ts'
+import { codecs, type Codec } from '../base/codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
 
 const READ_AHEAD_CHANGES = 1_000

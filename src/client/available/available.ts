@@ -22,11 +22,11 @@ import { createAvailableBackup, type AvailableBackup } from './available-backup.
 import type { DeviceCalls } from './device-calls.ts'
 import type { Exchange } from './exchange.ts'
 import type { AvailableWatch, AvailableWatches, AvailableWatchOptions } from './available-watch.ts'
-import { toOwnBytes, type Bytes } from '../bytes.ts'
+import { toOwnBytes, type Bytes } from '../base/bytes.ts'
 import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
-import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../codec.ts'
+import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../base/codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
-import { encodeWritableName, rejectWritesIfMalformed } from '../well-formed-names.ts'
+import { encodeWritableName, rejectWritesIfMalformed } from '../base/well-formed-names.ts'
 
 /** The options of a read in an available space. */
 export type AvailableReadOptions = CallOptions & {

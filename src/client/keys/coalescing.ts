@@ -8,7 +8,7 @@ import { isStoreFull, SkeinError, type Warn } from '../../platform/base/index.ts
 import type { RequestOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import type { World, Timer } from '../../platform/world/index.ts'
 import { CLAIMED } from '../rpc/index.ts'
-import type { WriteResponse } from '../types.ts'
+import type { WriteResponse } from '../base/types.ts'
 import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { DirectWrites } from './transact/direct-writes.ts'

@@ -1,6 +1,6 @@
 /** Tests that an invalid deletion range deletes nothing. */
 import assert from 'node:assert/strict'
-import { codecs } from '../codec.ts'
+import { codecs } from '../base/codec.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 const REJECTED = { code: 'invalid-request' }

@@ -3,7 +3,7 @@
  * undefined bound would delete more than the caller meant, so it is an error.
  */
 import { refuse } from '../../platform/base/index.ts'
-import type { Interval } from '../bytes.ts'
+import type { Interval } from '../base/bytes.ts'
 
 /** Options that callers put into the range by mistake, and that do not change what is deleted. */
 const HARMLESS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'previous', 'prevKv'])

@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import { inspect } from 'node:util'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { codecs, type Codec } from '../codec.ts'
+import { codecs, type Codec } from '../base/codec.ts'
 import { entryOf, type Entry } from './entry.ts'
 
 const KV: KeyValue = {

@@ -5,7 +5,7 @@
 import { EMPTY } from '../../platform/base/index.ts'
 import type { PutRequest, PutResponse, RequestOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
-import type { Lease } from '../lease-types.ts'
+import type { Lease } from '../base/lease-types.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import { expected } from './transaction.ts'
 

@@ -2,8 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { forecastQuota, readBounds } from './history.ts'
-import { createCalls, type ClientOptions } from '../rpc/index.ts'
-import { inSpace } from '../spaces.ts'
+import { createCalls, type ClientOptions, inSpace } from '../rpc/index.ts'
 
 /** More than any quota: only for writes that do not fit does a server work out what compaction would free. */
 const OVERSIZED_BYTES = 2 ** 48

@@ -3,9 +3,9 @@ import { refuse } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
 import { COMPACTION_REASONS, HISTORY_RESPONSE, HISTORY_REQUEST, HISTORY_PATH } from '../../protocol/wire/index.ts'
-import { keysOf, type Interval } from '../bytes.ts'
+import { keysOf, type Interval } from '../base/bytes.ts'
 import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
-import type { Keys } from '../types.ts'
+import type { Keys } from '../base/types.ts'
 
 /** The keys and the period that `history` reads. */
 export type HistoryOptions = Keys &

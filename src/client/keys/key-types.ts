@@ -11,11 +11,11 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../protocol/etcd/index.ts'
-import type { Bytes } from '../bytes.ts'
-import type { LeaseName } from '../lease-types.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { LeaseName } from '../base/lease-types.ts'
 import type { TtlOptions } from '../leases/ttl-leases.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
-import type { Keys, WriteResponse } from '../types.ts'
+import type { Keys, WriteResponse } from '../base/types.ts'
 import type { History, HistoryBounds, HistoryOptions } from './history.ts'
 import type { Scan, ScanOptions } from './scan.ts'
 import type { Entry } from './entry.ts'

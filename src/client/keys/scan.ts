@@ -7,7 +7,7 @@
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import { SORT_ORDER, type KeyValue, type RangeRequest, type RangeResponse } from '../../protocol/etcd/index.ts'
-import { keyAfter, type Interval } from '../bytes.ts'
+import { keyAfter, type Interval } from '../base/bytes.ts'
 import { isOtherCluster, otherCluster, type ReadOptions } from '../rpc/index.ts'
 
 const FIRST_PAGE_ENTRIES = 100

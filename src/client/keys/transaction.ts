@@ -11,13 +11,13 @@
 import { EMPTY, refuse, text } from '../../platform/base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
-import { encodeValue, type Codec } from '../codec.ts'
+import { encodeValue, type Codec } from '../base/codec.ts'
 import { CONFLICT, retryConflicts } from './conflicts.ts'
 import { Deadline, type DeadlineHost } from './deadline.ts'
 import type { Entry } from './entry.ts'
 import type { Operation } from './operation.ts'
 import { combineSubjects, hasSubjects } from './shared-subjects.ts'
-import type { WarnOnce } from '../pitfalls.ts'
+import type { WarnOnce } from '../base/pitfalls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** A transaction compare, built by `view.when(key)`. */

@@ -1,7 +1,7 @@
 /** Keyset pagination of a plain view, whose cursor is the last key. */
 import { compareBytes, refuse, strictText } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { keyAfter, type Bytes, type Interval } from '../bytes.ts'
+import { keyAfter, type Bytes, type Interval } from '../base/bytes.ts'
 import { shapeOf } from './indexes/conditions.ts'
 import type { Page, PageOptions } from './indexes/types.ts'
 import type { Entry } from './entry.ts'

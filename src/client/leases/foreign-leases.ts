@@ -2,7 +2,7 @@
  * Caches the expiry of TTL leases granted by other clients. When instances of an application share login sessions,
  * `touch` can then skip the write if another instance's lease has enough time left.
  */
-import type { Lease, LeaseCalls } from '../lease-types.ts'
+import type { Lease, LeaseCalls } from '../base/lease-types.ts'
 import type { Clock } from '../../platform/world/index.ts'
 
 export interface ForeignLeases {

@@ -4,8 +4,8 @@
  * would otherwise delete the new key.
  */
 import { latin1 } from '../../platform/base/index.ts'
-import type { Lease } from '../lease-types.ts'
-import { createScope, type ClientEnvironment } from '../wait-scope.ts'
+import type { Lease } from '../base/lease-types.ts'
+import { createScope, type ClientEnvironment } from '../base/wait-scope.ts'
 
 export interface KeyCleanup {
   /**

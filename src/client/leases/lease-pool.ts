@@ -5,8 +5,8 @@
  * id.
  */
 import type { Timer } from '../../platform/world/index.ts'
-import type { Lease } from '../lease-types.ts'
-import type { ClientEnvironment } from '../wait-scope.ts'
+import type { Lease } from '../base/lease-types.ts'
+import type { ClientEnvironment } from '../base/wait-scope.ts'
 
 const IDLE_TIMEOUT_MS = 10_000
 /** The maximum number of pooled leases. Further leases are revoked when their lock is released. */

@@ -28,7 +28,7 @@ import {
   type CallOptions,
 } from '../rpc/index.ts'
 import { createLeaseRenewals } from './keep-alive-once.ts'
-import type { Lease, LeaseCalls, LeaseTimes } from '../lease-types.ts'
+import type { Lease, LeaseCalls, LeaseTimes } from '../base/lease-types.ts'
 
 /** A one-off renewal that fails with one of these codes also aborts the holder's `Lease`. */
 const LEASE_LOST_CODES: ReadonlySet<FailureCode> = new Set<FailureCode>(['lease-not-found', 'wrong-cluster'])

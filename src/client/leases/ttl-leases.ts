@@ -3,7 +3,7 @@
  * as much as a plain one. A key outlives its TTL by up to a tenth plus one second.
  */
 import { refuse, SkeinError } from '../../platform/base/index.ts'
-import type { Lease, LeaseCalls } from '../lease-types.ts'
+import type { Lease, LeaseCalls } from '../base/lease-types.ts'
 import { checkTypes, CLAIMED } from '../rpc/index.ts'
 
 /** When a written key expires. Without these options, a write removes the key's TTL. */

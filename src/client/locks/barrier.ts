@@ -6,13 +6,13 @@ import { concatBytes, EMPTY, refuse, text, utf8 } from '../../platform/base/inde
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { isWaiterKey, waitQueueRange, waiterKey, waiterRequest } from '../../protocol/wire/index.ts'
 import type { Compare, RangeRequest, RequestOp } from '../../protocol/etcd/index.ts'
-import { keyAfter, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
-import { leaseId, type LeaseName } from '../lease-types.ts'
+import { keyAfter, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../base/bytes.ts'
+import { leaseId, type LeaseName } from '../base/lease-types.ts'
 import { enter, readRanges, readWaiter, readWaiters, revisionNow, stillExists } from './wait-queue.ts'
 import type { CoordinationHost, WaiterKey } from './wait-queue.ts'
-import type { HoldOptions, ClientEnvironment, WaitOptions, WaitScope } from '../wait-scope.ts'
-import { createWaitScope, nextChange, startHold } from '../wait-scope.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { HoldOptions, ClientEnvironment, WaitOptions, WaitScope } from '../base/wait-scope.ts'
+import { createWaitScope, nextChange, startHold } from '../base/wait-scope.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** A gate that blocks waiting clients while it is raised. */

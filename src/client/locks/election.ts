@@ -5,11 +5,11 @@
 import { concatBytes, refuse, text, utf8 } from '../../platform/base/index.ts'
 import { isWaiterKey, waiterAt, waiterRequest, waitQueueRange } from '../../protocol/wire/index.ts'
 import { PUT_DEFAULTS, type KeyValue } from '../../protocol/etcd/index.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../base/bytes.ts'
 import { readWaiters, readRanges, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 import type { Held } from './lock-handle.ts'
 import { acquire, type LockOptions } from './lock.ts'
-import { createScope, nextChange, type WaitOptions } from '../wait-scope.ts'
+import { createScope, nextChange, type WaitOptions } from '../base/wait-scope.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** A won election, held until this client resigns or loses its lease. */

@@ -5,10 +5,10 @@
 import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey } from '../../protocol/wire/index.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../base/bytes.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import { expected, spaceOfTransactions, type Operation } from '../keys/transaction.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** A holder or waiter of a lock or election. */

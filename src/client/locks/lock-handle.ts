@@ -1,7 +1,7 @@
 /** The handle of an acquired lock or leadership, and its release. */
 import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import { checkOperations, type Comparison, type Operation, type ResultsOf } from '../keys/transaction.ts'
-import { isTransient, type HolderLease } from '../wait-scope.ts'
+import { isTransient, type HolderLease } from '../base/wait-scope.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { deletionOf, leave, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 

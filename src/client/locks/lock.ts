@@ -5,13 +5,13 @@
  * fencing tokens older than one it has seen. For data in the same store, add `lock.held` to the transaction's compares.
  */
 import { concatBytes, DEFAULT_TTL_SECONDS, failure, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../base/bytes.ts'
 import { waiterKey } from '../../protocol/wire/index.ts'
-import type { Lease } from '../lease-types.ts'
+import type { Lease } from '../base/lease-types.ts'
 import type { CoordinationHost, BlockingPrefixes, WaiterKey } from './wait-queue.ts'
 import { createHandle, type Held } from './lock-handle.ts'
 import { awaitTurn, enter, isTurn, deleteIfCreatedAfter, revisionNow } from './wait-queue.ts'
-import { startHold, type HoldOptions, type WaitOptions } from '../wait-scope.ts'
+import { startHold, type HoldOptions, type WaitOptions } from '../base/wait-scope.ts'
 
 /** The lease of a lock or candidacy, and how long to wait for it. */
 export type LockOptions = HoldOptions & WaitOptions

@@ -22,8 +22,8 @@ import { createdAt, firstPage, isWaiterKey, nextPage, waiterAt, waiterRequest } 
 import type { QueueEnd } from '../../protocol/wire/index.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { LeasePool } from '../leases/lease-pool.ts'
-import { nextChange, type HolderLease, type WaitScope, type ClientEnvironment } from '../wait-scope.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import { nextChange, type HolderLease, type WaitScope, type ClientEnvironment } from '../base/wait-scope.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** The dependencies of locks, elections and barriers. */

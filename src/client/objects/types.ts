@@ -1,6 +1,6 @@
 /** The public types of `client.bucket`. */
 import type { CallOptions } from '../rpc/index.ts'
-import type { DeleteObjectOptions } from '../single-objects.ts'
+import type { DeleteObjectOptions } from './single-objects.ts'
 
 /** The content of an upload. Node.js streams are async iterables, and strings are stored as UTF-8. */
 export type ObjectBody =

@@ -3,16 +3,16 @@
  * into the next one, so hundreds cost a few transactions, and none is lost or applied twice.
  */
 import { latin1, text } from '../../platform/base/index.ts'
-import type { Codec } from '../codec.ts'
+import type { Codec } from '../base/codec.ts'
 import { createBatcher } from '../keys/batcher.ts'
 import { isTxnRejection, keysIfMergeable, merged } from '../keys/coalescing.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline, type DeadlineHost } from '../keys/deadline.ts'
 import { breakStreak, extendStreak, newStreak, type Streak } from '../keys/streaks.ts'
-import type { Lease } from '../lease-types.ts'
+import type { Lease } from '../base/lease-types.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { View } from '../watches/view-types.ts'
 
 /** The result of applying a change to a value. If `next` is undefined, the value stays as it is. */

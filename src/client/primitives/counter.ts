@@ -1,13 +1,13 @@
 /** Distributed counters: integers that many clients can update concurrently without lost updates. */
 import { assertNotPromise, failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../base/bytes.ts'
 import type { CasUpdater, Step } from './cas-updates.ts'
-import { codecs, type Codec } from '../codec.ts'
+import { codecs, type Codec } from '../base/codec.ts'
 import { collisionError, unwrapCollision } from './name-collisions.ts'
 import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { readUsage } from './rate-limit-codec.ts'
-import type { StoreCalls } from '../store-calls.ts'
-import { createScope, type ClientEnvironment } from '../wait-scope.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
+import { createScope, type ClientEnvironment } from '../base/wait-scope.ts'
 
 /** The options of a counter's `add`. */
 export type AddOptions = CallOptions & {

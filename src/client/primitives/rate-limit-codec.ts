@@ -1,6 +1,6 @@
 /** The codec for rate limit state. A value records its owning limit if its key could be ambiguous. */
 import { text } from '../../platform/base/index.ts'
-import { codecs, type Codec } from '../codec.ts'
+import { codecs, type Codec } from '../base/codec.ts'
 import { Displaced } from './cas-updates.ts'
 import { collisionError } from './name-collisions.ts'
 import type { Usage } from './rate-limit-algorithms.ts'

@@ -4,10 +4,10 @@
  * exists. Different limits thus never interfere, and older clients, which know only the primary key, share the count.
  */
 import { concatBytes, utf8 } from '../../platform/base/index.ts'
-import { codecs, type Codec } from '../codec.ts'
+import { codecs, type Codec } from '../base/codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import { when, type Comparison } from '../keys/transaction.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { isOwnedBy, readUsage, usageCodec, type Owner } from './rate-limit-codec.ts'
 import { collisionError } from './name-collisions.ts'

@@ -3,7 +3,7 @@
  * calls locally for a second.
  */
 import { refuse, SkeinError, text } from '../../platform/base/index.ts'
-import { toOwnBytes, type Bytes } from '../bytes.ts'
+import { toOwnBytes, type Bytes } from '../base/bytes.ts'
 import { Displaced, type CasUpdater, type Change, type Changed } from './cas-updates.ts'
 import { CONFLICT, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline, type DeadlineHost } from '../keys/deadline.ts'
@@ -14,8 +14,8 @@ import { unwrapCollision, type Names } from './name-collisions.ts'
 import { networkOf } from './ip-network.ts'
 import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { ruleOf, type Allowance, type RateLimit, type Usage } from './rate-limit-algorithms.ts'
-import type { StoreCalls } from '../store-calls.ts'
-import { encodeWritableName } from '../well-formed-names.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
+import { encodeWritableName } from '../base/well-formed-names.ts'
 
 /** The result of `takeWith`. `results` is present only if the call was allowed and the operations ran. */
 export type AllowanceWith<Results> = Allowance &

@@ -2,13 +2,13 @@
  * Stores login sessions with a deadline. Their leases only collect garbage: a restart or failover extends a lease, which
  * must not extend a login.
  */
-import { codecs } from '../codec.ts'
+import { codecs } from '../base/codec.ts'
 import { merged } from '../keys/coalescing.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { Lease } from '../lease-types.ts'
+import type { Lease } from '../base/lease-types.ts'
 import { createTtlLeases, leaseSecondsFor } from '../leases/ttl-leases.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 
 /** A session's data, and when its lease should expire, in cluster time. */
 type Stored = { readonly skeinExpiry?: { readonly atMs: number; readonly lease: string } | undefined }

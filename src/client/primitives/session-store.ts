@@ -3,8 +3,8 @@ import { callback, type OptionNames } from '../../platform/base/index.ts'
 import { merged } from '../keys/coalescing.ts'
 import { advisedKeysOf } from '../keys/refused-deletes.ts'
 import { createSessionRecords, dataOf, type SessionEntry } from './session-records.ts'
-import { warnUnknownOptions } from '../unknown-options.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import { warnUnknownOptions } from '../base/unknown-options.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 
 /** The subset of `express-session`'s session data that the store reads. */
 export type SessionData = {

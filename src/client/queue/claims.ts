@@ -2,7 +2,7 @@
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { isPlainAttempt, type JobDefaults } from '../../protocol/wire/index.ts'
 import type { Entry } from '../keys/entry.ts'
-import type { Lease } from '../lease-types.ts'
+import type { Lease } from '../base/lease-types.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import { stillExists } from '../locks/wait-queue.ts'
 import { attemptsOf, freeStallsOf, plainMetadata, type JobMetadata } from './job-metadata.ts'

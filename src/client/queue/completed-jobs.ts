@@ -3,7 +3,7 @@
  * TTL: one line of JSON, then the job's value.
  */
 import { concatBytes, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { Codec } from '../codec.ts'
+import type { Codec } from '../base/codec.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { CallOptions } from '../rpc/index.ts'

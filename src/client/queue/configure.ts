@@ -1,9 +1,9 @@
 /** Changes a queue's settings, and with them whether its jobs are packed. */
 import { failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { flowIn, locateJob, type FlowSettings, type QueueLimits, type StartRate } from '../../protocol/wire/index.ts'
-import { inMilliseconds, inOneUnit, type Duration } from '../durations.ts'
+import { inMilliseconds, inOneUnit, type Duration } from '../base/durations.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { refuseIfBullmq } from './bullmq-queues.ts'
 import { checkFlowChange, FLOW_NAMES } from './flow-settings.ts'

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { isTxnRejection } from '../keys/coalescing.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { createScope, type ClientEnvironment } from '../wait-scope.ts'
+import { createScope, type ClientEnvironment } from '../base/wait-scope.ts'
 
 /** Resolves with the result of `write`, or of a later call's that has made it unnecessary. */
 export type LatestWins<T> = (

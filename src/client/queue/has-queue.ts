@@ -1,7 +1,7 @@
 /** Finds out whether a space has a queue, for a transaction that was given a job of `default`'s queue of that name. */
 import { text } from '../../platform/base/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import { recordsOf, SETTINGS } from './key-layout.ts'
 import { hasCode } from './session.ts'
 

@@ -1,5 +1,5 @@
 /** Reimplements the queue protocol of 0.1.0 clients, to test rolling upgrades. */
-import { codecs } from '../codec.ts'
+import { codecs } from '../base/codec.ts'
 import type { Client } from '../interface.ts'
 import { orderOf } from './key-layout.ts'
 

@@ -12,10 +12,10 @@ import {
   utf8,
   type Warn,
 } from '../../platform/base/index.ts'
-import { checkedCodec, codecs } from '../codec.ts'
+import { checkedCodec, codecs } from '../base/codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
-import type { StoreCalls } from '../store-calls.ts'
-import { createWaitScope, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
+import { createWaitScope, nextChange, type ClientEnvironment, type WaitOptions } from '../base/wait-scope.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { isSuperseded, revisionOf } from './reused-ids.ts'
 import { followUpOf, isLater, stateOf } from './state/job-state.ts'

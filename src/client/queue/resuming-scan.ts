@@ -1,6 +1,6 @@
 /** Pages through a queue's records for a caller that acts on each page, and so may outlast the retained history. */
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import { prefixEnd } from '../bytes.ts'
+import { prefixEnd } from '../base/bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ScanOptions } from '../keys/scan.ts'
 import type { View } from '../watches/view-types.ts'

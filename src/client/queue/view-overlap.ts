@@ -1,6 +1,6 @@
 /** Warns if an application's view lies in a queue's prefix, where workers would run its records and delete them. */
 import { reportMistake, text, type Warn } from '../../platform/base/index.ts'
-import { toBytes, type Bytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../base/bytes.ts'
 import { QUEUE_VIEW } from './key-layout.ts'
 
 type OverlapCheck = {

@@ -9,7 +9,7 @@ import type { EntryId, ShardStep, StepResponse } from '../../protocol/wire/index
 import { checkCrossPartitionTxn, keysOfTransaction, rejectCrossPartition } from '../../protocol/wire/index.ts'
 import { isConstrained } from '../keys/unique/guarded-commit.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { allSettled } from '../instant.ts'
+import { allSettled } from '../base/instant.ts'
 import { retryAcrossShards, sendCleanup, sendLock, sendStep, unlessMoved } from './cross-shard-calls.ts'
 import type { ShardedCalls, TimeLeft } from './cross-shard-calls.ts'
 import { WITHOUT_LEASES } from './routing.ts'

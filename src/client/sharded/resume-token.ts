@@ -14,7 +14,7 @@ import {
   toBase64,
 } from '../../platform/base/index.ts'
 import { covers, intersectBounds, type ShardBounds } from '../../protocol/wire/index.ts'
-import type { Interval } from '../bytes.ts'
+import type { Interval } from '../base/bytes.ts'
 import type { Shard } from './shard-map.ts'
 
 /** The keys to watch in one shard, and the start revision. Without one, the watch begins with the next change. */

@@ -5,7 +5,7 @@
  */
 import { failure, refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import { keysOfTransaction, rejectCrossPartition, type KeyInterval } from '../../protocol/wire/index.ts'
-import { keysOf, toBytes, withBytes } from '../bytes.ts'
+import { keysOf, toBytes, withBytes } from '../base/bytes.ts'
 import {
   streamServersOf,
   withCallReports,
@@ -18,8 +18,8 @@ import {
 import { createKeyCalls, type KeyContext } from '../keys/key-calls.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { createTransaction } from '../keys/transaction.ts'
-import { leaseId } from '../lease-types.ts'
-import type { Watch, WatchOptions } from '../types.ts'
+import { leaseId } from '../base/lease-types.ts'
+import type { Watch, WatchOptions } from '../base/types.ts'
 import { openWatch } from '../watches/watch.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
 import { callsOfShard } from './shard-calls.ts'

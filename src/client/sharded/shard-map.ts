@@ -6,7 +6,7 @@ import { compareBytes, EMPTY, memoize, refuse } from '../../platform/base/index.
 import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
 import { SPACES_RESPONSE, SHARDS_REQUEST, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { Calls, Role, Roles, CallOptions } from '../rpc/index.ts'
-import { isTransient } from '../wait-scope.ts'
+import { isTransient } from '../base/wait-scope.ts'
 
 export type Shard = ShardBounds & {
   /** The shard's name on the servers, which is never reused. */

@@ -8,7 +8,7 @@
 import { compareBytes, EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { intersectBounds, partitionEnd, partitionKeyOf } from '../../protocol/wire/index.ts'
-import { keyAfter, type Interval } from '../bytes.ts'
+import { keyAfter, type Interval } from '../base/bytes.ts'
 import { createScan, type RangeCall, type ScanOptions } from '../keys/scan.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'

@@ -2,7 +2,7 @@
 import type { Timer } from '../../platform/world/index.ts'
 import { SNAPSHOT_PIN_TTL_SECONDS } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { allSettled } from '../instant.ts'
+import { allSettled } from '../base/instant.ts'
 import { sendCleanup, sendStep, unlessMoved, type ShardedCalls } from './cross-shard-calls.ts'
 import type { Shard } from './shard-map.ts'
 

@@ -1,10 +1,10 @@
 /**
- * A shard's part in finding an instant (`../instant.ts`). Its history is pinned, so its revision is all that it keeps. A
+ * A shard's part in finding an instant (`../base/instant.ts`). Its history is pinned, so its revision is all that it keeps. A
  * status waits for the shard's intents, so no transaction that committed by then is missing.
  */
 import { invariant } from '../../platform/base/index.ts'
 import { SHARD_PATHS, SHARD_QUERY, STATUS_RESPONSE, type ShardStatus } from '../../protocol/wire/index.ts'
-import type { InstantSource } from '../instant.ts'
+import type { InstantSource } from '../base/instant.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { sendCleanup, sendStep, unlessMoved, type ShardedCalls } from './cross-shard-calls.ts'
 import type { Shard } from './shard-map.ts'

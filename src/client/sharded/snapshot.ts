@@ -1,8 +1,8 @@
 /** A snapshot of a sharded space: reads each shard at the revision that it had at one instant. */
 import { compareBytes, EMPTY, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { findInstant, type InstantSource } from '../instant.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { findInstant, type InstantSource } from '../base/instant.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import type { RangeCall } from '../keys/scan.ts'

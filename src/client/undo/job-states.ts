@@ -13,7 +13,7 @@ import {
   waitingJobsOf,
   type PackedJob,
 } from '../../protocol/wire/index.ts'
-import { prefixInterval } from '../bytes.ts'
+import { prefixInterval } from '../base/bytes.ts'
 import { MAX_DUE_SEARCHED } from '../queue/inspection/observe-job.ts'
 import { CURSOR, readDueKey } from '../queue/key-layout.ts'
 import { stateOf, type LiveState } from '../queue/state/job-state.ts'

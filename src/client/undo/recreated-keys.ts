@@ -4,8 +4,8 @@
  * and again before each transaction that creates keys. No comparison sees a deletion between that read and the commit.
  */
 import { compareBytes, latin1 } from '../../platform/base/index.ts'
-import { keyAfter, type Interval } from '../bytes.ts'
-import { codecs } from '../codec.ts'
+import { keyAfter, type Interval } from '../base/bytes.ts'
+import { codecs } from '../base/codec.ts'
 import { readBounds, visitChanges } from '../keys/history.ts'
 import { when } from '../keys/transaction.ts'
 import type { Call, CallOptions } from '../rpc/index.ts'

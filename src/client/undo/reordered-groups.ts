@@ -1,6 +1,6 @@
 /** Finds the strictly ordered groups whose order an undo changes (`group-order.ts`). */
 import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
-import { prefixInterval, type Interval } from '../bytes.ts'
+import { prefixInterval, type Interval } from '../base/bytes.ts'
 import { visitChanges } from '../keys/history.ts'
 import type { Call, CallOptions } from '../rpc/index.ts'
 import { createGroupOrder, groupMemberOf, type GroupOrder } from './group-order.ts'

@@ -8,7 +8,7 @@
 import { equalBytes, fromLatin1, text, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isGeneratedId } from '../../protocol/wire/index.ts'
-import { codecs } from '../codec.ts'
+import { codecs } from '../base/codec.ts'
 import { when } from '../keys/transaction.ts'
 import { attemptsOf, withAttempts, type JobMetadata } from '../queue/job-metadata.ts'
 import { dueKey } from '../queue/key-layout.ts'

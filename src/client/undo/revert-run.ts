@@ -7,8 +7,8 @@
  */
 import { fromLatin1, latin1, text, utf8 } from '../../platform/base/index.ts'
 import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
-import { prefixInterval } from '../bytes.ts'
-import { codecs } from '../codec.ts'
+import { prefixInterval } from '../base/bytes.ts'
+import { codecs } from '../base/codec.ts'
 import { when } from '../keys/transaction.ts'
 import { dropChildResultsIn } from '../queue/state/reverted.ts'
 import { headerIn } from '../queue/steps/cleanup.ts'

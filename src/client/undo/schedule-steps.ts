@@ -8,7 +8,7 @@
 import { EMPTY, latin1 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from '../../protocol/wire/index.ts'
-import { codecs } from '../codec.ts'
+import { codecs } from '../base/codec.ts'
 import { when } from '../keys/transaction.ts'
 import { dueKey } from '../queue/key-layout.ts'
 import type { JobAtRevisions } from './job-states.ts'

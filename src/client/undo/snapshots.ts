@@ -9,7 +9,7 @@ import {
   SkeinError,
 } from '../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type KeyValue, type RequestOp } from '../../protocol/etcd/index.ts'
-import { prefixInterval, type Interval } from '../bytes.ts'
+import { prefixInterval, type Interval } from '../base/bytes.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { expected } from '../keys/transaction.ts'
 import type { CallOptions } from '../rpc/index.ts'

@@ -1,6 +1,6 @@
 /** The options and results of `client.undo`. */
 import type { CallOptions } from '../rpc/index.ts'
-import type { Keys } from '../types.ts'
+import type { Keys } from '../base/types.ts'
 
 /** Needs `key` or `prefix`, and one of `since`, `withinMs` and `revision`. `timeoutMs` applies to each request. */
 export type UndoOptions = Keys &

@@ -26,15 +26,15 @@ import {
   type HistoryPin,
   type IndexLayout,
 } from '../../protocol/wire/index.ts'
-import { keysOf } from '../bytes.ts'
-import { codecs } from '../codec.ts'
+import { keysOf } from '../base/bytes.ts'
+import { codecs } from '../base/codec.ts'
 import { forecastQuota } from '../keys/history.ts'
 import type { IndexRequests } from '../keys/indexes/index-requests.ts'
 import { when } from '../keys/transaction.ts'
 import type { PinHistory } from '../leases/leases.ts'
 import { SETTINGS } from '../queue/key-layout.ts'
 import { isOtherCluster, otherCluster, type Call, type CallOptions, type KnownCluster } from '../rpc/index.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { GroupOrder } from './group-order.ts'
 import { checkOptions, revisionsOf } from './options.ts'
 import { plan } from './plan.ts'

@@ -1,9 +1,9 @@
 /** Applies the steps of an undo with compare-and-swap, many to a transaction, and reports each key's outcome. */
 import { EMPTY, latin1, type SkeinError } from '../../platform/base/index.ts'
 import { PUT_DEFAULTS, type Compare, type RequestOp, type ResponseOp } from '../../protocol/etcd/index.ts'
-import { codecs } from '../codec.ts'
+import { codecs } from '../base/codec.ts'
 import { expected, when } from '../keys/transaction.ts'
-import type { StoreCalls } from '../store-calls.ts'
+import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { LiveDeletions } from './recreated-keys.ts'
 import { rebaseSettings } from './settings-steps.ts'

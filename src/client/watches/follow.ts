@@ -1,12 +1,12 @@
 /** Keeps a local cache of keys in sync by list-then-watch. Lists again if the watch hits a compaction. */
 import { callback, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { Lifetime } from '../following-lifetime.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { Lifetime } from '../base/following-lifetime.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { checkTypes } from '../rpc/index.ts'
-import { isTransient } from '../wait-scope.ts'
+import { isTransient } from '../base/wait-scope.ts'
 import type { Following, FollowOptions, View, ViewEvent } from './view-types.ts'
 
 /** An update of the local cache: a full listing (at first, and after missed events), or a batch of watch events. */

@@ -1,6 +1,6 @@
 /** A watch's buffer of unread events, with backpressure: the watch pauses when it is full and resumes at half. */
 import type { SkeinError } from '../../platform/base/index.ts'
-import type { WatchBatch } from '../types.ts'
+import type { WatchBatch } from '../base/types.ts'
 
 const MAX_EVENTS = 1_000
 const MAX_BYTES = 1024 * 1024

@@ -3,8 +3,8 @@
  * functions, and starts from the value that the last one has left.
  */
 import { failure, handleRejection, isAwaitable, latin1, SkeinError } from '../../platform/base/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { checkWriteBack, type Codec } from '../codec.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { checkWriteBack, type Codec } from '../base/codec.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline } from '../keys/deadline.ts'
 import type { ExpiringPut } from '../keys/expiring-puts.ts'
@@ -14,7 +14,7 @@ import { decodeCopy } from '../keys/transact/run.ts'
 import type { TransactHost } from '../keys/transact/transact.ts'
 import { writeBackOf } from '../keys/transact/write-back.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { WarnOnce } from '../pitfalls.ts'
+import type { WarnOnce } from '../base/pitfalls.ts'
 import type { ViewScope } from './view-scope.ts'
 import type { UpdateOptions, View } from './view-types.ts'
 

@@ -1,12 +1,12 @@
 /** The codec and key prefix of a view, which a nested view extends. */
 import { concatBytes, isAwaitable, refuse } from '../../platform/base/index.ts'
-import { prefixEnd, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../bytes.ts'
-import { codecs, type Codec } from '../codec.ts'
+import { prefixEnd, prefixInterval, toBytes, toOwnBytes, type Bytes } from '../base/bytes.ts'
+import { codecs, type Codec } from '../base/codec.ts'
 import { checkIndexOptions } from '../keys/indexes/scopes.ts'
 import type { IndexOptions } from '../keys/indexes/types.ts'
 import type { Naming } from '../keys/operations.ts'
 import { parseConstraints, type Constraint } from '../keys/unique/constraints.ts'
-import { encodeWritableName } from '../well-formed-names.ts'
+import { encodeWritableName } from '../base/well-formed-names.ts'
 import type { ViewOptions } from './view-types.ts'
 
 export type ViewScope<T> = {

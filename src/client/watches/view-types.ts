@@ -1,6 +1,6 @@
 /** The public types of a view: a key prefix with typed values. */
-import type { Bytes } from '../bytes.ts'
-import type { Codec } from '../codec.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Codec } from '../base/codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Operations, PutOptions, ViewRange } from '../keys/operations.ts'
 import type { Scan, ScanOptions } from '../keys/scan.ts'
@@ -8,9 +8,9 @@ import type { TransactCalls, TxRange } from '../keys/transact/types.ts'
 import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
-import type { WatchOptions } from '../types.ts'
+import type { WatchOptions } from '../base/types.ts'
 import type { Index, IndexedField, IndexOptions, Page, PageOptions } from '../keys/indexes/types.ts'
-import type { Following, FollowOptions } from '../following.ts'
+import type { Following, FollowOptions } from '../base/following.ts'
 
 export type { Following, FollowOptions }
 

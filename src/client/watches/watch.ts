@@ -10,7 +10,7 @@
 import { EMPTY, failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { WatchCreateRequest, WatchedEvent, WatchResponse } from '../../protocol/etcd/index.ts'
 import { EVENT_TYPE, WATCH_FILTER } from '../../protocol/etcd/index.ts'
-import { keysOf } from '../bytes.ts'
+import { keysOf } from '../base/bytes.ts'
 import {
   cancelled,
   earlierRevision,
@@ -22,7 +22,7 @@ import {
   type Subscription,
   type WatchStreams,
 } from '../rpc/index.ts'
-import type { Watch, WatchEvent, WatchOptions } from '../types.ts'
+import type { Watch, WatchEvent, WatchOptions } from '../base/types.ts'
 import { createStartRevision } from './start-revision.ts'
 import { createReadAhead } from './read-ahead.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Makes a backup one instant across the strong and sharded spaces and the object metadata (`client/instant.ts`).
+ * Makes a backup one instant across the strong and sharded spaces and the object metadata (`client/base/instant.ts`).
  *
  * If there is no such instant, or a space loses its state before it is read, the remaining spaces are read as they are
  * by then. The spaces that have queues always come first: a job that is saved before its handler's write only runs again,

@@ -80,7 +80,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     bug: 'a client that waits for a lock misses that it was released before the client began to watch',
     edits: [
       {
-        file: 'src/client/wait-scope.ts',
+        file: 'src/client/base/wait-scope.ts',
         text: '{ ...keys, startRevision: revision + 1, signal, noPut }',
         replacement: '{ ...keys, signal, noPut }',
       },

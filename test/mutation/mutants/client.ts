@@ -22,7 +22,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'zero-timeout-skips-first-try',
     bug: 'a timeout of zero fails before the first try',
-    edits: [{ file: 'src/client/wait-scope.ts', text: '|| timeoutMs > 0)', replacement: '|| timeoutMs >= 0)' }],
+    edits: [{ file: 'src/client/base/wait-scope.ts', text: '|| timeoutMs > 0)', replacement: '|| timeoutMs >= 0)' }],
     test: { file: 'src/client/zero-timeout.test.ts', name: 'a zero timeout passes only open barriers' },
   },
   {
@@ -43,7 +43,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'update-repeats-transform',
     bug: 'each update applies a schema’s transform again',
-    edits: [{ file: 'src/client/codec.ts', text: 'has(path) === true', replacement: 'has(path) === false' }],
+    edits: [{ file: 'src/client/base/codec.ts', text: 'has(path) === true', replacement: 'has(path) === false' }],
     test: {
       file: 'src/client/watches/views.test.ts',
       name: 'update refuses to repeat a transform, and other writes warn of it',
@@ -144,7 +144,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'a lock’s waiter gives up if the history was compacted while it was partitioned',
     edits: [
       {
-        file: 'src/client/wait-scope.ts',
+        file: 'src/client/base/wait-scope.ts',
         text: "!['compacted', 'wrong-cluster'].includes(error.code)",
         replacement: "!['wrong-cluster'].includes(error.code)",
       },

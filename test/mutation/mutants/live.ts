@@ -7,7 +7,7 @@ const MODEL = {
   name: 'live pages and counts are states that existed, and end with the newest',
 }
 const SHARED_QUERY = 'src/client/keys/indexes/shared-query.ts'
-const LIFETIME = 'src/client/following-lifetime.ts'
+const LIFETIME = 'src/client/base/following-lifetime.ts'
 
 export const LIVE_MUTANTS: readonly Mutant[] = [
   {

@@ -266,7 +266,9 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
   {
     name: 'open-schema-mark-is-private',
     bug: "a second copy's schema loses its safeguards",
-    edits: [{ file: 'src/client/codec.ts', text: "Symbol.for('skein.validate')", replacement: "Symbol('validate')" }],
+    edits: [
+      { file: 'src/client/base/codec.ts', text: "Symbol.for('skein.validate')", replacement: "Symbol('validate')" },
+    ],
     test: {
       file: 'test/integration/two-copies.long.test.ts',
       name: 'the main calls of a client take the objects of a second copy',

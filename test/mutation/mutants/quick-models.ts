@@ -250,7 +250,11 @@ export const QUICK_MODEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'event-stream-ends-after-a-minute',
     bug: 'a response that is being read ends as an unread one does',
-    edits: edit('client/event-stream.ts', '    unread?.cancel()\n    scheduleHeartbeat()', '    scheduleHeartbeat()'),
+    edits: edit(
+      'client/base/event-stream.ts',
+      '    unread?.cancel()\n    scheduleHeartbeat()',
+      '    scheduleHeartbeat()',
+    ),
     test: testIn(
       'client/event-stream',
       'a response has each value once, heartbeats while it waits, and releases its source however it ends',

@@ -362,7 +362,11 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     name: 'compacted-waiter-fails',
     bug: 'a waiter fails although the lock is free after a compaction',
     edits: [
-      { file: 'src/client/wait-scope.ts', text: "['compacted', 'wrong-cluster']", replacement: "['wrong-cluster']" },
+      {
+        file: 'src/client/base/wait-scope.ts',
+        text: "['compacted', 'wrong-cluster']",
+        replacement: "['wrong-cluster']",
+      },
     ],
     test: {
       file: 'src/client/locks/compaction.test.ts',

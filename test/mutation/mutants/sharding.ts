@@ -122,7 +122,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     bug: 'a snapshot takes each shard’s revision at a different instant',
     edits: [
       {
-        file: 'src/client/instant.ts',
+        file: 'src/client/base/instant.ts',
         text: 'revision === previous[at]',
         replacement: 'revision === (previous[at] ?? revision)',
       },

@@ -1,7 +1,7 @@
 /** Turns the argument of `where` into branches: one interval of entries for each combination of its `oneOf` values. */
 import { refuse, utf8 } from '../../../platform/base/index.ts'
 import { parseIndexedRecord, type IndexDefinition, type IndexLayout } from '../../../protocol/wire/index.ts'
-import type { WarnOnce } from '../../pitfalls.ts'
+import type { WarnOnce } from '../../base/pitfalls.ts'
 import { isPlain, planQuery, type QueryPlan } from './conditions.ts'
 import { BOUND_NAMES, boundsIn, isOneOf, oneOf, withBound } from './operators.ts'
 import type { IndexConditions, IndexScalar } from './types.ts'

@@ -5,8 +5,8 @@
  */
 import type { FieldDefault, FieldPath, IndexDefinition } from '../../../protocol/wire/index.ts'
 import { isFieldDefault, layoutOfIndex, parseField, spellField } from '../../../protocol/wire/index.ts'
-import { schemaOf, type Codec } from '../../codec.ts'
-import { validatorOf, type StandardSchema } from '../../standard-schema.ts'
+import { schemaOf, type Codec } from '../../base/codec.ts'
+import { validatorOf, type StandardSchema } from '../../base/standard-schema.ts'
 
 /** Enough that a random boolean is never taken for a constant. */
 const SAMPLES = 40

@@ -1,7 +1,7 @@
 /** Describes a page of a query to `live-queries.ts`: how to read it, on what it depends, and which others equal it. */
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { hasTerms } from '../../../protocol/wire/index.ts'
-import { decoderOf, type Codec } from '../../codec.ts'
+import { decoderOf, type Codec } from '../../base/codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Entry } from '../entry.ts'
 import type { PageShape } from './conditions.ts'

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
 import { failure, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import { entriesOfEncoded, entriesOfRecord, layoutOfIndex } from '../../../protocol/wire/index.ts'
-import { codecs } from '../../codec.ts'
+import { codecs } from '../../base/codec.ts'
 import { asMisleading, DeclaredIndexes, type Declared } from './record-checks.ts'
 
 type Row = Record<string, unknown>

@@ -16,7 +16,7 @@ import {
   wordElementsOf,
   wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
-import { hasSchema, type Codec } from '../../codec.ts'
+import { hasSchema, type Codec } from '../../base/codec.ts'
 
 export type Declared = { readonly definition: IndexDefinition; readonly layout: IndexLayout }
 

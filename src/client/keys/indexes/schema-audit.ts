@@ -18,7 +18,7 @@ import {
   partitionFieldCount,
   successor,
 } from '../../../protocol/wire/index.ts'
-import { decoderOf, hasSchema, type Codec } from '../../codec.ts'
+import { decoderOf, hasSchema, type Codec } from '../../base/codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
 import { returnedEntry, type QueryPlan } from './conditions.ts'

@@ -1,9 +1,9 @@
 /** One caller's end of a live query. It holds only the newest page, so a slow reader costs no memory. */
 import { callback, handleRejection, messageOf } from '../../../platform/base/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { withHeartbeatClock, withSharedJson } from '../../event-stream.ts'
-import { Lifetime, type FollowedSource } from '../../following-lifetime.ts'
-import type { Following, FollowOptions } from '../../following.ts'
+import { withHeartbeatClock, withSharedJson } from '../../base/event-stream.ts'
+import { Lifetime, type FollowedSource } from '../../base/following-lifetime.ts'
+import type { Following, FollowOptions } from '../../base/following.ts'
 import type { LiveQueries } from './live-queries.ts'
 import { isSamePage, type LiveSpec } from './shared-query.ts'
 import type { Page } from './types.ts'

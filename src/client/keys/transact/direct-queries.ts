@@ -1,8 +1,8 @@
 /** Notices what a transaction function reads beside its transaction, as with `query.first()`, through its own client. */
 import { latin1 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { Ambient } from '../../ambient.ts'
-import type { WarnOnce } from '../../pitfalls.ts'
+import { Ambient } from '../../base/ambient.ts'
+import type { WarnOnce } from '../../base/pitfalls.ts'
 
 type RunningFunction = { readonly owner: DirectQueries; readonly readKeys: Set<string> }
 

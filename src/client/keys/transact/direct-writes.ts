@@ -2,7 +2,7 @@
 import { excerpt, refuse, text } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { isReadOnlyAction, type RequestOp, type ResponseOp } from '../../../protocol/etcd/index.ts'
-import { Ambient } from '../../ambient.ts'
+import { Ambient } from '../../base/ambient.ts'
 import { footprintOf, type WriteSet } from '../footprint.ts'
 import type { Operation } from '../transaction.ts'
 

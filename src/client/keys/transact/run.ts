@@ -1,7 +1,7 @@
 /** One run of a transaction function, and the `Tx` that it gets. */
 import { handleRejection, latin1, refuse, text, unknownOption } from '../../../platform/base/index.ts'
-import type { Bytes } from '../../bytes.ts'
-import { decodeValue, type Codec } from '../../codec.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { decodeValue, type Codec } from '../../base/codec.ts'
 import { checkOptionNames, positionAmong } from '../indexes/conditions.ts'
 import { positionIn } from '../indexes/cursors.ts'
 import { isCountedByServers, plansOf } from '../indexes/selection.ts'

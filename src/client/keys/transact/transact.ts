@@ -17,7 +17,7 @@ import {
   SkeinError,
   text,
 } from '../../../platform/base/index.ts'
-import type { WarnOnce } from '../../pitfalls.ts'
+import type { WarnOnce } from '../../base/pitfalls.ts'
 import type { CallOptions, Calls } from '../../rpc/index.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts, type Attempted } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'

@@ -1,5 +1,5 @@
 /** The public types of transaction functions. */
-import type { Bytes } from '../../bytes.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { PageOptions, Query } from '../indexes/types.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Operations, ViewRange } from '../operations.ts'

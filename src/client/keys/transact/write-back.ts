@@ -1,7 +1,7 @@
 /** What `update` and `transact` do about the stored fields that a view's schema strips. */
-import { hasSchema, type Codec } from '../../codec.ts'
-import type { WarnOnce } from '../../pitfalls.ts'
-import { dropsUnknownFields, keepUnknownFields } from '../../unknown-fields.ts'
+import { hasSchema, type Codec } from '../../base/codec.ts'
+import type { WarnOnce } from '../../base/pitfalls.ts'
+import { dropsUnknownFields, keepUnknownFields } from '../../base/unknown-fields.ts'
 
 /** Returns the bytes to write in place of `stored`. */
 export type WriteBack = (stored: Uint8Array, next: Uint8Array) => Uint8Array

@@ -4,7 +4,7 @@
  */
 import { compareBytes, EMPTY, excerpt, invariant, latin1, refuse, text } from '../../../platform/base/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import { keyAfter, type Interval } from '../../bytes.ts'
+import { keyAfter, type Interval } from '../../base/bytes.ts'
 import { keepingTtl, type ExpiringPut } from '../expiring-puts.ts'
 import { contains, footprintOf, spanOf, WriteSet } from '../footprint.ts'
 import { deletion } from '../messages.ts'

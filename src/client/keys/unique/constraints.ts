@@ -14,7 +14,7 @@ import {
   scopedKeyOf,
   wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
-import { codecs, type Codec } from '../../codec.ts'
+import { codecs, type Codec } from '../../base/codec.ts'
 import { withSchemaDefaults } from '../indexes/inferred-defaults.ts'
 import type { SchemaAudit } from '../indexes/schema-audit.ts'
 import { defineIndex, headOfView, nameOfView, type ViewDefinition } from '../indexes/scopes.ts'

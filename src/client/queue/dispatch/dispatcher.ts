@@ -5,7 +5,7 @@
 import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import { isTxnRejection } from '../../keys/coalescing.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
-import { createWaitScope, isTransient, type WaitOptions } from '../../wait-scope.ts'
+import { createWaitScope, isTransient, type WaitOptions } from '../../base/wait-scope.ts'
 import { attemptOf, claimOf, mayPrefetch, type Claim, type ClaimRequest } from '../claims.ts'
 import { freeStallsOf } from '../job-metadata.ts'
 import { acquireSessionLease, backoffMs, hasCode, pause, release, releaseLeaseIfIdle, retain } from '../session.ts'

@@ -4,8 +4,8 @@
  */
 import { text } from '../../../platform/base/index.ts'
 import { leaseName } from '../../../protocol/wire/index.ts'
-import type { Lease } from '../../lease-types.ts'
-import { isTransient } from '../../wait-scope.ts'
+import type { Lease } from '../../base/lease-types.ts'
+import { isTransient } from '../../base/wait-scope.ts'
 import { readClaim } from '../claims.ts'
 import { liveEntries } from '../inspection/from-index.ts'
 import { requeued } from '../job-metadata.ts'

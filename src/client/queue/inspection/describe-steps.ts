@@ -1,6 +1,6 @@
 /** Explains a run's steps to an operator. The CLI and the console share the words and the time axis. */
 import type { CallOptions } from '../../rpc/index.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import { describeFailure, failureIn } from '../job-failure.ts'
 import { recordsOf } from '../key-layout.ts'
 import { hasCode } from '../session.ts'

@@ -1,8 +1,8 @@
 /** Tells an operator where one job is. */
-import type { Bytes } from '../../bytes.ts'
-import { codecs } from '../../codec.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { codecs } from '../../base/codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import { recordsOf, SETTINGS } from '../key-layout.ts'
 import { settingsOf } from '../settings.ts'
 import { statusOf } from './get-job.ts'

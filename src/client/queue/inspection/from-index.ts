@@ -10,12 +10,12 @@ import {
   type PackedResponse,
   type QueueSummary,
 } from '../../../protocol/etcd/index.ts'
-import { codecs } from '../../codec.ts'
+import { codecs } from '../../base/codec.ts'
 import { entryOf, type Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import { keyIn, type Records } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
 

@@ -1,5 +1,5 @@
 /** Reads one job by its id, in whichever state it is. */
-import type { Codec } from '../../codec.ts'
+import type { Codec } from '../../base/codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { doneJob } from '../completed-jobs.ts'
 import { hasCode } from '../session.ts'

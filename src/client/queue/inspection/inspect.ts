@@ -1,11 +1,11 @@
 /** Queue inspection for operators: counts by state, the workers' claims, and the dead-letter queue. */
 import { failure, refuse, SkeinError, text } from '../../../platform/base/index.ts'
-import type { Bytes } from '../../bytes.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import { type Entry } from '../../keys/entry.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import { type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'

@@ -2,7 +2,7 @@
 import { EMPTY } from '../../../platform/base/index.ts'
 import type { ResponseOp } from '../../../protocol/etcd/index.ts'
 import { isJobMetadata, jsonObjectIn, locateJob } from '../../../protocol/wire/index.ts'
-import { decodeValue, type Codec } from '../../codec.ts'
+import { decodeValue, type Codec } from '../../base/codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'

@@ -4,7 +4,7 @@
  */
 import { EMPTY, isStoreFull, refuse, text } from '../../../platform/base/index.ts'
 import { JOB_LIST, type JobPage } from '../../../protocol/etcd/index.ts'
-import { codecs, type Codec } from '../../codec.ts'
+import { codecs, type Codec } from '../../base/codec.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'

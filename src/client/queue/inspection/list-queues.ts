@@ -9,12 +9,12 @@
 import { compareBytes, concatBytes, EMPTY, fromLatin1, latin1, text, utf8 } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type IndexedName } from '../../../protocol/etcd/index.ts'
 import { GROWING_SECTIONS } from '../../../protocol/wire/index.ts'
-import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes, type Interval } from '../../bytes.ts'
+import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes, type Interval } from '../../base/bytes.ts'
 import { expected, spaceOfTransactions } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { packedOperation } from '../packed.ts'
 import { lacksIndex } from './from-index.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 
 /** The options of `queues`. */

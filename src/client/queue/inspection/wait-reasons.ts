@@ -1,8 +1,8 @@
 /** Tells an operator why a queue's jobs wait, and what its limits are. The CLI and the console share the words. */
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { QueueLimits } from '../../../protocol/wire/index.ts'
-import type { Bytes } from '../../bytes.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { NO_FLOW, readFlowStatus, type FlowStatus } from '../groups.ts'
 import type { JobCounts } from './inspect.ts'

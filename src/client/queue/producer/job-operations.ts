@@ -5,7 +5,7 @@
 import { latin1, refuse } from '../../../platform/base/index.ts'
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import { inMilliseconds } from '../../durations.ts'
+import { inMilliseconds } from '../../base/durations.ts'
 import type { OperationSubject } from '../../keys/operation.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'

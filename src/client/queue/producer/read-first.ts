@@ -5,7 +5,7 @@ import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline, type DeadlineHost } from '../../keys/deadline.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import { keyIn, type Records } from '../key-layout.ts'
 import { branch, placeholder, type JobTransition } from '../state/transition.ts'
 

@@ -8,7 +8,7 @@
  */
 import { concatBytes, crc32, refuse, unknownOption, utf8 } from '../../../platform/base/index.ts'
 import { jsonObjectIn } from '../../../protocol/wire/index.ts'
-import type { Codec } from '../../codec.ts'
+import type { Codec } from '../../base/codec.ts'
 import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline } from '../../keys/deadline.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'

@@ -1,7 +1,7 @@
 /** The ticks that `queue.repeat` of earlier releases has stored. Nothing fires them, so they can only be listed and deleted. */
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { StoreCalls } from '../../store-calls.ts'
+import type { StoreCalls } from '../../store-calls/store-calls.ts'
 import { isTick, type Records } from '../key-layout.ts'
 
 /** The stored ticks of a name that a program has passed to the former `queue.repeat`. */

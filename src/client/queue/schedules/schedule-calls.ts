@@ -1,6 +1,6 @@
 /** `queue.schedules`. */
 import { decodeScheduleRecord } from '../../../protocol/wire/index.ts'
-import { decodeValue, type Codec } from '../../codec.ts'
+import { decodeValue, type Codec } from '../../base/codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import { checkTypes } from '../../rpc/index.ts'
 import type { LatestWins } from '../contention.ts'

@@ -1,5 +1,5 @@
 /** The public types of stored schedules. */
-import type { Duration } from '../../durations.ts'
+import type { Duration } from '../../base/durations.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { PushOptions } from '../producer/push-options.ts'
 

@@ -1,7 +1,7 @@
 /** Schedules. All instances of an application compute the same run times (ticks) from them. */
 import { failure, SkeinError, unknownOption } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { inMilliseconds, type Duration } from '../../durations.ts'
+import { inMilliseconds, type Duration } from '../../base/durations.ts'
 import { tickNonce } from '../job-nonce.ts'
 import { timeText, type Records } from '../key-layout.ts'
 import { NONCE, type PushTimes } from '../producer/push-options.ts'

@@ -4,8 +4,8 @@
  */
 import { messageOf, SkeinError } from '../../../platform/base/index.ts'
 import type { Timer } from '../../../platform/world/index.ts'
-import { createErrorReporter, type ErrorReporter } from '../../background-errors.ts'
-import { isTransient } from '../../wait-scope.ts'
+import { createErrorReporter, type ErrorReporter } from '../../base/background-errors.ts'
+import { isTransient } from '../../base/wait-scope.ts'
 import { readDueKey, timeText } from '../key-layout.ts'
 import { backoffMs, hasCode, pause } from '../session.ts'
 import { fire } from './fire.ts'

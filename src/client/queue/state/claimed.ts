@@ -6,7 +6,7 @@
  */
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
-import type { Lease } from '../../lease-types.ts'
+import type { Lease } from '../../base/lease-types.ts'
 import { metadataOf, type Claim } from '../claims.ts'
 import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
 import { followUpNonce, nextNonce } from '../job-nonce.ts'

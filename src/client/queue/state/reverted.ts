@@ -1,7 +1,7 @@
 /** The transition of an undo: which values a job's keys get, given its state at the target and now. */
 import { utf8 } from '../../../platform/base/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import { prefixInterval } from '../../bytes.ts'
+import { prefixInterval } from '../../base/bytes.ts'
 import { childPrefix } from '../steps/format.ts'
 import { followUpOf, laterValueOf, readyValueOf, type LiveState } from './job-state.ts'
 

@@ -2,7 +2,7 @@
 import { EMPTY } from '../../../platform/base/index.ts'
 import type { Compare, EnqueueRequest, EnqueueResponse, RequestOp } from '../../../protocol/etcd/index.ts'
 import { encodeSegment, filterSegment, packedId, type Segment } from '../../../protocol/wire/index.ts'
-import { codecs } from '../../codec.ts'
+import { codecs } from '../../base/codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import { expected, when, type Operation } from '../../keys/transaction.ts'
 import { CURSOR, keyIn, type Records } from '../key-layout.ts'

@@ -1,6 +1,6 @@
 /** Checks the arguments of steps. A run may last for days, so a misspelt option is refused, not ignored. */
 import { refuse, text, unknownOption, utf8 } from '../../../platform/base/index.ts'
-import { inMilliseconds } from '../../durations.ts'
+import { inMilliseconds } from '../../base/durations.ts'
 import { checkTypes } from '../../rpc/index.ts'
 
 const MAX_NAME_BYTES = 200

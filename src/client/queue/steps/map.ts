@@ -5,7 +5,7 @@
 import { crc32, invariant, messageOf, refuse, utf8 } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../../protocol/wire/index.ts'
-import { prefixEnd } from '../../bytes.ts'
+import { prefixEnd } from '../../base/bytes.ts'
 import { footprintOf } from '../../keys/footprint.ts'
 import { compareOf } from '../../keys/messages.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'

@@ -1,5 +1,5 @@
 /** Where in a handler a call is made: in which step's body, and in which branch of `job.race` or `job.all`. */
-import { Ambient } from '../../ambient.ts'
+import { Ambient } from '../../base/ambient.ts'
 import type { EnclosingBranches } from './format.ts'
 
 export type Body = { readonly name: string; readonly queue: string; readonly id: string }

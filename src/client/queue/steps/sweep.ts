@@ -8,7 +8,7 @@
 import { EMPTY, toHex } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../../protocol/wire/index.ts'
-import { prefixEnd } from '../../bytes.ts'
+import { prefixEnd } from '../../base/bytes.ts'
 import { compareOf } from '../../keys/messages.ts'
 import type { Comparison } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'

@@ -1,7 +1,7 @@
 /** Notices changes while a run is active, when no `op.wake` reaches it. */
 import { merged } from '../../keys/coalescing.ts'
 import type { Comparison } from '../../keys/transaction.ts'
-import { nextChange } from '../../wait-scope.ts'
+import { nextChange } from '../../base/wait-scope.ts'
 import { backoffMs, pause, type Session } from '../session.ts'
 import { branch } from '../state/transition.ts'
 import type { Wait } from './run.ts'

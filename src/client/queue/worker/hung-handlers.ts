@@ -5,7 +5,7 @@
  */
 import { DEFAULT_TTL_SECONDS } from '../../../platform/base/index.ts'
 import { leaseName } from '../../../protocol/wire/index.ts'
-import type { Lease } from '../../lease-types.ts'
+import type { Lease } from '../../base/lease-types.ts'
 import { scheduleOfJob } from '../schedules/schedule.ts'
 import { pause, type Session } from '../session.ts'
 import type { AttemptDriver } from './attempt-driver.ts'

@@ -4,7 +4,7 @@
  */
 import { text } from '../../../platform/base/index.ts'
 import { leaseName } from '../../../protocol/wire/index.ts'
-import { createScope } from '../../wait-scope.ts'
+import { createScope } from '../../base/wait-scope.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { liveEntries, type IndexReader } from '../inspection/from-index.ts'
 import { heldJobs } from '../inspection/packed-listing.ts'

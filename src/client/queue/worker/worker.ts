@@ -3,10 +3,10 @@
  * (`attempt.ts`), and pass the outcomes to the committer.
  */
 import { callback, failure, refuse, SkeinError, type OptionNames } from '../../../platform/base/index.ts'
-import { createErrorReporter } from '../../background-errors.ts'
+import { createErrorReporter } from '../../base/background-errors.ts'
 import { checkTypes } from '../../rpc/index.ts'
-import { warnUnknownOptions } from '../../unknown-options.ts'
-import type { HoldOptions } from '../../wait-scope.ts'
+import { warnUnknownOptions } from '../../base/unknown-options.ts'
+import type { HoldOptions } from '../../base/wait-scope.ts'
 import { metadataOf } from '../claims.ts'
 import { createGroupCommit } from '../commit/group-commit.ts'
 import { pause } from '../session.ts'

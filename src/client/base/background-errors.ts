@@ -2,7 +2,7 @@
  * Reports errors of background work (workers and repeated jobs) to the application's `onError`, or else as rate-limited
  * process warnings, so that they do not go unnoticed.
  */
-import { callback, messageOf, SkeinError } from '../platform/base/index.ts'
+import { callback, messageOf, SkeinError } from '../../platform/base/index.ts'
 import { type ClientEnvironment, isTransient } from './wait-scope.ts'
 
 export interface ErrorReporter {

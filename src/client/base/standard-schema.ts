@@ -1,5 +1,5 @@
 /** Validation with any library that implements Standard Schema (https://standardschema.dev), version 1. */
-import { handleRejection, isAwaitable, refuse } from '../platform/base/index.ts'
+import { handleRejection, isAwaitable, refuse } from '../../platform/base/index.ts'
 
 /** A schema of Zod, Valibot, ArkType or another Standard Schema library, whose valid values have the type `T`. */
 export type StandardSchema<T> = {

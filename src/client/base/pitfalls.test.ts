@@ -1,7 +1,7 @@
 /** Tests the options for TTLs in transactions and updates, and the warnings about what a call drops. */
 import assert from 'node:assert/strict'
-import { codecs } from './index.ts'
-import { clusterTest } from './simulated.testkit.ts'
+import { codecs } from '../index.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const codesOf = (warnings: readonly string[]): readonly string[] => warnings.map((one) => one.split(':')[0] ?? '')
 const increment = (count = 0): number => count + 1

@@ -2,8 +2,8 @@
  * Decides for how long a followed value is kept up to date. One may be made for a single response, or be shared by the
  * whole application. So a reader that leaves never closes it: without readers it pauses, and the next reader resumes it.
  */
-import type { Warn } from '../platform/base/index.ts'
-import type { World } from '../platform/world/index.ts'
+import type { Warn } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Following } from './following.ts'
 
 /** What a followed key and a live query implement. */

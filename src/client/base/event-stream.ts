@@ -1,6 +1,6 @@
 /** Server-sent events (the HTML standard's `text/event-stream`) from a live query. */
-import { handleRejection, refuse, unknownOption, utf8 } from '../platform/base/index.ts'
-import { isEndOfStream, type Clock, type Timer } from '../platform/world/index.ts'
+import { handleRejection, refuse, unknownOption, utf8 } from '../../platform/base/index.ts'
+import { isEndOfStream, type Clock, type Timer } from '../../platform/world/index.ts'
 import { combineLatest } from './combine-latest.ts'
 import { HOLD_FOR_STREAM, type SharedFollowing } from './following-lifetime.ts'
 

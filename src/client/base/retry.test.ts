@@ -1,9 +1,9 @@
 /** The two retry policies, and the limits of a retry loop. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { failure, SkeinError, type FailureCode } from '../platform/base/index.ts'
+import { failure, SkeinError, type FailureCode } from '../../platform/base/index.ts'
 import { retry, type RetryOptions } from './retry.ts'
-import { CLOSED } from './rpc/index.ts'
+import { CLOSED } from '../rpc/index.ts'
 
 const errorOf = (code: FailureCode): SkeinError => new SkeinError(failure(code, code))
 

@@ -2,7 +2,7 @@
  * Keeps the stored fields that a schema strips, when a value is written back. In a rolling deploy they come from a newer
  * instance, which still needs them.
  */
-import { documentText, equalBytes, utf8 } from '../platform/base/index.ts'
+import { documentText, equalBytes, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from './codec.ts'
 import { lacksFields } from './schema-round-trip.ts'
 

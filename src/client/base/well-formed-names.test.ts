@@ -1,7 +1,7 @@
 /** Tests names with lone surrogates: writes are rejected, but reads and deletions work. */
 import assert from 'node:assert/strict'
-import { codecs } from './index.ts'
-import { clusterTest } from './simulated.testkit.ts'
+import { codecs } from '../index.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 const [ANN, BOB] = ['Ann 🎉', 'Ann 🚀'].map((name) => name.slice(0, 5)) as [string, string]
 /** Both names encode to this. */

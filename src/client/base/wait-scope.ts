@@ -9,11 +9,11 @@ import {
   jitteredBackoffMs,
   refuse,
   SkeinError,
-} from '../platform/base/index.ts'
-import type { World } from '../platform/world/index.ts'
+} from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease-types.ts'
 import { mayRetry } from './retry.ts'
-import { checkTypes, type Signals } from './rpc/index.ts'
+import { checkTypes, type Signals } from '../rpc/index.ts'
 import type { WatchCalls } from './types.ts'
 
 /** The lease behind a lock, candidacy or job claim. `ttlSeconds` is ignored if there is a `lease`. */

@@ -1,9 +1,9 @@
 /** Tests that an unknown option is reported with the right name: by a warning, or by an error in newer calls. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { unknownOption } from '../platform/base/index.ts'
-import { checkClientOptions, codecs, sessionStore, type Client } from './index.ts'
-import { clusterTest } from './simulated.testkit.ts'
+import { unknownOption } from '../../platform/base/index.ts'
+import { checkClientOptions, codecs, sessionStore, type Client } from '../index.ts'
+import { clusterTest } from '../simulated.testkit.ts'
 
 /** Bypasses the type checker, as JavaScript callers do. */
 const wrong = (options: object): never => options as never

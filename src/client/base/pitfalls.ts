@@ -2,7 +2,7 @@
  * Warnings about calls that succeed but drop something that the caller gave or had. They are errors only under
  * `strict`, because existing programs may rely on the result.
  */
-import { mistake, type MistakeCode, type Warn } from '../platform/base/index.ts'
+import { mistake, type MistakeCode, type Warn } from '../../platform/base/index.ts'
 
 const PITFALLS = {
   updateRemovesTtl: [

@@ -1,5 +1,5 @@
 /** The public types of leases. */
-import type { CallOptions } from './rpc/index.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** The options of `grantLease`. */
 export type GrantOptions = CallOptions & {

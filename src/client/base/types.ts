@@ -1,6 +1,6 @@
 /** The client's common public types: key ranges and watches. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { KeyValue } from '../protocol/etcd/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from './bytes.ts'
 
 /** A single `key`, the range [`key`, `rangeEnd`), or a `prefix`. A `rangeEnd` of one zero byte means unbounded. */

@@ -4,7 +4,7 @@
  * It reads every group's revision, and then again. If none has changed, each group had its revision between the two
  * rounds. Holds pause the writes of busy groups, but may lapse at any time: only the second round gives safety.
  */
-import type { CallOptions } from './rpc/index.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** A Raft group that keeps its state as of its latest `read`. */
 export interface InstantSource {

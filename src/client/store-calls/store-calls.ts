@@ -1,8 +1,8 @@
 /** The core calls (keys, leases, watches) on which locks, queues and counters are built. */
-import type { KeyCalls } from './keys/key-types.ts'
-import type { LeaseCalls } from './lease-types.ts'
-import type { WatchCalls } from './types.ts'
-import type { View, ViewOptions } from './watches/view-types.ts'
+import type { KeyCalls } from '../keys/key-types.ts'
+import type { LeaseCalls } from '../base/lease-types.ts'
+import type { WatchCalls } from '../base/types.ts'
+import type { View, ViewOptions } from '../watches/view-types.ts'
 
 /** The client's calls for keys, leases and watches. */
 export interface StoreCalls extends KeyCalls, LeaseCalls, WatchCalls {

@@ -1,5 +1,5 @@
 /** Calls on one object that need no S3 access key: its versions, deletion, and presigned URLs. */
-import { ok, refuse, text, utf8 } from '../platform/base/index.ts'
+import { ok, refuse, text, utf8 } from '../../platform/base/index.ts'
 import {
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_RESPONSE,
@@ -8,8 +8,8 @@ import {
   OBJECT_VERSIONS_REQUEST,
   PRESIGN_REQUEST,
   OBJECT_PATHS,
-} from '../protocol/wire/index.ts'
-import type { Call, CallOptions } from './rpc/index.ts'
+} from '../../protocol/wire/index.ts'
+import type { Call, CallOptions } from '../rpc/index.ts'
 
 /** One version of an object, or a delete marker. */
 export type ObjectVersion = {

@@ -2,7 +2,7 @@
  * Rejects writes under names with lone surrogates, such as a truncated emoji. UTF-8 turns those into U+FFFD, so
  * different names would map to one key. Existing data under such names can still be read and deleted.
  */
-import { failure, isWellFormedText, SkeinError } from '../platform/base/index.ts'
+import { failure, isWellFormedText, SkeinError } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from './bytes.ts'
 
 /** Encodes a name for a write. Throws `invalid-request`, labelling the name as `what`, if it has a lone surrogate. */

@@ -2,7 +2,7 @@
  * Codecs convert values to and from bytes. A codec's exception becomes the `cause` of a `codec-failed` error. Decoding
  * is lazy, so one bad value does not fail a whole range, watch or transaction.
  */
-import type { Warn } from '../platform/base/index.ts'
+import type { Warn } from '../../platform/base/index.ts'
 import {
   asBytes,
   assertNotPromise,
@@ -18,7 +18,7 @@ import {
   utf8,
   isMistake,
   reportMistake,
-} from '../platform/base/index.ts'
+} from '../../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 import type { WarnOnce } from './pitfalls.ts'
 import { differences, repeatedTransforms, scalarsOf, type Validate } from './schema-round-trip.ts'

@@ -1,5 +1,5 @@
 /** Helpers for keys, values and key ranges, which callers pass as bytes or UTF-8 strings. */
-import { asBytes, concatBytes, EMPTY, handleRejection, isAwaitable, refuse, utf8 } from '../platform/base/index.ts'
+import { asBytes, concatBytes, EMPTY, handleRejection, isAwaitable, refuse, utf8 } from '../../platform/base/index.ts'
 
 /** A key, name or raw value. A string is encoded as UTF-8. */
 export type Bytes = Uint8Array | string

@@ -1,5 +1,5 @@
 /** Retries a whole call. Within its deadline, the RPC layer has already retried it (`rpc/retry-policy.ts`). */
-import { SkeinError } from '../platform/base/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 
 /**
  * `not-applied` retries a call only if it has certainly had no effect, and so suits any call. `idempotent` also retries

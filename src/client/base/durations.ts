@@ -1,6 +1,6 @@
 /** The options that take a time such as `'3d'`. Each stands for the option of the same name with `Ms`. */
-import { durationMs, refuse, UNITS_MS } from '../platform/base/index.ts'
-import { keepSecondsOf } from '../protocol/wire/index.ts'
+import { durationMs, refuse, UNITS_MS } from '../../platform/base/index.ts'
+import { keepSecondsOf } from '../../protocol/wire/index.ts'
 
 /** A time with its unit, such as `'500ms'`, `'1h30m'` or `'3d'`. */
 export type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}${string}`

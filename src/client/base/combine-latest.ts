@@ -1,5 +1,5 @@
 /** ReactiveX's `combineLatest` for async iterables. A source is read only while the consumer waits for a value. */
-import { handleRejection } from '../platform/base/index.ts'
+import { handleRejection } from '../../platform/base/index.ts'
 
 type State = { readonly type: 'open' | 'done' } | { readonly type: 'failed'; readonly error: unknown }
 

@@ -1,5 +1,5 @@
 /** Tells a call of the client inside which of the application's functions it was made, such as a step's body. */
-import type { World } from '../platform/world/index.ts'
+import type { World } from '../../platform/world/index.ts'
 
 type AmbientHost = Pick<World, 'asyncContext'>
 type Values = ReadonlyMap<object, unknown> | undefined

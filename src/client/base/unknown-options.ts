@@ -10,7 +10,7 @@ import {
   unknownOption,
   type OptionNames,
   type Warn,
-} from '../platform/base/index.ts'
+} from '../../platform/base/index.ts'
 import { knownNames, takesTime } from './durations.ts'
 
 type Function = (...args: never[]) => unknown
