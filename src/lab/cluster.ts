@@ -4,7 +4,7 @@
  */
 import { HOME_GROUP, type ServerEvent, type ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
-import { LEVELS, type Failure, type GroupId, type MemberId } from '../platform/base/index.ts'
+import { FLOOR_LEVEL, type Failure, type GroupId, type MemberId } from '../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE, type SpaceRecord } from '../protocol/wire/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
@@ -287,12 +287,12 @@ const memberNamed = (name: string) => ({ name, address: `${name}:${PORT}` })
 const beginningOf = (name: string, founders: NonNullable<ServerOptions['cluster']>): Partial<ServerOptions> =>
   founders.some((one) => one.name === name) ? { cluster: founders } : { join: founders.map(({ address }) => address) }
 
-/** Keeps the later data servers down until the cluster has their feature level: below it they would become voters. */
+/** Keeps the later data servers down until the cluster has reached the floor, for which a join waits. */
 function holdUntilLevel(simulation: Simulation, servers: readonly SimServer[], founders: number): void {
   const held = servers.slice(founders)
   const look = (): void => {
     const levels = servers.slice(0, founders).map(({ running }) => running?.status().level ?? 0)
-    if (Math.min(...levels) < LEVELS.dataServers) simulation.at(simulation.nowMs + LEVEL_POLL_MS, look)
+    if (Math.min(...levels) < FLOOR_LEVEL) simulation.at(simulation.nowMs + LEVEL_POLL_MS, look)
     else for (const server of held) server.start()
   }
   for (const server of held) server.crash({ keepWrites: true, silent: false })

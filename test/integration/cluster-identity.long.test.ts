@@ -90,20 +90,3 @@ clusterTest('the leader draws the identity unasked, and snapshots and restarts k
   assert.equal(await it.get(follower, 'absent'), undefined)
   for (const { name } of it.cluster.servers) assert.equal(await clientOf(it, [name]).maintenance.identity(), identity)
 })
-
-clusterTest(
-  'an upgraded cluster gets an identity, and its spaces keep their ids',
-  { server: { beginsAsOlder: true } },
-  async (it) => {
-    await it.leader()
-    const client = clientOf(it)
-    const { clusterId } = await client.spaces.create('orders')
-    assert.equal(await client.maintenance.identity(), undefined)
-    await client.maintenance.finishUpgrade()
-    assert.notEqual(await client.maintenance.identity(), undefined)
-    for (const server of it.cluster.servers) server.crash()
-    for (const server of it.cluster.servers) server.start()
-    await it.leader()
-    assert.equal((await client.space('orders').put('a', '1')).header?.clusterId, clusterId)
-  },
-)

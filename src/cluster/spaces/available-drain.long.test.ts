@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
+import { EMPTY, FLOOR_LEVEL, text } from '../../platform/base/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
@@ -19,8 +20,21 @@ type Left = {
   readonly heal: () => void
 }
 
-/** At the feature levels of older releases, an unlisted replica still hands its writes over. */
-const OLDER = { ...FOUR, server: { beginsAsOlder: true } }
+/** In a store of an early release, an unlisted replica still hands its writes over. */
+const OLDER = { ...FOUR, server: { floorLevel: 26 } }
+
+/** Restarts all servers with the floor. The level rises while `away` is still partitioned. */
+async function upgrade(it: ClusterTest, { others }: Left): Promise<void> {
+  for (const server of it.cluster.servers) {
+    server.configure?.(() => ({ floorLevel: undefined }))
+    server.crash({ keepWrites: true, silent: false })
+    server.start()
+  }
+  await it.until('the level has risen', () => others.every(({ running }) => running?.status().level === FLOOR_LEVEL))
+}
+
+const handsOverUnlisted = ({ process }: SimServer): boolean =>
+  text(process.disk.peek('data/identity.json') ?? EMPTY).includes('handsOverUnlisted')
 
 const copiesOf = async (client: Client): Promise<readonly string[]> =>
   (await client.spaces.list()).find(({ name }) => name === 'carts')?.replicas.map(({ name }) => name) ?? []
@@ -100,6 +114,7 @@ clusterTest('a server that only clients reach stays a member until its writes ar
 
 clusterTest('a drained server replicates its isolated writes before deleting its replica', OLDER, async (it) => {
   const left = await writeAtUnlisted(it)
+  await upgrade(it, left)
   const { away, others, holders, heal } = left
   const awayNow = async (): Promise<readonly string[]> => {
     const names = others.map(({ name }) => name)
@@ -116,10 +131,12 @@ clusterTest('a drained server replicates its isolated writes before deleting its
   await it.until('the copy is deleted', () => it.count('copy-leaves') > 0)
   assert.deepEqual(await items(it, holders), ['pen'])
   assert.deepEqual(await awayNow(), [])
+  await it.until('the handover has ended', () => !it.cluster.servers.some(handsOverUnlisted))
 })
 
 clusterTest('a server that is reassigned a replica reuses its existing data', OLDER, async (it) => {
   const left = await writeAtUnlisted(it)
+  await upgrade(it, left)
   const { away, holders, heal } = left
   const client = await healToOneWithout(it, left)
   const [from, stays] = holders

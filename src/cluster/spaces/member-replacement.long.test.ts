@@ -44,28 +44,23 @@ async function replace(it: ClusterTest, client: Client, replaces: bigint, name: 
   return next
 }
 
-for (const beginsAsOlder of [false, true]) {
-  const when = beginsAsOlder ? 'before the upgrade is finished' : 'at the newest level'
-  const options = { servers: 3, server: { beginsAsOlder } }
-
-  clusterTest(`a dead server gives its vote away, and its copy once it is back (${when})`, options, async (it) => {
-    const client = clientOf(it)
-    const { down, id } = await withDeadCopy(it, client)
-    const next = await replace(it, client, id, 'S4')
-    const isListed = async (): Promise<boolean> => (await client.memberList()).members.some((one) => one.id === id)
-    await it.simulation.sleep(20_000)
-    // The dead server stays a member, because the space has no quorum without it.
-    const old = (await client.memberList()).members.find((one) => one.id === id)
-    assert.deepEqual([old?.isLearner, old?.leaves], [true, true])
-    assert.equal(await codeOf(client.memberPromote(id)), 'config-change-refused')
-    assert.equal(await codeOf(client.memberPromote(next.running?.memberId ?? 0n)), 'not-a-learner')
-    assert.ok(await isListed())
-    down.start()
-    await it.until('the old one gives its copy away, and leaves', () => down.removed, 60_000)
-    assert.equal(await isListed(), false)
-    assert.equal(await valueIn(client, 'orders'), '1')
-  })
-}
+clusterTest('a dead server gives its vote away, and its copy once it is back', { servers: 3 }, async (it) => {
+  const client = clientOf(it)
+  const { down, id } = await withDeadCopy(it, client)
+  const next = await replace(it, client, id, 'S4')
+  const isListed = async (): Promise<boolean> => (await client.memberList()).members.some((one) => one.id === id)
+  await it.simulation.sleep(20_000)
+  // The dead server stays a member, because the space has no quorum without it.
+  const old = (await client.memberList()).members.find((one) => one.id === id)
+  assert.deepEqual([old?.isLearner, old?.leaves], [true, true])
+  assert.equal(await codeOf(client.memberPromote(id)), 'config-change-refused')
+  assert.equal(await codeOf(client.memberPromote(next.running?.memberId ?? 0n)), 'not-a-learner')
+  assert.ok(await isListed())
+  down.start()
+  await it.until('the old one gives its copy away, and leaves', () => down.removed, 60_000)
+  assert.equal(await isListed(), false)
+  assert.equal(await valueIn(client, 'orders'), '1')
+})
 
 clusterTest(
   'a successor that dies is itself replaced while the first server still leaves',

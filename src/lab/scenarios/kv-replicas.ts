@@ -1,6 +1,6 @@
 /** The final check of the key-value scenario: all replicas have the same keys and history, and none has an alarm. */
 import { type Client, connectClient } from '../../client/index.ts'
-import { LEVELS, text, utf8 } from '../../platform/base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { checkConvergence, problemsOf, type Replica } from '../checkers/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -13,32 +13,20 @@ export async function compareReplicas(
   timeoutMs: number,
 ): Promise<readonly string[]> {
   const problems: string[] = []
-  const readAll = async (): Promise<readonly Replica[]> => {
-    const replicas: Replica[] = []
-    for (const server of servers) {
-      const client = connectClient(world, { endpoints: [server.address], timeoutMs })
-      try {
-        replicas.push(await readReplica(keysOf(client), server))
-        for (const { memberId, alarm } of await client.maintenance.alarms())
-          problems.push(`alarms: ${server.name} has alarm ${alarm} of member ${memberId.toString(16)}`)
-      } catch (error) {
-        const reason = error instanceof Error ? error.message : String(error)
-        problems.push(`alive: ${server.name} does not answer at the end: ${reason}`)
-      }
-      client.close()
+  const replicas: Replica[] = []
+  for (const server of servers) {
+    const client = connectClient(world, { endpoints: [server.address], timeoutMs })
+    try {
+      replicas.push(await readReplica(keysOf(client), server))
+      for (const { memberId, alarm } of await client.maintenance.alarms())
+        problems.push(`alarms: ${server.name} has alarm ${alarm} of member ${memberId.toString(16)}`)
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error)
+      problems.push(`alive: ${server.name} does not answer at the end: ${reason}`)
     }
-    return replicas
+    client.close()
   }
-
-  const hadEtcdHash = servers.every(hasEtcdHash)
-  let replicas = await readAll()
-  // UPGRADE-9: hashes from before and after this rise of the feature level are not comparable.
-  if (!hadEtcdHash && servers.some(hasEtcdHash)) replicas = await readAll()
   return [...problems, ...problemsOf(checkConvergence(replicas))]
-}
-
-function hasEtcdHash({ running }: SimServer): boolean {
-  return (running?.status().level ?? 0) >= LEVELS.snapshots
 }
 
 async function readReplica(keys: Client, { name, address }: SimServer): Promise<Replica> {

@@ -3,7 +3,7 @@
  * check `watch` demands that it arrives after the transfer's own write under the same partition key.
  */
 import { connectClient } from '../../client/index.ts'
-import { LEVELS, SkeinError, text } from '../../platform/base/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Stage } from '../run-case.ts'
 
 export const TRANSFER_KEY: string = 'transfer'
@@ -29,8 +29,7 @@ export class LedgerWatcher {
 
   /** Call it before a transfer begins. */
   expect(id: string): void {
-    const levels = this.#stage.cluster.servers.map(({ running }) => running?.status().level ?? Infinity)
-    if (this.#token !== undefined && Math.min(...levels) >= LEVELS.partitionLocks) this.#expected.add(id)
+    if (this.#token !== undefined) this.#expected.add(id)
   }
 
   start(space: string): void {

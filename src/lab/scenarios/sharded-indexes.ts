@@ -11,7 +11,7 @@
  *   index-phantom      a count in a transaction keeps a limit (SHARD-INDEX-8)
  *   index-level        below its feature level, a sharded space has no index (SHARD-INDEX-7)
  */
-import { LEVELS, SkeinError, text } from '../../platform/base/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient, words, type Client, type Entry, type Query, type ShardedView } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
@@ -42,15 +42,7 @@ const LONG_STATUS = 'long'.repeat(500)
 type DeskRecord = { readonly status: string; readonly n: number; readonly text: string }
 type Desk = ShardedView<DeskRecord>
 type Row = Pick<Entry<DeskRecord>, 'key' | 'value'>
-type IndexEvent =
-  | 'pages'
-  | 'transactions'
-  | 'searches'
-  | 'crossings'
-  | 'definitions'
-  | 'refusals'
-  | 'children'
-  | 'restores'
+type IndexEvent = 'pages' | 'transactions' | 'searches' | 'crossings' | 'definitions' | 'children' | 'restores'
 
 type State = {
   readonly stage: Stage
@@ -86,16 +78,10 @@ const inIndexOrder = (rows: readonly Row[]): readonly Row[] =>
 const matchesIn = (rows: readonly Row[], status: string): readonly Row[] =>
   inIndexOrder(rows.filter(({ value }) => value.status === status && matchesSearch(value.text)))
 
-const hasCode = (error: unknown, code: SkeinError['code']): boolean =>
-  error instanceof SkeinError && error.code === code
-const hasLevel = ({ cluster }: Stage): boolean =>
-  cluster.servers.some(({ running }) => (running?.status().level ?? 0) >= LEVELS.search)
-
 export const SHARDED_INDEX_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'sharded-indexes',
   summary: 'indexes of a sharded space agree with their records through splits, builds and drops',
   server: { tuning: { givenKeptMs: GIVEN_KEPT_MS } },
-  needsFeatureLevel: () => true,
   begin: (stage) => ({
     stage,
     extras: [],
@@ -107,7 +93,6 @@ export const SHARDED_INDEX_KEYS: ScenarioTemplate<State, readonly [stage: Stage]
       searches: 0,
       crossings: 0,
       definitions: 0,
-      refusals: 0,
       children: 0,
       restores: 0,
     },
@@ -122,7 +107,8 @@ export const SHARDED_INDEX_KEYS: ScenarioTemplate<State, readonly [stage: Stage]
         .do(...puts)
         .commit()
     }
-    state.isPrebuilt = await isSupported(state, async () => allTextsOf(desk).build())
+    await allTextsOf(desk).build()
+    state.isPrebuilt = true
   },
   async act(turn, state) {
     const desk = deskOf(turn.client)
@@ -132,18 +118,15 @@ export const SHARDED_INDEX_KEYS: ScenarioTemplate<State, readonly [stage: Stage]
       return asRoot(state, async (client) => splitRandomShard({ ...turn, client }, INDEXED_SPACE))
     if (kind < 0.3) return change(turn, tenant)
     if (kind < 0.4) return moveAcross(turn, tenant, state)
-    await isSupported(state, async () => {
-      if (kind < 0.5) return book(turn, tenant)
-      if (kind < 0.7) return checkPartition(desk, tenant, state)
-      if (kind < 0.9) return checkFixed(desk, 3 + turn.integer(1, 12), turn.fraction(2) < 0.5, state)
-      return buildOrDrop(turn, state)
-    })
+    if (kind < 0.5) return book(turn, tenant)
+    if (kind < 0.7) return checkPartition(desk, tenant, state)
+    if (kind < 0.9) return checkFixed(desk, 3 + turn.integer(1, 12), turn.fraction(2) < 0.5, state)
+    return buildOrDrop(turn, state)
   },
   async settle(client, state, sleep) {
     const nowMs = (): number => state.stage.simulation.nowMs
     state.problems.push(...(await asRoot(state, async (root) => awaitSplits(root, INDEXED_SPACE, nowMs, sleep))))
     const desk = deskOf(client)
-    if (!(await isSupported(state, async () => desk.indexes())) && !hasLevel(state.stage)) return
     await checkFixed(desk, 5, false, state)
     for (const tenant of TENANTS) await checkPartition(desk, tenant, state)
     await checkAllRecords(desk, state)
@@ -157,22 +140,6 @@ export const SHARDED_INDEX_KEYS: ScenarioTemplate<State, readonly [stage: Stage]
   },
   check: ({ problems }) => problems,
   tally: ({ tally }) => tally,
-}
-
-/** Runs calls of indexes. Resolves with false if the cluster's feature level refuses them. */
-async function isSupported({ stage, problems, tally }: State, calls: () => Promise<unknown>): Promise<boolean> {
-  try {
-    await calls()
-  } catch (error) {
-    if (!hasCode(error, 'unimplemented')) throw error
-    tally.refusals++
-    return false
-  }
-  const levels = stage.cluster.servers.map(({ running }) => running?.status().level)
-  // A server that is down or replays its log may have had the level.
-  if (levels.every((level) => level !== undefined && level < LEVELS.search) && stage.cluster.leader() !== undefined)
-    problems.push(`index-level: an index has answered at the feature levels ${levels.join()}`)
-  return true
 }
 
 /** The workload's own user may only read and write the space. */

@@ -3,7 +3,7 @@ import { equalBytes, invariant, memberId, type MemberId, type Writable } from '.
 import type { Timer } from '../../platform/world/index.ts'
 import { createAdmission, type PeerAdmission } from './instance-pinning.ts'
 import type { Context } from './context.ts'
-import { type LocalMember } from './handshake.ts'
+import type { LocalMember } from './handshake.ts'
 import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
 import { createIncoming } from './incoming.ts'
 import { createLink, closeIfTooOld, redialNow, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'

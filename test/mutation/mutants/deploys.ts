@@ -73,8 +73,8 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/group-options.ts',
-        text: 'server === undefined || newcomersOf({ member, home }).has(server)',
-        replacement: 'server === undefined && newcomersOf({ member, home }).size > 0',
+        text: 'server === undefined || newcomersOf({ home }).has(server)',
+        replacement: 'server === undefined && newcomersOf({ home }).size > 0',
       },
     ],
     test: { file: SCENARIO, name: 'an undone growth leaves the first instance serving, and can resume' },
@@ -149,7 +149,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     name: 'only-replica-on-unready-server',
     bug: 'a space with one replica is placed on a replacement that may be discarded',
     edits: [
-      { file: 'src/cluster/spaces/backfilling-servers.ts', text: 'if (isSupported)', replacement: 'if (!isSupported)' },
+      { file: 'src/cluster/spaces/backfilling-servers.ts', text: 'isRunning: isOwnRunning', replacement: 'isRunning: false' },
     ],
     test: { file: GUARDS, name: 'a replacement that still copies gets no space that could not spare it' },
   },

@@ -138,18 +138,6 @@ export const FULL_STORE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'exemption-ignores-level',
-    bug: 'a command that older servers cannot decode enters their log',
-    edits: [
-      {
-        file: 'src/cluster/member/api.ts',
-        text: 'isExempt && member.levels.current >= LEVELS.fullStores',
-        replacement: 'isExempt && LEVELS.fullStores > 0',
-      },
-    ],
-    test: { file: ADMISSION, name: 'at an older feature level, the alarm spares no write' },
-  },
-  {
     name: 'stuck-server-is-ready',
     bug: 'a server that can apply nothing passes its readiness probe',
     edits: [

@@ -50,8 +50,8 @@ export const IDENTITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/transport/links.ts',
-        text: 'open.protocol < LINEAGE_PROTOCOL ||',
-        replacement: 'open.protocol >= LINEAGE_PROTOCOL ||',
+        text: 'if (equalBytes(open.process, process))',
+        replacement: 'if (open.process.length === process.length)',
       },
     ],
     test: { file: OUTDATED, name: 'a fresh copy beside its original is refused' },

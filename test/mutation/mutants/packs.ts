@@ -207,15 +207,6 @@ export const PACK_MUTANTS: readonly Mutant[] = [
     test: { file: BACKUP_TEST, name: 'packs are saved once, kept by a prune, and each read once by a restore' },
   },
   {
-    name: 'packs-pointers-to-older-command',
-    bug: 'an older backup command gets pointers, and saves them without their packs',
-    edits: [{ file: 'src/server/backup-streams.ts', text: 'call.metadata.has(PACKS_METADATA)', replacement: 'true' }],
-    test: {
-      file: BACKUP_TEST,
-      name: 'an older backup command gets content in place of pointers, and learns of a lost pack',
-    },
-  },
-  {
     name: 'packs-sealed-by-last-of-page',
     bug: 'a sweep leaves open packs unsealed if the last pack of their page is sealed',
     edits: [{ file: SWEEP, text: 'result.page.some(isOpen)', replacement: 'result.page.slice(-1).some(isOpen)' }],

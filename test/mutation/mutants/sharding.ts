@@ -413,21 +413,6 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'load-cut-helps-nobody',
-    bug: 'a shard is split for its write load although every other server is as busy',
-    edits: [
-      {
-        file: 'src/cluster/spaces/sharding/hot-shards.ts',
-        text: '(writesByLeader.get(id) ?? 0) + writes / 2 < (writesByLeader.get(self) ?? 0)',
-        replacement: '(writesByLeader.get(id) ?? 0) >= 0',
-      },
-    ],
-    test: {
-      file: 'src/cluster/spaces/sharding/hot-shards.test.ts',
-      name: 'a hot shard is not split if no server would benefit',
-    },
-  },
-  {
     name: 'growth-fails-writers',
     bug: 'writes to a shard that is being split fail instead of waiting for space',
     edits: [{ file: 'src/client/rpc/classify-error.ts', text: "  'part-full',\n", replacement: '' }],

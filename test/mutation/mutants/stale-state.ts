@@ -273,22 +273,6 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'mixed-lagging-server-denies-feature',
-    bug: 'a server that has missed the end of the upgrade answers with a final error',
-    edits: [
-      {
-        file: 'src/cluster/member/members/feature-levels.ts',
-        text: 'confirm(name, deadlineMs, done) {',
-        replacement:
-          'confirm(name, deadlineMs, done) {\nif (current() < LEVELS[name]) return done(err(levels.missingFeatureError(name)))',
-      },
-    ],
-    scenario: 'mixed',
-    mix: { workloads: ['counter'], operators: ['upgrade'] },
-    check: 'stale-refusal',
-    seeds: 200,
-  },
-  {
     name: 'mixed-lagging-server-denies-token',
     bug: 'a client takes the shard map of a lagging server as proof against its resume token',
     edits: [

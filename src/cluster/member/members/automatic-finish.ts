@@ -9,7 +9,7 @@ import { MAX_SUPPORTED_LEVEL, ok, text, utf8, type Done } from '../../../platfor
 import { FIRST_POLL_MS, type StepDone } from '../../../platform/tasks/index.ts'
 import type { MemberState } from '../member.ts'
 
-export const FINISH_AFTER_MS = 86_400_000
+const FINISH_AFTER_MS = 86_400_000
 const FILE = 'upgrade'
 const MAX_FILE_BYTES = 256
 const MAX_SAVE_EVERY_MS = 600_000
@@ -60,7 +60,7 @@ export function startAutomaticFinish(member: MemberState): void {
     const nowMs = world.clock.monotonicMs()
     if (!isGuest) uptimeMs += Math.floor(nowMs - countedAtMs)
     countedAtMs = nowMs
-    const mayFinish = !isGuest && uptimeMs >= FINISH_AFTER_MS
+    const mayFinish = !isGuest && uptimeMs >= (options.tuning?.finishAfterMs ?? FINISH_AFTER_MS)
     // Short at first, so that a process that runs for a minute counts at least half of it.
     const delayMs = Math.min(Math.max(FIRST_POLL_MS, nowMs - member.startedMs), MAX_SAVE_EVERY_MS)
     return saveUptime(member, uptimeMs, (saved) => {

@@ -29,7 +29,7 @@ function drawServer(dice: Dice) {
   const peers = dice.list(1, 3, (i) => drawPeer(dice, `peer-${i}`, !joined))
   const appliedIndex = dice.pick(0, 1, 3)
   const status = { revision: dice.pick(1, 1, 2), appliedIndex, lastIndex: appliedIndex + dice.pick(0, 0, 1, 2) }
-  const it = { joined, peers, status, isEmbedded: dice.chance(0.3), level: dice.pick(0, 0, 0, 1) }
+  const it = { joined, peers, status, isEmbedded: dice.chance(0.3), awaitsFounders: dice.pick(true, true, true, false) }
   const effects: string[] = []
   const self = { name: 'self', id: memberIdOf(CLUSTER, 'self'), address: 'self:1' }
   const members = peers.filter(({ isMember }) => isMember)
@@ -42,12 +42,12 @@ function drawServer(dice: Dice) {
       join: [self, ...peers.filter(({ listedIn }) => listedIn === 'join')].map(({ address }) => address),
     },
     options: { ...it, cluster: [self, ...peers.filter(({ listedIn }) => listedIn === 'cluster')] },
-    levels: { current: it.level, isClusterNew: () => false },
-    homeReplica: () => ({ status: () => status }),
+    homeReplica: () => ({ status: () => status, auth: { revision: 1 }, spaces: () => [] }),
     links: { isUp: (id: MemberId) => peerOf(id)?.isUp === true },
     identity: {
       current: {
         joined,
+        awaitsFounders: it.awaitsFounders,
         cluster: CLUSTER,
         bootstrap: [
           self,
@@ -74,8 +74,12 @@ function drawServer(dice: Dice) {
     world: { diagnostics: { log() {} }, endOfTurn() {} },
     onEvent: ({ type }: { type: string }) => effects.push(type),
   }
-  const isBlankFounder = !joined && it.level === 0 && status.revision === 1
-  const facts = { isBlankFounder, isUnconfirmed: it.isEmbedded && isBlankFounder, isAlone: members.length === 0 }
+  const isBlankFounder = !joined && it.awaitsFounders && status.revision === 1
+  const facts = {
+    isBlankFounder,
+    isUnconfirmed: it.isEmbedded && !joined && it.awaitsFounders,
+    isAlone: members.length === 0,
+  }
   return { ...it, ...facts, effects, discovery: new PeerDiscovery(() => member as unknown as MemberState) }
 }
 

@@ -132,7 +132,7 @@ test('marks begin after the probation, and follow the WAL', async () => {
       [first, ...accepting],
     )
     tracker.onUp(first)
-    assert.deepEqual(sent[1], sent[0], 'a peer that reconnects gets the last mark')
+    assert.deepEqual(sent.at(-1), sent[0], 'a peer that reconnects gets the last mark')
   })
 })
 

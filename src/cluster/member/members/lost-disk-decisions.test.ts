@@ -14,13 +14,23 @@ const EMPTY_FOUNDER = {
   founders: 3,
   incarnation: 1n,
   upMs: 0,
-  level: 0,
-  isClusterNew: true,
+  awaitsFounders: true,
+  hasHostedReplicas: false,
+  authRevision: 1,
+  spaces: 0,
   revision: 1 as number | undefined,
   isClosed: false,
 }
 type Given = Partial<typeof EMPTY_FOUNDER>
-const MAY_HAVE_DATA: readonly Given[] = [{ revision: 2 }, { revision: undefined }, { level: 1 }, { isData: true }]
+const MAY_HAVE_DATA: readonly Given[] = [
+  { revision: 2 },
+  { revision: undefined },
+  { awaitsFounders: false },
+  { hasHostedReplicas: true },
+  { authRevision: 2 },
+  { spaces: 1 },
+  { isData: true },
+]
 
 function outcomeOf(given: Given, evidence: (member: MemberState) => unknown): string {
   const it = { ...EMPTY_FOUNDER, ...given }
@@ -32,8 +42,10 @@ function outcomeOf(given: Given, evidence: (member: MemberState) => unknown): st
     isLeaving: false,
     options: it,
     world: { clock: { monotonicMs: () => 50_000 + it.upMs }, diagnostics: { log() {} } },
-    levels: { current: it.level, isClusterNew: () => it.isClusterNew },
-    homeReplica: () => (it.revision === undefined ? undefined : { status: () => it }),
+    homeReplica: () =>
+      it.revision === undefined
+        ? undefined
+        : { status: () => it, auth: { revision: it.authRevision }, spaces: () => Array.from({ length: it.spaces }) },
     directory: { knows: (id: bigint) => id <= 3n },
     identity: {
       current: { ...it, member: 2n, instance: Uint8Array.of(2), bootstrap: Array.from({ length: it.founders }) },
@@ -89,12 +101,7 @@ test('a founder with data stops only if another has taken its place, and keeps i
 
 test('only a founder that its peers have not confirmed compares itself', () => {
   const replaced = listing({ 2: 9 })
-  assert.equal(outcomeOf({ isClusterNew: false }, replaced), 'stops as blank')
-  for (const given of [
-    { joined: true },
-    { level: 1 },
-    { isClusterNew: false, revision: 2 },
-    { isClosed: true, revision: 2 },
-  ])
+  assert.equal(outcomeOf({}, replaced), 'stops as blank')
+  for (const given of [{ joined: true }, { awaitsFounders: false }, { isClosed: true, revision: 2 }])
     assert.equal(outcomeOf(given, replaced), 'runs')
 })

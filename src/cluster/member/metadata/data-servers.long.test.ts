@@ -51,17 +51,14 @@ clusterTest(
 )
 
 clusterTest(
-  'until an upgrade is finished, every server that joins votes',
+  'a server that joins before an upgrade is finished is a data server',
   { server: { beginsAsOlder: true, voterCount: 3 } },
   async (it) => {
     const { cluster } = it
-    const leader = await it.leader()
-    const before = cluster.join('N1')
-    await it.until('it votes', () => votes(before))
-    await connect(it, leader).maintenance.finishUpgrade()
-    const after = cluster.join('N2')
+    await it.leader()
+    const after = cluster.join('N1')
     await it.until('it is a data server', () => isData(after))
-    assert.equal(cluster.servers.filter(votes).length, 4)
+    assert.equal(cluster.servers.filter(votes).length, 3)
   },
 )
 

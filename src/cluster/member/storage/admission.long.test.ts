@@ -341,13 +341,3 @@ clusterTest(
   {},
   3,
 )
-
-clusterTest(
-  'at an older feature level, the alarm spares no write',
-  async ({ clients: [client] }) => {
-    await client.put('row', ROW)
-    await fillStore(client)
-    await assert.rejects(client.put('row', ''), { code: 'quota-exceeded' })
-  },
-  { ...SMALL_QUOTA, beginsAsOlder: true },
-)

@@ -1,13 +1,11 @@
 /** The leader records timestamps for key changes: rarely, and never when idle. */
 import assert from 'node:assert/strict'
-import { EMPTY, MAX_SUPPORTED_LEVEL, text } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, text } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import type { Client, ClientOptions, HistoryOptions, PastChange } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { clusterTest, type ClusterTest } from '../scenario.testkit.ts'
-
-const OLDER = { server: { beginsAsOlder: true } }
 
 const entries = (it: ClusterTest): number => it.cluster.leader()?.running?.status().appliedIndex ?? 0
 
@@ -32,18 +30,6 @@ clusterTest('an idle cluster writes nothing, and a busy one records the time onc
   await it.simulation.sleep(3_000)
   const notes = entries(it) - idle - 50
   assert.ok(notes >= 4 && notes <= 6, `${notes} notes in 5 seconds`)
-})
-
-clusterTest('no timestamps are recorded until the upgrade is finished', OLDER, async (it) => {
-  const leader = await it.leader()
-  await it.simulation.sleep(3_000)
-  const before = entries(it)
-  for (let i = 0; i < 20; i++) {
-    assert.equal(await it.put(leader, `k${i}`, 'v'), 'ok')
-    await it.simulation.sleep(100)
-  }
-  await it.simulation.sleep(3_000)
-  assert.equal(entries(it), before + 20)
 })
 
 const HOUR_MS = 3_600_000
@@ -132,21 +118,6 @@ clusterTest('with auth enabled, changes show their author to users who may read 
   // Disable auth for the harness's final check.
   await root.users.disable()
   for (const client of [open, root, ann]) client.close()
-})
-
-clusterTest('an upgraded cluster records timestamps once its upgrade is finished', OLDER, async (it) => {
-  await it.leader()
-  const client = clientOf(it)
-  await client.put('a', 'old')
-  await assert.rejects(all(client), /run `skein upgrade finish`/)
-  await client.maintenance.finishUpgrade()
-  await atLevel(it, MAX_SUPPORTED_LEVEL)
-  await it.simulation.sleep(3_000)
-  await client.put('a', 'new')
-  const [old, made] = await all(client)
-  assert.deepEqual([old?.timeMs, text(old?.kv.value ?? EMPTY)], [undefined, 'old'])
-  assert.ok((made?.timeMs ?? 0) > 0)
-  client.close()
 })
 
 /** `begin` starts an outage at a server, and returns the function that ends it there. */

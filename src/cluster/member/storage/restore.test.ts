@@ -1,7 +1,7 @@
 /** An interrupted restore must not leave a directory that starts as an empty server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { concatBytes, crc32, MAX_SUPPORTED_LEVEL, LEVELS, type Result } from '../../../platform/base/index.ts'
+import { concatBytes, crc32, MAX_SUPPORTED_LEVEL, type Result } from '../../../platform/base/index.ts'
 import { connectClient, type Client } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
 import { createSimCluster, createSimulation } from '../../../lab/index.ts'
@@ -191,7 +191,7 @@ test('a sharded space’s backup cannot restore a server, although it has the ho
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('S1')
   const encoder = createBackupEncoder({ checksum: crc32 })
-  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.sharding }
+  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: 10 }
   const header = encoder.header({ clusterId: 7n, memberId: 0n, group: 1, space: 0xffff, ...position })
   const record = encoder.block([{ key: Uint8Array.of(1, 97), value: Uint8Array.of(1) }])
   const bytes = concatBytes([header, record, encoder.end()])

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
-import { err, failure, LEVELS, logIndex, ok, spaceId, text, utf8, type Done } from '../../../platform/base/index.ts'
+import { err, failure, logIndex, ok, spaceId, text, utf8, type Done } from '../../../platform/base/index.ts'
 import { createTasks, processUptime } from '../../../platform/tasks/index.ts'
 import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
 import { DROP_RESPONSES } from '../../../protocol/wire/index.ts'
@@ -39,7 +39,7 @@ function checkSweeps(dice: Dice, reach: Reach): void {
   const history = [{ atMs: clock.monotonicMs(), revision: 0 }]
   const revisionAt = (ms: number): number => history.findLast(({ atMs }) => atMs <= ms)?.revision ?? 0
   const newest = (): number => revisionAt(Infinity)
-  const state = { role: 'leader', refusal: undefined as unknown, current: LEVELS.sweeps, failureRate: 0 }
+  const state = { role: 'leader', refusal: undefined as unknown, failureRate: 0 }
   const kept = new Map(revisions)
   const uptime = processUptime(clock)
   const timers = uptime.timers(isShortOfRoom ? 'sweep-crowding-responses' : 'sweep-responses') ?? assert.fail()
@@ -47,7 +47,7 @@ function checkSweeps(dice: Dice, reach: Reach): void {
 
   const propose = ({ bytes }: { readonly bytes: Uint8Array }, done: Done<void>): void => {
     const command = DROP_RESPONSES.decode(bytes)
-    assert.ok(command.ok && state.role === 'leader' && state.refusal === undefined && state.current >= LEVELS.sweeps)
+    assert.ok(command.ok && state.role === 'leader' && state.refusal === undefined)
     const { beforeRevision, sessions } = command.value
     assert.ok(beforeRevision <= revisionAt(clock.monotonicMs() - delayMs), 'a client may still be retrying')
     if (++proposals > lastAccepted || dice.chance(state.failureRate))
@@ -72,7 +72,6 @@ function checkSweeps(dice: Dice, reach: Reach): void {
     world: { clock },
     settings: { requestTimeoutMs: 1_000 },
     storage: { engine },
-    levels: state,
     tasks: createTasks({ clock, random: dice as never }),
   }
   const stop = startSweeper(member as never, SPACE, replica as never, () => isShortOfRoom)
@@ -90,14 +89,13 @@ function checkSweeps(dice: Dice, reach: Reach): void {
     if (dice.chance(0.7)) write()
     state.role = dice.chance(0.8) ? 'leader' : 'follower'
     state.refusal = dice.chance(0.15) ? 'restoring' : undefined
-    state.current = LEVELS.sweeps - Number(dice.chance(0.15))
     state.failureRate = dice.pick(0, 0.5)
     lastAccepted = proposals + dice.pick(1, Infinity)
     // A crash may undo the start of a timer, and the next sweep then has another revision.
     if (dice.chance(0.2)) timers.keepOnly(['swept'])
   })
   lastAccepted = Infinity
-  Object.assign(state, { role: 'leader', refusal: undefined, current: LEVELS.sweeps, failureRate: 0 })
+  Object.assign(state, { role: 'leader', refusal: undefined, failureRate: 0 })
   const busyFrom = newest()
   run(10, write)
   assertSweptBefore(busyFrom)

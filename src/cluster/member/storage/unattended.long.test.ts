@@ -249,26 +249,18 @@ clusterTest(
   },
 )
 
-for (const [name, beginsAsOlder] of [
-  ['cached responses are erased after their history', false],
-  ['an older feature level keeps cached responses', true],
-] as const)
-  clientTest(
-    name,
-    async (scene) => {
-      const [client] = scene.clients
-      const [{ process, address } = assert.fail()] = scene.cluster.servers
-      const isStoredAfter = async (ms: number): Promise<boolean> => {
-        await scene.simulation.sleep(ms)
-        await client.maintenance.defragment(address)
-        await scene.simulation.sleep(100)
-        return process.disk.files().some(({ path }) => Buffer.from(process.disk.peek(path) ?? []).includes('secret'))
-      }
-      await useQueue(client, 'mails', 'secret'.repeat(100))
-      await client.put('key', 'secret')
-      await client.deleteRange({ key: 'key', prevKv: true })
-      await compactAll(scene)
-      assert.deepEqual([await isStoredAfter(9 * MINUTE_MS), await isStoredAfter(3 * MINUTE_MS)], [true, beginsAsOlder])
-    },
-    { beginsAsOlder },
-  )
+clientTest('cached responses are erased after their history', async (scene) => {
+  const [client] = scene.clients
+  const [{ process, address } = assert.fail()] = scene.cluster.servers
+  const isStoredAfter = async (ms: number): Promise<boolean> => {
+    await scene.simulation.sleep(ms)
+    await client.maintenance.defragment(address)
+    await scene.simulation.sleep(100)
+    return process.disk.files().some(({ path }) => Buffer.from(process.disk.peek(path) ?? []).includes('secret'))
+  }
+  await useQueue(client, 'mails', 'secret'.repeat(100))
+  await client.put('key', 'secret')
+  await client.deleteRange({ key: 'key', prevKv: true })
+  await compactAll(scene)
+  assert.deepEqual([await isStoredAfter(9 * MINUTE_MS), await isStoredAfter(3 * MINUTE_MS)], [true, false])
+})

@@ -1,7 +1,7 @@
 /** When a large shard is split and when it waits, with a stubbed catalogue and shard. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, err, failure, groupId, LEVELS, memberId, ok, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, groupId, memberId, ok, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
@@ -100,60 +100,4 @@ test('a split waits for replica moves, the shard’s running split, and the conc
 test('a shard is split under NOSPACE, but not under CORRUPT', () => {
   assert.deepEqual(asked({ alarm: ALARM_TYPE.nospace }), [1])
   assert.deepEqual(asked({ alarm: ALARM_TYPE.corrupt }), [])
-})
-
-test('after a load split, only later writes count towards the next', () => {
-  const simulation = createSimulation({ seed: 1 })
-  const { world } = simulation.process('a')
-  const cutMs = 200_000
-  const writes = 120_000
-  let spaces = [RECORD]
-  const replica = {
-    status: () => ({ role: 'leader' }),
-    bounds: RECORD.part,
-    alarms: () => [],
-    splits: { highest: 0, handoffs: [] },
-    store: {
-      addedBytes: 0,
-      revision: 10 * writes,
-      compactedRevision: -1,
-      sample: () => [],
-      sampleWrites: (_after: number, count: number) =>
-        Array.from({ length: count }, (_, n) => utf8(`${'abcd'[n % 4]}/`)),
-    },
-  }
-  const tasks = createTasks(world)
-  const keeping = {
-    member: {
-      world,
-      tasks,
-      self: COPY.server,
-      settings: { electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 },
-      options: {},
-      levels: { current: LEVELS.loads - 1 },
-      groups: { get: (group: number) => (group === PART ? replica : undefined) },
-      directory: { known: [memberId(2n)] },
-      links: { isUp: () => true },
-    },
-    home: { spaces: () => spaces, drained: () => new Set() },
-    served: {
-      setUnsplittableShards() {},
-      isFull: () => false,
-      leaderOf: () => COPY.server,
-      statsOf: () => ({ writesPerMinute: writes }),
-    },
-  }
-  const times: number[] = []
-  startAutoSplit(keeping as never, {
-    cut(_ask, _session, _deadlineMs, done) {
-      times.push(simulation.nowMs)
-      spaces = [RECORD, childOf(PART, 3) as typeof RECORD]
-      world.clock.setTimer(cutMs, () => (spaces = [RECORD]))
-      done(ok(undefined as never))
-    },
-  })
-  simulation.run({ until: () => simulation.nowMs > 3 * cutMs })
-  tasks.close()
-  const [first = 0, second = 0] = times
-  assert.ok(second - (first + cutMs) > 60_000, `it was cut at ${times.join(' and ')}`)
 })

@@ -1,6 +1,5 @@
 /** Automatic splits of growing shards, in a simulated cluster. */
 import assert from 'node:assert/strict'
-import { utf8 } from '../../../platform/base/index.ts'
 import { connectClient, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
@@ -163,18 +162,4 @@ clusterTest('a full shard still redirects clients with a stale shard map', { ser
   assert.equal(code, 'folder-full')
   assert.equal(await codeOf(others.put(`z/${'2'.repeat(50)}`, VALUE)), 'ok')
   client.close()
-})
-
-/** From the feature level `loads` on, the load balancer splits hot shards instead. */
-const BUSY = { beginsAsOlder: true, tuning: { ...SMALL.tuning, cutWritesPerSecond: 1 } }
-
-clusterTest('a hot shard is split at the partition key that halves the writes', { server: BUSY }, async (it) => {
-  const users = await begin(it)
-  for (let n = 0; n < 160; n++) {
-    for (const folder of 'abcd') await users.put(`${folder}/x`, `${n}`, { timeoutMs: 20_000 })
-    await it.simulation.sleep(800)
-  }
-  const [first, second, ...others] = await settled(it)
-  assert.deepEqual([first?.shard?.to, second?.shard?.from, others], [utf8('c/'), utf8('c/'), []])
-  assert.equal(it.count('part-grown', { why: 'load' }), 1)
 })

@@ -17,10 +17,9 @@ export type Bank = {
   readonly step: (shard: 0 | 1, step: ShardStep) => Promise<StepOutcome>
 }
 
-export async function bank(it: ClusterTest, { isUpgraded = true }: { isUpgraded?: boolean } = {}): Promise<Bank> {
+export async function bank(it: ClusterTest): Promise<Bank> {
   await it.leader()
   const client = clientOf(it)
-  if (isUpgraded) await client.maintenance.finishUpgrade()
   const shards = await client.spaces.createSharded(SPACE, { splits: ['n/'] })
   const space = client.space(SPACE, { kind: 'sharded' })
   for (const owner of ['ann', 'zoe']) await space.put(`${owner}/balance`, '100')

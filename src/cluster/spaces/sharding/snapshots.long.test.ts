@@ -9,7 +9,6 @@ import { SMALL, clusterTest, type ClusterTest } from '../../member/scenario.test
 import { bank, shardsOf, splitAt, SPACE } from './cross-shard.testkit.ts'
 
 const BRIEF = { server: { tuning: { ...SMALL.tuning, givenKeptMs: 500 } } } as const
-const OLDER = { server: { ...BRIEF.server, beginsAsOlder: true } } as const
 
 clusterTest('a snapshot is one instant of a space whose writers never rest', {}, async (it) => {
   const { space } = await bank(it)
@@ -128,16 +127,4 @@ clusterTest('a backup is a snapshot, and says so if it is not', BRIEF, async (it
     await first.compact((await space.put('ann/0', value)).revision)
   }
   assert.deepEqual(await backUp(it, async () => compact('3')), ['ann 3', NO_SNAPSHOT, 'zoe 3'])
-})
-
-clusterTest('a backup does not raise the feature level, and tears no partition key without it', OLDER, async (it) => {
-  const { client, space } = await bank(it, { isUpgraded: false })
-  await setAll(space, '1')
-  const split = async (): Promise<void> => {
-    await setAll(space, '2')
-    await splitAt(it, client, 'ann/')
-    await it.simulation.sleep(2_000)
-  }
-  assert.deepEqual(await backUp(it, split), ['ann 2', NO_SNAPSHOT, 'zoe 2'])
-  await assert.rejects(space.snapshot(), { code: 'unimplemented' })
 })

@@ -96,23 +96,6 @@ test('a directory with data serves while its target is down, and warns when it r
     assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'shipped')
   }))
 
-test('a single server below the feature level refuses to start, until its upgrade is finished', async () =>
-  onSite({}, async (site) => {
-    const machine = site.addMachine()
-    await site.start(machine, { backup: undefined, beginsAsOlder: true })
-    const client = site.connect(machine)
-    await client.put('order', 'paid')
-    await site.stop(machine)
-    assert.match(await refusalOf(site, machine), /^unimplemented: .*finished upgrade.*skein upgrade finish/)
-    assert.equal(site.bucket.files.size, 0)
-    await site.start(machine, { backup: undefined })
-    await client.maintenance.finishUpgrade()
-    await site.stop(machine)
-    await site.start(machine)
-    await client.maintenance.archived()
-    assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'paid')
-  }))
-
 test('the first join waits for the archive, after which the server never comes back alone', async () =>
   onSite({}, async (site) => {
     const { machine, client } = await beginStore(site)

@@ -159,7 +159,7 @@ export async function completeBackup(
     isAuxiliary: true,
     async run(process) {
       const report = await command.run(process)
-      const lacksObjects = report.lacksObjects !== undefined && report.lacksObjects.code !== 'unimplemented'
+      const lacksObjects = report.lacksObjects !== undefined
       const lacksWrites = report.manifest.staleSpaces?.some(({ isRestoring }) => isRestoring !== true) === true
       if (!lacksWrites && report.lostChunks === 0 && !lacksObjects) return report
       throw new SkeinError(failure('no-leader', `the snapshot ${report.name} is incomplete`))

@@ -4,11 +4,10 @@
  */
 import type { Client } from '../../../client/index.ts'
 import type { SaveReport } from '../../../ops/backup/index.ts'
-import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
 import { createSpaceWithRetries } from '../space-plan.ts'
 import type { OperatorStage } from './operator.ts'
 import { unless } from './retry.ts'
-import { levelOfMix } from './shape.ts'
 
 export const CHAIN = { data: 'chain-data', shards: 'chain-shards', bucket: 'chain', jobs: 'chain-jobs' } as const
 
@@ -22,9 +21,7 @@ export const isLink = (key: string): boolean => key.startsWith(PREFIX)
 
 /** Runs `backUp` while the chain grows. */
 export async function whileChainGrows<T>(operator: OperatorStage, backUp: () => Promise<T>): Promise<T> {
-  const { client, insist, stage, mix } = operator
-  // Holds need this level, and the set-up must not raise an older cluster's.
-  if (levelOfMix(mix) < LEVELS.crossShard) return backUp()
+  const { client, insist, stage } = operator
   const sleep = async (ms: number): Promise<void> => stage.simulation.sleep(ms)
   const state = { isStopped: false }
   const grow = async (): Promise<void> => {

@@ -2,7 +2,6 @@
  * Draws a case of `mixed` by swarm testing: a few operators and workloads, the cluster's shape, and faults. Each part
  * has its own random stream. Consecutive seeds take turns at the pairs of operator and workload, so that none is rare.
  */
-import { LEVELS } from '../../../platform/base/index.ts'
 import type { Fault, FaultKind } from '../../faults/fault.ts'
 import { drawPlan } from '../../faults/plan.ts'
 import { CLOCK_KINDS } from '../../faults/clocks.ts'
@@ -10,7 +9,7 @@ import type { Case, MixParts, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import type { MixedOperator } from './operator.ts'
 import { OPERATORS } from './operators.ts'
-import { type ClusterShape, levelOfMix, OLDER_LEVELS, SET_UP_MS } from './shape.ts'
+import { type ClusterShape, PREVIOUS_RELEASE, SET_UP_MS } from './shape.ts'
 import type { MixedWorkload } from './workload.ts'
 import { WORKLOADS } from './workloads.ts'
 
@@ -138,21 +137,20 @@ function drawShape(
   const mayCompact = workloads.every(({ needsHistory }) => needsHistory !== true)
   let shape: ClusterShape = {
     ...oneOf(seed, 'size', SIZES),
-    ...(isOn(seed, 'release') && { release: oneOf(seed, 'release', OLDER_LEVELS).version }),
+    ...(isOn(seed, 'release') && { release: PREVIOUS_RELEASE }),
     ...(isOn(seed, 'hasUsers') && { hasUsers: true }),
     ...(isOn(seed, 'sharesDefault') && { sharesDefault: true }),
     ...(isOn(seed, 'retention') && mayCompact && { retentionMs: RETENTION_MS }),
     ...(isOn(seed, 'replacesSoon') && { replaceAfterMs: REPLACE_AFTER_MS }),
   }
-  for (const operator of operators) shape = operator.shape?.(shape) ?? shape
-  return levelOfMix(shape) >= LEVELS.dataServers ? shape : { ...shape, dataServers: 0 }
+  for (const operator of operators) shape = operator.shape?.(shape, seed) ?? shape
+  return shape
 }
 
 /** The plan has no membership changes, which are the operators' work. */
-function drawFaults(seed: number, { servers, durationMs, mix }: Workload, without: Set<FaultKind>): readonly Fault[] {
-  // Checkers of timestamps decide only while the clocks are right. And servers that do not exchange their clocks yet
-  // cannot outvote a wrong one, which then expires tokens.
-  if (isOn(seed, 'rightClocks') || levelOfMix(mix ?? {}) < LEVELS.commands)
+function drawFaults(seed: number, { servers, durationMs }: Workload, without: Set<FaultKind>): readonly Fault[] {
+  // Checkers of timestamps decide only while the clocks are right.
+  if (isOn(seed, 'rightClocks'))
     for (const kind of [...Object.keys(CLOCK_KINDS), 'rivals']) without.add(kind as FaultKind)
   const draws = drawsOf(seed, 'mix', 'faults')
   const aimed = Math.max(0, draws.fraction(0) * 1.5 - 0.5)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import type { Mix } from '../../scenario.ts'
+import { drawMixedWith } from './draw.ts'
 import { MIXED } from './scenario.ts'
 
 /** With this seed, the first leader zone is set seconds before the backup starts. */
@@ -79,10 +80,21 @@ test('sharded indexes and searches agree with their records through splits, besi
   ])
 })
 
-test('sharded indexes are refused at an older feature level, and work once the upgrade is finished', async () => {
-  await reach({ workloads: ['sharded-indexes'], operators: ['upgrade'], release: '0.10.0' }, [
-    'sharded-indexes refusals',
+test('sharded indexes work while the upgrade is finished', async () => {
+  await reach({ workloads: ['sharded-indexes'], operators: ['upgrade'], release: '0.11.0' }, [
     'sharded-indexes pages',
     'sharded-indexes searches',
   ])
+})
+
+test('a cluster of an early release rises to the floor without one member, and keeps its keys, jobs and CRDTs', async () => {
+  const totals = new Map<string, number>()
+  for (let seed = 1; seed <= 4; seed++) {
+    const given = drawMixedWith(seed, { workloads: ['bank', 'queue', 'available'], operators: ['floor'] })
+    const { problems, tally } = await MIXED.run(given, { yieldMacrotask })
+    assert.deepEqual(problems, [], `seed ${seed}`)
+    for (const [name, count] of Object.entries(tally)) totals.set(name, (totals.get(name) ?? 0) + count)
+  }
+  for (const counter of ['floor rises without a member', 'floor crashes during the rise'])
+    assert.ok(totals.has(counter), counter)
 })

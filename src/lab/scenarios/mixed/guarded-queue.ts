@@ -3,10 +3,9 @@
  * them back. The check `queue-rules` demands that the rule is in force throughout.
  */
 import { codecs, type Client, type UndoResult } from '../../../client/index.ts'
-import { LEVELS, SkeinError, text } from '../../../platform/base/index.ts'
+import { SkeinError, text } from '../../../platform/base/index.ts'
 import { type OperatorStage, spaceOf } from './operator.ts'
 import { eventually, hasCode } from './retry.ts'
-import { levelOfMix } from './shape.ts'
 
 /** How many jobs each rule lets start while none completes. */
 const MAX_STARTS = { paused: 0, ordered: 1, rate: 2 } as const
@@ -26,11 +25,10 @@ function giveUp(error: unknown): undefined {
 
 /** Resolves with undefined below the feature level of limits, or after a fault. */
 export async function createGuardedQueue(
-  { mix, pick }: OperatorStage,
+  { pick }: OperatorStage,
   space: Client,
   name: string,
 ): Promise<GuardedQueue | undefined> {
-  if (levelOfMix(mix) < LEVELS.flowControl) return undefined
   const rule = pick('rule', RULES)
   const queue = space.queue(name, codecs.text)
   try {

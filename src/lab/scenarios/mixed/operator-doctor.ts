@@ -7,7 +7,7 @@
  */
 import { type Client, connectClient } from '../../../client/index.ts'
 import type { Finding } from '../../../ops/health/index.ts'
-import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
 import { isDataServer, type SimCluster, type SimServer } from '../../cluster.ts'
 import { examine } from '../../doctor.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
@@ -127,7 +127,6 @@ async function inject(
       return { name, blocksWrites: false, remedies: [{ isAdvised: advice(/network/, victim), apply: heal }] }
     }
     case 'unfinished-restore': {
-      if ((victim.running?.status().level ?? 0) < LEVELS.restores) return undefined
       await insist(async () => client.spaces.reserve(ABANDONED_SPACE).catch(unless('space-exists')))
       const isAdvised = ({ fix }: Finding): boolean => fix.endsWith(`skein space delete ${ABANDONED_SPACE}`)
       const apply = async () => insist(async () => client.spaces.delete(ABANDONED_SPACE).catch(unless('space-unknown')))

@@ -5,7 +5,7 @@
 import { parseHttpDate, type Signer } from '../../../objects/s3/index.ts'
 import type { ObjectCounts, SaveReport } from '../../../ops/backup/index.ts'
 import { previewObjects, restoreBucket, type ObjectsSource, type Restore } from '../../../ops/restore/index.ts'
-import { failure, LEVELS, refuse, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
+import { failure, refuse, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
 import { openBucket, sendS3Request, type SimS3Request, type SimS3Response } from '../s3-client.ts'
 import { TINY_PACKS } from '../s3-packs.ts'
@@ -13,7 +13,6 @@ import { backupsOf, completeBackup, type OperatorBackups } from './backup-model.
 import type { CommandProcess } from './command-process.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually, hasCode } from './retry.ts'
-import { type ClusterShape, levelOfMix } from './shape.ts'
 
 const SAVED_BUCKET = 'archive'
 const NAMES = ['a', 'b', 'c', 'd', 'e'] as const
@@ -24,12 +23,6 @@ const RESTORE_STEPS = 14
 
 export const SMALL_CHUNKS: NonNullable<MixedOperator['server']> = {
   tuning: { files: { inlineBytes: 1_024, chunkBytes: 16_384, blockBytes: 1_024, ...TINY_PACKS, packBytes: 1_600 } },
-}
-
-/** Objects are backed up only from the feature level of pins. */
-export function withObjectBackups(drawn: ClusterShape): ClusterShape {
-  const { release: _release, ...newest } = drawn
-  return levelOfMix(drawn) >= LEVELS.backupPins ? drawn : newest
 }
 
 type Objects = (request: SimS3Request) => Promise<SimS3Response>
@@ -91,7 +84,6 @@ export const RESTORE_BUCKET: MixedOperator = {
   // Enabling authentication invalidates the model's access key.
   excludes: ['quota', 'auth'],
   server: SMALL_CHUNKS,
-  shape: withObjectBackups,
   start(operator) {
     const backups = backupsOf(operator, 'restore-bucket')
     const prepare = async () => ({
@@ -104,7 +96,7 @@ export const RESTORE_BUCKET: MixedOperator = {
         const { signer, snapshot } = await (prepared ??= prepare())
         if (snapshot === undefined) return
         if (round > 1) await restoreOnce(operator, backups, snapshot, signer)
-        else if (levelOfMix(operator.mix) >= LEVELS.publicAccess) await restoreIntoPublic(operator, backups, snapshot)
+        else await restoreIntoPublic(operator, backups, snapshot)
       },
     }
   },

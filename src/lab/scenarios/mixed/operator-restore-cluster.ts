@@ -7,7 +7,7 @@ import type { Signer } from '../../../objects/s3/index.ts'
 import type { SaveReport } from '../../../ops/backup/index.ts'
 import { inspectCluster, isComplete, previewWholeCluster, restoreWholeCluster } from '../../../ops/restore/index.ts'
 import { underLock } from '../../../ops/scale/index.ts'
-import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
 import type { SimCluster } from '../../cluster.ts'
 import { openRestore } from '../backup-commands.ts'
 import type { OperatorBackups } from './backup-model.ts'
@@ -15,9 +15,8 @@ import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS } from 
 import { revisionsOf, savedContents } from './backup-model.ts'
 import { CHAIN, chainProblems, lengthsIn, whileChainGrows } from './causal-chain.ts'
 import { presignAfterBackup } from './old-links.ts'
-import { levelOfMix } from './shape.ts'
 import type { CommandProcess } from './command-process.ts'
-import { bucketDifferences, fillBucket, objectsAt, SMALL_CHUNKS, withObjectBackups } from './operator-restore-bucket.ts'
+import { bucketDifferences, fillBucket, objectsAt, SMALL_CHUNKS } from './operator-restore-bucket.ts'
 import { onceConverged } from './operator-restore.ts'
 import { expectLeaderZones, LEAD } from './operator-zones.ts'
 import { checkWithWorkloads, type MixedOperator, type OperatorStage } from './operator.ts'
@@ -43,7 +42,6 @@ export const RESTORE_CLUSTER: MixedOperator = {
   // Enabling authentication invalidates the model's access key.
   excludes: ['quota', 'auth'],
   server: SMALL_CHUNKS,
-  shape: withObjectBackups,
   start: (operator) => ({
     async act() {
       const backups = backupsOf(operator, 'restore-cluster')
@@ -55,8 +53,7 @@ export const RESTORE_CLUSTER: MixedOperator = {
       const server = { ...SMALL_CHUNKS, ...(operator.mix.operators.includes(LEAD.name) && LEAD.server) }
       await withSecondCluster(operator, { first: 101, server }, async (fresh, client) => {
         const link = { bucket: BUCKET, key: LINKED_OBJECT, address: fresh.endpoints[0] ?? '' }
-        const hasLinks = operator.mix.hasUsers === true && levelOfMix(operator.mix) >= LEVELS.identity
-        const followOldLink = hasLinks ? await presignAfterBackup(operator, link) : undefined
+        const followOldLink = operator.mix.hasUsers === true ? await presignAfterBackup(operator, link) : undefined
         const stopHook = operator.draw('hook') < 0.5 ? await startHook(operator, client) : undefined
         const printed: string[] = []
         const isDone = await restoreInto(

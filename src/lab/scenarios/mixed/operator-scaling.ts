@@ -27,10 +27,7 @@ export const SCALE: MixedOperator = {
   // They would make another operator replace a founder.
   withoutFaults: ['lost-disk', 'flipped-bits', 'misdirected-writes'],
   server: { voterCount: FOUNDERS },
-  shape(drawn) {
-    const { release: _, ...newest } = drawn
-    return { ...newest, servers: FOUNDERS, dataServers: 0, mayJoin: true }
-  },
+  shape: (drawn) => ({ ...drawn, servers: FOUNDERS, dataServers: 0, mayJoin: true }),
   start: (operator) => ({
     async act() {
       const stopHook = startHook(operator.stage)

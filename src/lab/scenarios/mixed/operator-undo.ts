@@ -3,13 +3,12 @@
  * model predicts the operator's own keys exactly, and the workload's checker allows for the undo.
  */
 import { connectClient, type CallReport, type Client, type PastChange, type UndoneKey } from '../../../client/index.ts'
-import { LEVELS, text } from '../../../platform/base/index.ts'
+import { text } from '../../../platform/base/index.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
 import { undoQueueMistake } from './guarded-queue.ts'
 import { type MixedOperator, type OperatorStage, spaceOf } from './operator.ts'
 import { hasCode } from './retry.ts'
-import { levelOfMix } from './shape.ts'
 import { createUndoModel, describeKey, differingKeys, type KeyStates, type UndoModel } from './undo-model.ts'
 import { CONFIG_PREFIX } from './workload-config.ts'
 import type { UndoWindow } from './workload.ts'
@@ -53,7 +52,7 @@ export const UNDO: MixedOperator = {
       await operator.stage.simulation.sleep(operator.draw('delay') * MAX_DELAY_MS)
       const result = await operator.perform(undoCommand(operator, mistake))
       if (result.type === 'done') mistake.undoWindow?.done?.(mistake.revision, mistake.untilRevision)
-      if (result.type === 'refused' && hasCode(result.error, 'quota-exceeded', 'unimplemented', 'compacted'))
+      if (result.type === 'refused' && hasCode(result.error, 'quota-exceeded', 'compacted'))
         operator.skip(result.error.code)
       if (operator.draw('queue') < QUEUE_MISTAKE_CHANCE) await undoQueueMistake(operator, `ledger-${round}`)
     },
@@ -121,7 +120,7 @@ async function findTimeInLog(
     const [first] = await log({ since })
     return first && { since, old: await model.read(first.kv.modRevision - 1) }
   } catch (error) {
-    if (!hasCode(error, 'compacted', 'unimplemented')) throw error
+    if (!hasCode(error, 'compacted')) throw error
     return undefined
   }
 }
@@ -157,7 +156,6 @@ function undoCommand({ mix, shared }: OperatorStage, mistake: Mistake): Command<
     allows(error) {
       const mayBeCompacted =
         mix.retentionMs !== undefined || mix.operators.includes('quota') || shared.compactedRevision > revision
-      if (error.code === 'unimplemented') return levelOfMix(mix) < LEVELS.revisionTimes && 'race'
       if (error.code === 'compacted') return mayBeCompacted && 'race'
       return error.code === 'quota-exceeded' && mix.operators.includes('quota') && 'race'
     },
@@ -177,8 +175,7 @@ function undoCommand({ mix, shared }: OperatorStage, mistake: Mistake): Command<
       const left = differingKeys(found, expected)
       const torn = left.find((key) => changed.has(key))
       if (torn !== undefined) return [`${torn} is ${describeKey(found.get(torn))}, which it was at neither revision`]
-      // Below this level, a compaction that was proposed before the pin overtakes it.
-      const isProtected = hasPinned && levelOfMix(mix) >= LEVELS.historyPins && shared.compactedRevision <= revision
+      const isProtected = hasPinned && shared.compactedRevision <= revision
       const isLost = error?.code === 'compacted' && isProtected && left.length > 0
       return isLost ? [`${left.length} keys are not reverted yet, and their pinned history was compacted`] : []
     },

@@ -1,16 +1,14 @@
 /**
- * `skein upgrade finish`: the cluster switches to its newest commands and records under load, often while one server is
+ * `skein upgrade finish`: the cluster leaves the previous release’s level under load, often while one server is
  * partitioned from its peers. `single-server-clients.ts` checks what applications see of that.
  */
-import { MAX_SUPPORTED_LEVEL, RELEASED, LEVELS } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import type { SimServer } from '../../cluster.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually } from './retry.ts'
-import { levelOfMix } from './shape.ts'
+import { PREVIOUS_RELEASE } from './shape.ts'
 import { remember, resumeAfterSplit, useNewFeatures } from './single-server-clients.ts'
 
-/** For seeds that have drawn none: the last release that lacks a feature which the clients then use. */
-const RELEASE = RELEASED.findLast(({ level }) => level < LEVELS.flowControl)?.version ?? ''
 const PARTITION_CHANCE = 0.7
 const PARTITION_MS = 5_000
 /** Longer than a client refetches a shard map before it rejects a resume token. */
@@ -19,7 +17,7 @@ const LONG_PARTITION_MS = 25_000
 export const UPGRADE: MixedOperator = {
   name: 'upgrade',
   rounds: 2,
-  shape: (drawn) => (levelOfMix(drawn) < MAX_SUPPORTED_LEVEL ? drawn : { ...drawn, release: RELEASE }),
+  shape: (drawn) => ({ ...drawn, release: PREVIOUS_RELEASE }),
   start(operator) {
     const { stage, perform, draw, pick } = operator
     const { simulation, cluster } = stage

@@ -3,12 +3,10 @@
  * space must keep its zone, and be led from there in the end.
  */
 import type { Client, SpaceInfo } from '../../../client/index.ts'
-import { LEVELS } from '../../../platform/base/index.ts'
 import { zoneOf } from '../../sim-server.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { awaitStablePlacement } from '../stable-placement.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
-import { levelOfMix } from './shape.ts'
 
 const ZONES: readonly string[] = ['asia', 'europe', 'america']
 /** A replica's move, and the cooldown of 60 election timeouts after a leader transfer that a fault has failed. */
@@ -56,7 +54,7 @@ export const LEAD: MixedOperator = {
 
 /** Sets the zone of a replica, if possible one that makes the leader move. */
 async function lead(operator: OperatorStage, { name, replicas, leader }: SpaceInfo, model: Model): Promise<void> {
-  const { mix, pick, perform } = operator
+  const { pick, perform } = operator
   const leaderZone = zoneOfMember(operator, leader)
   const others = replicas
     .flatMap(({ memberId }) => zoneOfMember(operator, memberId) ?? [])
@@ -67,7 +65,6 @@ async function lead(operator: OperatorStage, { name, replicas, leader }: SpaceIn
     steps: 1,
     run: async ({ client }) => client.spaces.lead(name, zone),
     allows({ code, message }) {
-      if (code === 'unimplemented' || code === 'config-change-refused') return levelOfMix(mix) < LEVELS.zones && 'race'
       // The replica may have moved since.
       return code === 'invalid-request' && message.includes('no replica') && 'race'
     },

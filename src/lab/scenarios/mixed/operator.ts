@@ -27,7 +27,7 @@ export interface MixedOperator {
   /** Whether it enables authentication, so that clients need their passwords. */
   readonly needsPasswords?: true
   /** Changes the drawn cluster to one that it can work on. */
-  shape?(drawn: ClusterShape): ClusterShape
+  shape?(drawn: ClusterShape, seed: number): ClusterShape
   start(stage: OperatorStage): OperatorHooks
 }
 

@@ -3,6 +3,7 @@ import { AUTH } from './operator-auth.ts'
 import { BACKUP, PRUNE } from './operator-backup.ts'
 import { COMPACT, QUOTA } from './operator-compaction.ts'
 import { DOCTOR } from './operator-doctor.ts'
+import { FLOOR } from './operator-floor.ts'
 import { DRAIN, REMOVE, REPLACE, RESIZE } from './operator-members.ts'
 import { RESTORE_BUCKET } from './operator-restore-bucket.ts'
 import { RESTORE_CLUSTER } from './operator-restore-cluster.ts'
@@ -33,4 +34,5 @@ export const OPERATORS: readonly MixedOperator[] = [
   DOCTOR,
   ROTATE_KEY,
   LEAD,
+  FLOOR,
 ]

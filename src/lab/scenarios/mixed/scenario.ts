@@ -20,6 +20,7 @@ import { overlapsOf } from './pairs.ts'
 import { startOperator, startWorkload } from './parts.ts'
 import { insist } from './retry.ts'
 import { setUp } from './set-up.ts'
+import { lowerFloorOf } from './shape.ts'
 import { ROOT } from './users.ts'
 import type { MixedRun } from './workload.ts'
 import { WORKLOADS } from './workloads.ts'
@@ -59,6 +60,7 @@ export function serverOptionsOf(mix: Mix, seed: number): SimClusterOptions {
   const options: SimClusterOptions = {
     electionTimeoutMs: TOPOLOGIES.lan.electionTimeoutMs,
     beginsAsOlder: release !== undefined,
+    floorLevel: lowerFloorOf(mix),
     ...(retentionMs !== undefined && { autoCompaction: { mode: 'periodic', retentionMs } }),
     ...(replaceAfterMs !== undefined && { replaceAfterMs }),
   }

@@ -6,11 +6,10 @@
  * - `remembered`: cluster ids, leases, revisions and resume tokens from before an upgrade are valid after it.
  */
 import { type Client, connectClient } from '../../../client/index.ts'
-import { LEVELS, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import type { SimServer } from '../../cluster.ts'
 import { type OperatorStage, spaceOf } from './operator.ts'
 import { eventually, hasCode, isTransient, unless } from './retry.ts'
-import { levelOfMix } from './shape.ts'
 
 const KEY = 'upgrade/remembered'
 const QUEUE = 'upgrade-ledger'
@@ -84,7 +83,7 @@ async function createSharded({ client, insist }: OperatorStage): Promise<void> {
 
 /** Collects what applications keep. The result checks it at every server. */
 export async function remember(operator: OperatorStage): Promise<() => Promise<void>> {
-  const { client, shared, mix, insist } = operator
+  const { client, shared, insist } = operator
   const sharedOf = (root: Client): Client => spaceOf(root, shared.name)
   const headerOf = async (root: Client, revision = 0) => (await sharedOf(root).range({ key: KEY, revision })).header
   const before = await insist(async () => headerOf(client))
@@ -98,11 +97,9 @@ export async function remember(operator: OperatorStage): Promise<() => Promise<v
     },
   }
   if (lease !== undefined) calls['a lease'] = async (root) => sharedOf(root).put(KEY, '', { lease: lease.id })
-  if (levelOfMix(mix) >= LEVELS.sharding) {
-    await createSharded(operator)
-    const token = await insist(async () => tokenOf(client))
-    calls['a resume token'] = async (root) => tokenOf(root, token)
-  }
+  await createSharded(operator)
+  const token = await insist(async () => tokenOf(client))
+  calls['a resume token'] = async (root) => tokenOf(root, token)
   return async () => callAtEach(operator, 'remembered', calls)
 }
 

@@ -4,7 +4,6 @@
  * to when it was made (`timestamps`), because an undo to a time goes by that.
  */
 import { type Client, codecs } from '../../../client/index.ts'
-import { LEVELS } from '../../../platform/base/index.ts'
 import { EPOCH_MS } from '../../sim/clock.ts'
 import type { Stage } from '../../run-case.ts'
 import { type ClockAccuracy, watchClocks } from '../s3-clock-accuracy.ts'
@@ -120,8 +119,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   },
   async settle(client, state) {
     for (const key of state.latest.keys()) await read(client, key, state)
-    const hasTimes = (state.stage.cluster.leader()?.running?.status().level ?? 0) >= LEVELS.revisionTimes
-    if (hasTimes && state.clocks.isRight()) await checkTimestamps(client, state)
+    if (state.clocks.isRight()) await checkTimestamps(client, state)
     state.clocks.stop()
   },
   check: () => [],

@@ -6,7 +6,7 @@
  * over the records at its revision (`index-search`, SEARCH-1).
  */
 import { connectClient, words, type Client, type Following, type Page } from '../../../client/index.ts'
-import { LEVELS, text } from '../../../platform/base/index.ts'
+import { text } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import type { OperationContext, ScenarioTemplate } from '../scenario-template.ts'
 import { matchesSearch, SEARCHED, TEXTS } from '../searched-texts.ts'
@@ -26,12 +26,7 @@ type State = {
   /** It outlives the workload's other clients, so that its live query can catch up. */
   follower?: Client
   live?: Following<Page<Ticket>> | undefined
-  /** Whether the cluster has had the feature `totalIndexes` since before any index existed. */
-  readonly wasUpgraded: boolean
-  readonly tally: Record<
-    'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'refusals' | 'oddWrites' | 'searches',
-    number
-  >
+  readonly tally: Record<'pages' | 'livePages' | 'bookings' | 'rebuilds' | 'oddWrites' | 'searches', number>
 }
 
 const PREFIX = 'tickets/'
@@ -52,7 +47,6 @@ const compareTickets = ({ title: a = '', rank }: Ticket, { title: b = '', rank: 
   Number(a > b) - Number(a < b) || rank - otherRank
 const isOdd = ({ tags, title }: Ticket): boolean =>
   tags.length > OVERSIZED.length - 1 || (tags.length > 0 && title !== undefined)
-const levelOf = ({ cluster }: Stage): number => cluster.leader()?.running?.status().level ?? 0
 
 async function checkPage(
   client: Client,
@@ -85,7 +79,7 @@ async function checkSearch(client: Client, { stage, tally }: State): Promise<voi
   tally.searches++
 }
 
-async function write({ client, fraction, integer }: OperationContext, { stage, tally }: State): Promise<unknown> {
+async function write({ client, fraction, integer }: OperationContext, { tally }: State): Promise<unknown> {
   const key = `${integer(1, KEYS)}`
   const ticket = {
     tags: TAGS[integer(2, TAGS.length)] ?? [],
@@ -94,7 +88,7 @@ async function write({ client, fraction, integer }: OperationContext, { stage, t
   }
   if (fraction(4) < 0.1) return ticketsOf(client).deleteRange({ prefix: key })
   if (fraction(4) < 0.3) return ticketsOf(client).put(key, ticket, { ttlSeconds: 2 })
-  if (fraction(4) < 0.8 || levelOf(stage) < LEVELS.totalIndexes) return client.put(PREFIX + key, JSON.stringify(ticket))
+  if (fraction(4) < 0.8) return client.put(PREFIX + key, JSON.stringify(ticket))
   tally.oddWrites++
   const odd = fraction(4) < 0.97 ? { title: LONG_TITLE + integer(6, 3) } : { tags: [...OVERSIZED, ...ticket.tags] }
   return client.put(PREFIX + key, JSON.stringify({ ...ticket, ...odd }))
@@ -140,13 +134,12 @@ async function checkFinalPage(client: Client, state: State): Promise<Page<Ticket
     await byTagOf(client).build({ timeoutMs: 10_000 })
     const page = await taggedOf(client).page(SHAPE)
     await checkPage(client, page, state, 'pages')
-    if (levelOf(state.stage) >= LEVELS.search) await checkSearch(client, state).catch(unless('unimplemented'))
+    await checkSearch(client, state)
     if ((await hasRightTotals(client)) === false) state.stage.problems.push('index-totals: wrong counts of odd records')
     return page
   } catch (error) {
-    const hasLevel = levelOf(state.stage) >= LEVELS.indexes
     const isFull = hasCode(error, 'quota-exceeded') || String(error).includes('no room')
-    if (isFull || (hasCode(error, 'unimplemented') && !hasLevel)) return undefined
+    if (isFull) return undefined
     throw error
   }
 }
@@ -156,21 +149,16 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   summary: 'clients query, follow and rebuild an index while its records change',
   begin: (stage) => ({
     stage,
-    wasUpgraded: levelOf(stage) >= LEVELS.totalIndexes,
-    tally: { pages: 0, livePages: 0, bookings: 0, rebuilds: 0, refusals: 0, oddWrites: 0, searches: 0 },
+    tally: { pages: 0, livePages: 0, bookings: 0, rebuilds: 0, oddWrites: 0, searches: 0 },
   }),
   async act(turn, state) {
     try {
       await (turn.fraction(0) < 0.5 ? write(turn, state) : useIndex(turn, state))
     } catch (error) {
-      if (hasCode(error, 'unimplemented')) {
-        state.tally.refusals++
-        return
-      }
       if (!hasCode(error, 'index-unavailable')) throw error
       // Only a failure for a record has a key.
       const isForRecord = error.details?.['key'] !== undefined
-      if (isForRecord && state.wasUpgraded) state.stage.problems.push(`index-total: ${String(error)}`)
+      if (isForRecord) state.stage.problems.push(`index-total: ${String(error)}`)
       await byTagOf(turn.client).build({ timeoutMs: 2_000 }).catch(unless('index-unavailable'))
       state.tally.rebuilds++
     }

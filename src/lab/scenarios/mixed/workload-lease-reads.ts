@@ -3,7 +3,7 @@
  * revision than one that was acknowledged.
  */
 import { type Client, codecs, connectClient } from '../../../client/index.ts'
-import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import { checkRecord, createRecord, type Record } from '../history-recorder.ts'
 import { type Registers, useRegister } from '../register.ts'
@@ -50,9 +50,7 @@ const templateOf = (served: () => number): ScenarioTemplate<State, readonly [sta
     const { stage, readers, problems } = state
     const before = served()
     const isServed = async (): Promise<boolean> => readAtEveryServer(client, state).then(() => served() > before)
-    // Below this level, servers fall back to ReadIndex.
-    const hasLeases = stage.cluster.servers.some(({ running }) => (running?.status().level ?? 0) >= LEVELS.leaderLeases)
-    if (hasLeases && !(await eventually(stage, isServed)))
+    if (!(await eventually(stage, isServed)))
       problems.push('coverage: no leader serves a read under its lease, even without faults')
     for (const reader of readers.values()) reader.close()
   },

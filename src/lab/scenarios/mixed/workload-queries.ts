@@ -93,7 +93,7 @@ async function checkRestored(client: Client, state: State): Promise<void> {
     await accounts.put('twin', holder.value)
     state.stage.problems.push(`unique-duplicate: a restored space has accepted ${holder.value.name} twice`)
   } catch (error) {
-    if (!hasCode(error, 'unique-violation', 'unimplemented', 'index-unavailable', 'quota-exceeded')) throw error
+    if (!hasCode(error, 'unique-violation', 'index-unavailable', 'quota-exceeded')) throw error
   }
 }
 
@@ -108,7 +108,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
       else await (choice < 0.8 ? swap(turn, state) : checkPage(turn.client, state))
     } catch (error) {
       // Below the level of indexes, or after a build without room.
-      if (!hasCode(error, 'unimplemented', 'index-unavailable')) throw error
+      if (!hasCode(error, 'index-unavailable')) throw error
       state.tally.refusals++
     }
   },

@@ -1,6 +1,5 @@
 /** The queue workload, with a checker that knows what an undo of the queue does to its jobs. */
 import { type Client, codecs } from '../../../client/index.ts'
-import { LEVELS } from '../../../platform/base/index.ts'
 import { checkOf } from '../../problems.ts'
 import { withWorkers } from '../queue-workers.ts'
 import { QUEUE } from '../queue.ts'
@@ -8,7 +7,6 @@ import { startTemplate } from '../scenario-template.ts'
 import { RESULT_PREFIX, slowWorkerOf } from './queue-backlog.ts'
 import { withDeadlines } from './queue-deadlines.ts'
 import { hasSchedules, unfinishedTicksAt, withSchedules } from './queue-schedules.ts'
-import { levelOfMix } from './shape.ts'
 import type { MixedWorkload, Revertible } from './workload.ts'
 
 /** A completed undo. `older` are the jobs that were acknowledged before its target. */
@@ -28,8 +26,7 @@ export const JOBS: MixedWorkload = {
       begin(own) {
         const state = QUEUE.begin(own)
         state.flow.mayBeFull = mix.operators.includes('quota')
-        const needed = state.kind === 'limited' ? LEVELS.flowControl : LEVELS.batches
-        return levelOfMix(mix) >= needed ? state : { ...state, kind: 'ordinary' }
+        return state
       },
       check(state) {
         if (reverted === undefined) return QUEUE.check(state)
@@ -61,8 +58,8 @@ export const JOBS: MixedWorkload = {
     const worked = withWorkers(stage, hooks, {
       kind: hooks.state.kind,
       isSmall: mix.operators.includes('quota'),
-      hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
-      hasJobPacking: () => (stage.cluster.leader()?.running?.status().level ?? levelOfMix(mix)) >= LEVELS.jobPacking,
+      hasJobOrder: true,
+      hasJobPacking: () => true,
     })
     const scheduled = withSchedules(stage, withDeadlines(stage, worked), {
       kind: hooks.state.kind,

@@ -1,5 +1,4 @@
 /** The workloads that `mixed` draws from. Most are those of the scenarios for single features. */
-import { LEVELS } from '../../../platform/base/index.ts'
 import { originalScenarioName } from '../../former-names.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
@@ -21,7 +20,6 @@ import { SET } from '../set.ts'
 import { checkRestoredIndexes, INDEXED_SPACE, SHARDED_INDEX_KEYS } from '../sharded-indexes.ts'
 import { SHARDED_KEYS, SHARDED_SPACE } from '../sharding.ts'
 import { startWatches } from '../watch.ts'
-import { levelOfMix } from './shape.ts'
 import { fromTemplate } from './template-workload.ts'
 import { ARCHIVE } from './workload-archive.ts'
 import { CONFIG } from './workload-config.ts'
@@ -38,10 +36,9 @@ import type { MixedWorkload, WorkloadHooks } from './workload.ts'
 
 const BULLMQ_CHANCE = 0.4
 
-/** Also runs transactions across shards, in a space of their own, if the cluster starts at their feature level. */
-const startSharded: MixedWorkload['start'] = (stage, { clients, mix }) => {
+/** Also runs transactions across shards, in a space of their own. */
+const startSharded: MixedWorkload['start'] = (stage, { clients }) => {
   const within = startTemplate(SHARDED_KEYS, stage, clients, originalScenarioName(SHARDED_KEYS.name))
-  if (levelOfMix(mix) < LEVELS.crossShard) return within
   const across = startTemplate(CROSS_SHARD_KEYS, stage, clients, CROSS_SHARD_KEYS.name)
   return {
     clients: { ...within.clients, ...across.clients },
@@ -58,7 +55,7 @@ const startSharded: MixedWorkload['start'] = (stage, { clients, mix }) => {
 const startQueues: MixedWorkload['start'] = (stage, given) => {
   const { clients, mix } = given
   const native = JOBS.start(stage, given)
-  const isPossible = levelOfMix(mix) >= LEVELS.jobOrder && !mix.operators.includes('quota')
+  const isPossible = !mix.operators.includes('quota')
   if (!isPossible || drawsOf(stage.seed, 'mix', 'bullmq').fraction(14) >= BULLMQ_CHANCE) return native
   const bullmq = startTemplate(BULLMQ, stage, clients, BULLMQ.name)
   const check: WorkloadHooks['check'] = () => {
