@@ -3,7 +3,7 @@
  * possibly synchronously.
  */
 import type { ClusterId, MemberId, Metric, Result, Term } from '../../platform/base/index.ts'
-import type { Failure, GatedFeature } from '../../platform/base/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
 import type {
   Answer,
   Backup,
@@ -214,8 +214,6 @@ export interface Requests {
   problem(condition?: ReadyCondition): string | undefined
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
-  /** Whether this server knows that the cluster uses a feature. It may lag, so only `confirmFeature` may refuse a call. */
-  hasFeature(name: GatedFeature): boolean
   readonly confirmFeature: Levels['confirm']
   /**
    * The cluster's current time for the timestamps of key changes.

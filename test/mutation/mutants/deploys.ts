@@ -149,7 +149,11 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     name: 'only-replica-on-unready-server',
     bug: 'a space with one replica is placed on a replacement that may be discarded',
     edits: [
-      { file: 'src/cluster/spaces/backfilling-servers.ts', text: 'isRunning: isOwnRunning', replacement: 'isRunning: false' },
+      {
+        file: 'src/cluster/spaces/backfilling-servers.ts',
+        text: 'isRunning: isOwnRunning',
+        replacement: 'isRunning: false',
+      },
     ],
     test: { file: GUARDS, name: 'a replacement that still copies gets no space that could not spare it' },
   },

@@ -137,19 +137,33 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
   {
     name: 'handover-to-previous-release',
     bug: 'a rolled-back deploy stops the running server, and then cannot open its store',
-    edits: [{ file: 'src/ops/archive/writer.ts', text: 'levelOfWriter(requester) < level', replacement: 'levelOfWriter(requester) < 0' }],
+    edits: [
+      {
+        file: 'src/ops/archive/writer.ts',
+        text: 'levelOfWriter(requester) < level',
+        replacement: 'levelOfWriter(requester) < 0',
+      },
+    ],
     test: { file: ARCHIVE_TEST, name: 'afterwards only this release does, even while the new image is missing' },
   },
   {
     name: 'packs-pointers-to-older-command',
     bug: 'an older backup command gets pointers, and saves them without their packs',
-    edits: [{ file: 'src/server/backup-streams.ts', text: '!metadata.has(PACKS_METADATA)', replacement: "PACKS_METADATA.length === 0" }],
+    edits: [
+      {
+        file: 'src/server/backup-streams.ts',
+        text: '!metadata.has(PACKS_METADATA)',
+        replacement: 'PACKS_METADATA.length === 0',
+      },
+    ],
     test: REFUSALS,
   },
   {
     name: 'shards-hidden-from-older-command',
     bug: 'an older backup command gets a list of spaces that it misreads',
-    edits: [{ file: `${SPACES}/spaces.ts`, text: 'if (!parts) return', replacement: 'if (parts === undefined) return' }],
+    edits: [
+      { file: `${SPACES}/spaces.ts`, text: 'if (!parts) return', replacement: 'if (parts === undefined) return' },
+    ],
     test: REFUSALS,
   },
   {

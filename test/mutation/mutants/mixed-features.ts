@@ -52,8 +52,8 @@ export const MIXED_FEATURE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: REQUESTS,
-        text: 'mayUseLease = trustsClocks &&',
-        replacement: 'mayUseLease = trustsClocks && environment.levels !== undefined &&',
+        text: 'const index = trustsClocks ?',
+        replacement: 'const index = trustsClocks && replica.environment.levels !== undefined ?',
       },
     ],
     test: BESIDE_UNDO,

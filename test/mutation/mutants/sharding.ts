@@ -141,7 +141,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
         replacement: 'wholePartitions: false',
       },
     ],
-    test: { file: SNAPSHOTS, name: 'a backup does not raise the feature level, and tears no partition key without it' },
+    test: { file: SNAPSHOTS, name: 'a backup is a snapshot, and says so if it is not' },
   },
   {
     name: 'split-discards-pinned-keys',

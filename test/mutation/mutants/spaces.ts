@@ -282,7 +282,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/members/feature-levels.long.test.ts',
-      name: 'a feature waits a bounded time for members that have not connected yet',
+      name: 'a raise waits a bounded time for members that have not connected yet',
     },
   },
   {

@@ -208,8 +208,8 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/members/stale-level.test.ts',
-      name: 'a joined server denies no feature before it has caught up',
+      file: 'src/cluster/member/members/feature-levels.test.ts',
+      name: 'a feature is refused for good only after a read barrier, and with the remedy',
     },
   },
   {
@@ -223,8 +223,8 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/members/stale-level.test.ts',
-      name: 'a server denies no feature whose raise is in its log',
+      file: 'src/cluster/member/members/feature-levels.test.ts',
+      name: 'a feature is refused for good only after a read barrier, and with the remedy',
     },
   },
   {

@@ -20,11 +20,15 @@ type Given = {
   readonly afterBarrier?: number
   readonly logged?: number
   readonly peer?: number
+  readonly isJoining?: true
 }
 
 /** Without `afterBarrier`, no leader answers. */
-function confirm({ applied, afterBarrier, logged, peer = MAX_SUPPORTED_LEVEL }: Given): string {
-  const membership = { level: applied, members: [{ id: SELF }, { id: memberId(2n), name: 'S2', level: peer }] }
+function confirm({ applied, afterBarrier, logged, isJoining, peer = MAX_SUPPORTED_LEVEL }: Given): string {
+  const membership = {
+    level: applied,
+    members: [...(isJoining ? [] : [{ id: SELF }]), { id: memberId(2n), name: 'S2', level: peer }],
+  }
   const home = {
     status: () => ({ membership, leader: SELF }),
     linearizable(_untilMs: number, done: Done<void>) {
@@ -37,7 +41,7 @@ function confirm({ applied, afterBarrier, logged, peer = MAX_SUPPORTED_LEVEL }: 
     home: () => home,
     directory: { perMember: (collection: unknown) => collection },
     links: { requireProtocol() {} },
-    identity: { current: { level: applied }, change() {} },
+    identity: { current: { level: applied, joined: true }, change() {} },
     floorLevel: FLOOR_LEVEL,
     electionTimeoutMs: 1_000,
     nowMs: () => 0,
@@ -56,6 +60,7 @@ test('a feature is refused for good only after a read barrier, and with the reme
   assert.equal(confirm({ applied, afterBarrier: MAX_SUPPORTED_LEVEL }), 'ok')
   assert.match(confirm({ applied }), /^no-leader/)
   assert.match(confirm({ applied, afterBarrier: applied, logged: MAX_SUPPORTED_LEVEL }), /^too-many-requests/)
+  assert.match(confirm({ applied, afterBarrier: applied, isJoining: true }), /^too-many-requests/)
   assert.match(confirm({ applied, afterBarrier: applied }), /^unimplemented: .*skein upgrade finish/)
   assert.match(confirm({ applied, afterBarrier: applied, peer: FLOOR_LEVEL }), /^unimplemented: .*install .* on S2/)
 })

@@ -39,7 +39,7 @@ clusterTest('until the rise, spaces that have a quorum serve reads, and refuse w
   await it.leader()
   const operator = clientOf(it)
   await operator.spaces.create('carts', { kind: 'available' })
-  await operator.spaces.create('orders', { copies: 1 })
+  await operator.spaces.create('orders', { replicas: 1 })
   await operator.space('orders').put('a', 'before')
   const { leader } = (await operator.spaces.list()).find(({ name }) => name === 'orders') ?? {}
   const alone = it.cluster.servers.find(({ running }) => running?.memberId === leader) ?? assert.fail()

@@ -1,5 +1,5 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
-import { err, failure, LEVELS, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
+import { err, failure, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
 import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
@@ -32,7 +32,6 @@ type ServerMaintenance = Pick<
   | 'storage'
   | 'isDiskFull'
   | 'defragment'
-  | 'hasFeature'
   | 'confirmFeature'
   | 'finishUpgrade'
   | 'identify'
@@ -50,7 +49,6 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
   return {
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
-    hasFeature: (name) => levels.current >= LEVELS[name],
     confirmFeature: levels.confirm,
     finishUpgrade: (deadlineMs, done) => levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
