@@ -1,4 +1,4 @@
-/** The valid option names of every client method. `unknown-options.ts` says which methods refuse others. */
+/** The valid option names of every client method. `base/unknown-options.ts` says which methods refuse others. */
 import { reportMistake, withStrictness, isAwaitable, type OptionNames, type Warn } from '../platform/base/index.ts'
 import { SCHEDULE_OPTIONS } from './queue/schedules/declare.ts'
 import type { TlsOptions } from '../platform/world/index.ts'

@@ -14,33 +14,27 @@ export type Rule = {
   check(sources: readonly Source[]): Violation[]
 }
 
+const CLIENT_CORE = ['base', 'leases', 'keys', 'watches', 'store-calls'] as const
 /**
- * The features of the client, and which others each may import. All stand on the client's core, which knows none of
- * them: the module `rpc`, and the files beside it that are not named here.
+ * The client's folders from the bottom up, and which others each may import. Below them is the module `rpc`. Above them
+ * are the files at the client's top, which assemble it, and which no folder imports.
  */
-const FEATURES: Readonly<Record<string, readonly string[]>> = {
-  leases: [],
-  keys: ['leases'],
-  watches: ['leases', 'keys'],
-  'store-calls.ts': ['keys', 'watches'],
-  available: [],
-  objects: [],
-  sharded: ['leases', 'keys', 'watches'],
-  locks: ['leases', 'keys', 'store-calls.ts'],
-  primitives: ['leases', 'keys', 'watches', 'store-calls.ts'],
-  queue: ['leases', 'keys', 'watches', 'store-calls.ts', 'locks', 'primitives'],
-  undo: ['leases', 'keys', 'store-calls.ts', 'queue'],
+const CLIENT_FOLDERS: Readonly<Record<string, readonly string[]>> = {
+  base: [],
+  leases: ['base'],
+  keys: ['base', 'leases'],
+  watches: ['base', 'leases', 'keys'],
+  'store-calls': ['base', 'leases', 'keys', 'watches'],
+  // The features.
+  available: ['base'],
+  objects: ['base'],
+  sharded: CLIENT_CORE,
+  locks: CLIENT_CORE,
+  primitives: CLIENT_CORE,
+  queue: [...CLIENT_CORE, 'locks', 'primitives'],
+  undo: [...CLIENT_CORE, 'queue'],
 }
-/** The files that join the features to one client. No others import them. */
-const JOINS: readonly string[] = [
-  'admin-client.ts',
-  'client.ts',
-  'coordination-calls.ts',
-  'index.ts',
-  'interface.ts',
-  'option-table.ts',
-  'public-types.ts',
-]
+const CLIENT_TOP = 'the top'
 
 /**
  * Checks signatures and asks notaries by functions that browsers and Node.js share. `proof` is for programs without a
@@ -95,14 +89,15 @@ function scan(
   return found
 }
 
-/** The folder of the client in which a file is, or its own name if it is in none. Undefined if it is not the client's. */
-function featureOf(path: string): string | undefined {
-  return moduleOf(path) === 'client' ? path.split('/')[2] : undefined
+/** The folder of the client in which a file is, with its subfolders. Undefined if it is in another module. */
+function clientFolderOf(path: string): string | undefined {
+  if (moduleOf(path) !== 'client') return undefined
+  const [folder, file] = path.split('/').slice(2)
+  return file === undefined ? CLIENT_TOP : folder
 }
 
-function mayDependOn(part: string, target: string): boolean {
-  const isCore = !(target in FEATURES) && !JOINS.includes(target)
-  return isCore || part === target || JOINS.includes(part) || FEATURES[part]?.includes(target) === true
+function mayDependOn(folder: string, target: string): boolean {
+  return folder === target || folder === CLIENT_TOP || CLIENT_FOLDERS[folder]?.includes(target) === true
 }
 
 /** Returns where the value that begins at `at` ends, which is the bracket that matches its first one. */
@@ -271,16 +266,16 @@ export const RULES: readonly Rule[] = [
       }),
   },
   {
-    name: "the client's features depend on its core, never the reverse",
-    fix: 'move what the core needs into it, or join the features in client.ts',
+    name: "imports between the client's folders point downwards",
+    fix: 'move what both need to a lower folder, or join the features in client.ts; a new folder goes into CLIENT_FOLDERS',
     check: (sources) =>
       sources.flatMap((source) => {
-        const part = featureOf(source.path)
-        if (part === undefined || isTest(source.path)) return []
+        const folder = clientFolderOf(source.path)
+        if (folder === undefined || isTest(source.path)) return []
         return importsOf(source).flatMap(({ specifier, at }) => {
-          const target = featureOf(resolvePath(source.path, specifier))
-          const isAllowed = target === undefined || mayDependOn(part, target)
-          return isAllowed ? [] : [violation(source, at, `${part} must not import ${target}`)]
+          const target = clientFolderOf(resolvePath(source.path, specifier))
+          const isAllowed = target === undefined || mayDependOn(folder, target)
+          return isAllowed ? [] : [violation(source, at, `${folder} must not import ${target}`)]
         })
       }),
   },
