@@ -428,17 +428,15 @@ describe('coordination', () => {
       pair = two(etcd.endpoints)
     })
     after(async () => etcd?.close())
-    for (const [name, body] of Object.entries(STORIES))
+    for (const [name, body] of Object.entries(STORIES).filter(([title]) => !title.startsWith('a queue')))
       test(name, async () => assert.deepEqual(await body(...pair, etcd.endpoints), EXPECTED[name]))
     test('shares a lock with etcdctl', { skip: missing('etcdctl') }, async () => besideEtcdctl(pair[0], etcd.endpoints))
-    test('refuses the queue options that need Skein’s servers', async () => {
+    test('refuses to push or take a job', async () => {
       const queue = pair[0].queue('queue/e')
-      const refused = { code: 'unimplemented' }
-      for (const options of [{ priority: 10 }, { front: true }]) {
-        await assert.rejects(queue.push(1, options), refused)
-        await assert.rejects(queue.schedules.set('a', '@daily', 1, options), refused)
-      }
-      await assert.rejects(queue.configure({ keepDead: '1d' }), refused)
+      const refused = { code: 'unimplemented', message: /does not work on etcd/ }
+      await assert.rejects(queue.push(1), refused)
+      await assert.rejects(queue.tryTake(), refused)
+      assert.equal((await pair[0].range({ prefix: 'queue/e/' })).count, 0)
     })
   })
 })

@@ -432,9 +432,8 @@ class Play {
   }
 
   async end(): Promise<void> {
-    const dead: unknown[] = []
-    for await (const { id, value, error, attempts } of this.queue(1).list({ state: 'dead' }))
-      dead.push([id, value, error, attempts])
+    const listed = (await jobsIn(this.queue(1), 'dead')).toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    const dead = listed.map(({ id, value, error, attempts }) => [id, value, error, attempts])
     const expected = [...this.dead.values()].map(({ id, value, error, tries }) => [id, value, error, tries])
     assert.deepEqual(
       dead,

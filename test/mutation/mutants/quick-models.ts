@@ -256,7 +256,7 @@ export const QUICK_MODEL_MUTANTS: readonly Mutant[] = [
       '    scheduleHeartbeat()',
     ),
     test: testIn(
-      'client/event-stream',
+      'client/base/event-stream',
       'a response has each value once, heartbeats while it waits, and releases its source however it ends',
     ),
   },

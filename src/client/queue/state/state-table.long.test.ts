@@ -6,9 +6,17 @@
  */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../../platform/base/index.ts'
-import { codecs, type Client, type Job, type JobQueue, type Operation, type PushOptions } from '../../index.ts'
+import {
+  codecs,
+  listClaims,
+  type Client,
+  type Job,
+  type JobQueue,
+  type Operation,
+  type PushOptions,
+} from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
-import { jobsIn } from '../listing.testkit.ts'
+import { readDueKey, recordsOf } from '../key-layout.ts'
 
 type Cell = {
   readonly client: Client
@@ -395,16 +403,16 @@ async function whileAwaited(cell: Cell, action: Action): Promise<string> {
 }
 
 /** The jobs of `list` that are not done. Fails if another listing or a count disagrees. */
-async function listed({ queue }: Cell): Promise<readonly string[]> {
+async function listed({ client, name, queue }: Cell): Promise<readonly string[]> {
   const jobs = []
   for await (const job of queue.list()) if (job.state !== 'done') jobs.push(job)
   const counts = { waiting: 0, active: 0, delayed: 0, dead: 0 }
   for (const { state } of jobs) counts[state]++
   assert.deepEqual(await queue.counts(), counts)
   assert.equal(await queue.size(), counts.waiting + counts.active)
-  assert.equal((await jobsIn(queue, 'active')).length, counts.active)
+  assert.equal((await listClaims(client, name)).length, counts.active)
   assert.deepEqual(
-    (await jobsIn(queue, 'delayed')).map(({ atMs }) => atMs),
+    (await recordsOf(client, name).due.scan().all()).map(({ key }) => readDueKey(key).atMs),
     jobs.flatMap((job) => (job.state === 'delayed' ? Math.ceil(job.atMs ?? 0) : [])),
   )
   return jobs.map(describe)
