@@ -77,18 +77,10 @@ sizing [resources [WORD] | embedded | regions]
 compare-build DIRECTORY [keys | queues | objects | shards]
     This version against the one built in DIRECTORY.`
 
-/** Names that the manuals of earlier releases give. */
-const FORMER_NAMES: ReadonlyMap<string, string> = new Map([
-  ['figures', 'performance'],
-  ['crowd', 'large-cluster'],
-  ['beside', 'compare-build'],
-])
-
 const isSmoke = process.argv.includes('--smoke')
 const effort = isSmoke ? 'smoke' : process.argv.includes('--quick') ? 'quick' : 'full'
-const [name, count, ...more] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
+const [what, count, ...more] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
 const options = process.argv.slice(2).filter((argument) => argument.startsWith('--'))
-const what = FORMER_NAMES.get(name ?? '') ?? name
 // A misspelt option must not start a long benchmark.
 const unknown = options.find((option) => !HELP.split(/[\s[\]=]/).includes(option.replace(/=.*/, '')))
 if (options.includes('--help') || what === 'help' || process.argv.includes('-h')) console.log(HELP)

@@ -9,8 +9,7 @@ export const ALL_DECLARATIONS = join(root, 'dist', 'declarations')
 const emitted = join(ALL_DECLARATIONS, 'src')
 const shipped = join(root, 'dist', 'src')
 
-/** A re-export with a comment of its own is not matched, so that editors still see its `@deprecated`. */
-const NAMED_BINDINGS = /(?<!@deprecated.*\n)^(import|export) (type )?\{([^}/]*)\} from '(\.[^']*)';$/gm
+const NAMED_BINDINGS = /^(import|export) (type )?\{([^}/]*)\} from '(\.[^']*)';$/gm
 const RELATIVE_SPECIFIER = /(?:from |import ?\(?)['"](\.[^'"]*\.ts)['"]/g
 
 const fileOf = (importer, specifier) => resolve(dirname(importer), specifier.replace(/\.ts$/, '.d.ts'))

@@ -92,7 +92,7 @@ async function openObjects(sizeBytes: number, context: LoadContext): Promise<Ope
         client.buckets.listObjects(BUCKET, { prefix, limit: 100 }),
       ]),
     async delete() {
-      const words = ['bucket', 'rm', `${BUCKET}/${prefix}`, '--recursive', '--json', '--endpoints', stable.join()]
+      const words = ['object', 'delete', `${BUCKET}/${prefix}`, '--recursive', '--json', '--endpoints', stable.join()]
       await run(process.execPath, [SKEIN, ...words])
       assert.equal((await client.buckets.size(BUCKET, { prefix })).files, 0)
     },

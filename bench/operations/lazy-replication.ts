@@ -39,7 +39,7 @@ function sparesOf(name: string, servers: number): Row {
       const { start, connect, isSmoke } = bench
       const sides: Side[] = []
       for (const { way, delayMs } of WAYS) {
-        const cluster = await start(servers, ['--spare-copy-delay-ms', String(delayMs)])
+        const cluster = await start(servers, ['--spare-copy-delay', `${delayMs}ms`])
         const client = connect(cluster)
         await inParallel(isSmoke ? 100 : WARMING_WRITES, 20, async () => client.put('key', VALUE))
         sides.push({ way, cluster, client })

@@ -27,10 +27,9 @@ export const CLIENT_OPTIONS: OptionSpecs = {
     'servers to connect to; one is enough (default: SKEIN_ENDPOINTS, else the cluster in --data, else local ports 7701 to 7705)',
   ),
   ...DATA_OPTION,
-  timeout: duration(`request timeout (default ${durationText(DEFAULT_TIMEOUT_MS)})`, {
-    oldName: 'timeout-ms',
-    unitMs: 1,
-  }),
+  timeout: duration(`request timeout (default ${durationText(DEFAULT_TIMEOUT_MS)})`),
+  // The Helm chart of 0.11.0 passes it. Its script would take a usage error for "no cluster runs", and found another.
+  'timeout-ms': { ...option('N', '--timeout in milliseconds'), hidden: true },
   ...USER_OPTION,
   'tls-ca': option('FILE', 'use TLS, and verify the servers with this CA certificate (default: SKEIN_TLS_CA)'),
   'tls-cert': option('FILE', 'client certificate for mTLS (default: none)'),
@@ -57,10 +56,13 @@ export type CommandSession = {
   readonly options: Omit<ClientOptions, 'endpoints'>
 }
 
+export const timeoutOf = (parsed: Parsed): number | undefined =>
+  parsed.durationMs('timeout', 1, 3_600_000) ?? parsed.number('timeout-ms', 1, 3_600_000)
+
 export async function withSession(parsed: Parsed, use: (session: CommandSession) => Promise<number>): Promise<number> {
   const endpoints = await findEndpoints(parsed)
   if (endpoints.from === 'option') warnIfGiven(parsed, ['data'], 'with --endpoints')
-  const timeoutMs = parsed.durationMs('timeout', 1, 3_600_000)
+  const timeoutMs = timeoutOf(parsed)
   const connectOptions = {
     ...clientTls(parsed, endpoints),
     ...(await userOf(parsed)),

@@ -35,30 +35,13 @@ export type Command = {
   readonly subcommands?: readonly Subcommand[]
   /** Loads the subcommands lazily; see `withSubcommands`. */
   readonly loadSubcommands?: () => Promise<readonly Subcommand[]>
-  /** The verbs of earlier releases, each with the command that it now stands for: `ls` is `object list`. */
-  readonly formerVerbs?: Readonly<Record<string, string>>
-  /** The forms of earlier releases that do not begin with a verb. */
-  readonly formerForms?: {
-    /** The options that only those forms have. */
-    readonly options?: OptionSpecs
-    /** Returns undefined if the command line is not such a form. */
-    translate(parsed: Parsed): Translation | undefined
-  }
+  /** Chooses the verb if none is given. */
+  readonly defaultVerb?: (parsed: Parsed) => string
   /** Runs the command and returns its exit code. A subcommand gets its own name as the first positional argument. */
   run(parsed: Parsed, output: Output): Promise<number> | number
-}
-
-/** A former form in today's grammar. `flags` are set in addition to the given options. */
-export type Translation = {
-  readonly verb: string
-  readonly words: readonly string[]
-  readonly flags?: readonly string[]
 }
 
 export type Subcommand = Pick<
   Command,
   'name' | 'summary' | 'usage' | 'options' | 'isForeign' | 'details' | 'modes' | 'examples' | 'run'
-> & {
-  /** The options of other verbs that 0.6.0 accepted and ignored here. They cause a warning, and all others an error. */
-  readonly ignores?: readonly string[]
-}
+>

@@ -10,7 +10,6 @@ import { keygen } from './server/keygen.ts'
 import { MIGRATION_COMMANDS } from './migration/commands.ts'
 import { SERVER_COMMANDS } from './server/server-commands.ts'
 import { CLUSTER_COMMANDS } from './cluster/cluster-commands.ts'
-import { FORMER_DRAIN_COMMAND } from './cluster/member.ts'
 import { SITE_COMMAND } from './site/commands.ts'
 import { DATA_COMMANDS } from './data/data-commands.ts'
 import { LOCAL_COMMANDS } from './up/local-commands.ts'
@@ -88,6 +87,3 @@ export const COMMANDS: readonly Command[] = [
     },
   },
 ]
-
-/** Commands of earlier releases. They work, but the help does not list them. */
-export const FORMER_COMMANDS: readonly Command[] = [FORMER_DRAIN_COMMAND]

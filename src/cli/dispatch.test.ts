@@ -97,7 +97,7 @@ test('help shows each form of a command on its own line', async () => {
 
 test('a missing backup file is reported by name', async () => {
   for (const words of [
-    ['backup', 'status', 'no-such-file'],
+    ['backup', 'verify', 'no-such-file'],
     ['restore', 'no-such-file', '--up-data', 'x'],
     ['restore', 'no-such-file', '--data', 'x', '--name', 'S1', '--cluster', 'S1=127.0.0.1:1'],
   ])

@@ -43,18 +43,17 @@ async function help(args: readonly string[], output: Output): Promise<readonly s
   return args.includes('--all') ? listAll(output) : overview(output)
 }
 
-async function run({ command, parsed, ignored }: Resolved, output: Output): Promise<number> {
+async function run({ command, parsed }: Resolved, output: Output): Promise<number> {
   if (parsed.flag('help')) {
     print(output, helpFor(command, output))
     return EXIT.ok
   }
   const warnings = new Set<string>()
-  const onIgnored = (option: string, mode = ''): void => {
-    const message = `skein ${command.name} ignores --${option} ${mode}`.trimEnd()
+  const onIgnored = (option: string, mode: string): void => {
+    const message = `skein ${command.name} ignores --${option} ${mode}`
     if (!output.json && !warnings.has(message)) output.progress(`warning: ${message}`)
     warnings.add(message)
   }
-  for (const option of ignored) onIgnored(option)
   const code = await command.run({ ...parsed, onIgnored }, output)
   // Only now, because programs expect nothing but the error object on stderr if a command fails.
   if (output.json) for (const message of warnings) output.progress(toJson({ event: 'warning', message }))

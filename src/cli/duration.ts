@@ -4,7 +4,7 @@ import { durationMs, UNITS_MS } from '../platform/base/index.ts'
 export { durationMs }
 export const HOUR_MS = 3_600_000
 
-/** Like `durationMs`, but a bare number counts in `unitMs`, as etcd's flags and earlier releases have it. */
+/** Like `durationMs`, but a bare number counts in `unitMs`, as in etcd's flags. */
 export function durationOrCountMs(text: string, unitMs: number): number | undefined {
   return /^\d+$/.test(text) ? Number(text) * unitMs : durationMs(text)
 }

@@ -5,27 +5,24 @@ import { usage } from './exit.ts'
 import type { OptionSpecs, Parsed } from './options.ts'
 import type { Output } from './output.ts'
 
-export type Verb = Pick<Subcommand, 'name' | 'summary' | 'usage' | 'details' | 'ignores'> & {
+export type Verb = Pick<Subcommand, 'name' | 'summary' | 'usage' | 'details'> & {
   readonly options?: OptionSpecs
   readonly examples?: readonly string[]
   /** `words` are the arguments after the verb, as many as `usage` allows. */
   run(words: readonly string[], parsed: Parsed, output: Output): Promise<number>
 }
 
-type Noun = Pick<Command, 'name' | 'group' | 'summary' | 'details' | 'examples' | 'formerVerbs' | 'formerForms'> & {
+type Noun = Pick<Command, 'name' | 'group' | 'summary' | 'details' | 'examples' | 'defaultVerb'> & {
   /** The options of every verb. */
   readonly options: OptionSpecs
-  /** What every verb ignores, unless it has that option or its own list. */
-  readonly ignores?: readonly string[]
   readonly verbs: readonly Verb[]
   /** Runs if no verb is given. */
   readonly run?: Command['run']
 }
 
-export function noun({ verbs, ignores = [], ...command }: Noun): Command {
+export function noun({ verbs, ...command }: Noun): Command {
   const subcommands = verbs.map((verb): Subcommand => ({
     examples: [],
-    ignores,
     ...verb,
     options: { ...verb.options, ...command.options },
     run(parsed, output) {

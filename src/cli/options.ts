@@ -2,7 +2,7 @@
  * The option parser, with suggestions for typos. Hand-written because positionals may start with a dash, as in `skein
  * put balance -5`.
  */
-import { nearest, resolveAlias } from '../platform/base/index.ts'
+import { nearest } from '../platform/base/index.ts'
 import { durationMs, durationOrCountMs, durationText } from './duration.ts'
 import { usage } from './exit.ts'
 
@@ -13,20 +13,16 @@ export type OptionSpec = {
   readonly help: string
   /** Hides the option from the help. For options that only `skein up` passes to its child servers. */
   readonly hidden?: boolean
-  /** An older name, which the parser accepts but help and completion do not show. */
-  readonly oldName?: string
-  /** The unit of a duration that is given as a bare number: under `oldName` if there is one, else under its own name. */
+  /** The unit of a duration that is given as a bare number. Without it, a duration needs a unit. */
   readonly unitMs?: number
 }
 export type OptionSpecs = Readonly<Record<string, OptionSpec>>
 
 export const flag = (help: string): OptionSpec => ({ kind: 'flag', value: '', help })
 export const option = (value: string, help: string): OptionSpec => ({ kind: 'text', value, help })
-export const formerly = (oldName: string, spec: OptionSpec): OptionSpec => ({ ...spec, oldName })
-/** An option that takes a duration. `before` describes the bare number that it took in earlier releases. */
-export const duration = (help: string, before: Pick<OptionSpec, 'oldName' | 'unitMs'> = {}): OptionSpec => ({
+export const duration = (help: string, bare: Pick<OptionSpec, 'unitMs'> = {}): OptionSpec => ({
   ...option('DURATION', help),
-  ...before,
+  ...bare,
 })
 
 /** Options that every command understands. */
@@ -85,7 +81,7 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
       continue
     }
     const [, name = '', inline] = match
-    const spec = Object.hasOwn(all, name) ? all[name] : Object.values(all).find(({ oldName }) => oldName === name)
+    const spec = Object.hasOwn(all, name) ? all[name] : undefined
     if (spec === undefined) {
       const suggestion = nearest(name, visible(all))
       usage(
@@ -99,19 +95,9 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
     }
     const next = args[i + 1]
     const value = inline ?? (next?.startsWith('--') === true ? undefined : next)
-    if (value === undefined)
-      usage(`--${name} needs a value: --${name} ${spec.oldName === name && spec.unitMs ? 'N' : spec.value}`)
+    if (value === undefined) usage(`--${name} needs a value: --${name} ${spec.value}`)
     if (inline === undefined) i++
     texts.set(name, [...(texts.get(name) ?? []), value])
-  }
-  for (const [name, { oldName, unitMs }] of Object.entries(all)) {
-    if (oldName === undefined) continue
-    if (flags.has(oldName)) flags.add(name)
-    const withUnit = (text: string): string =>
-      unitMs !== undefined && /^\d+(\.\d+)?$/.test(text) ? durationText(Number(text) * unitMs) : text
-    const old = texts.get(oldName)?.map(withUnit)
-    const values = resolveAlias([`--${name}`, texts.get(name)], [`--${oldName}`, old], 'usage')
-    if (values !== undefined) texts.set(name, values)
   }
   return { positionals, literals, ...readersOf(all, texts), flag: (name) => flags.has(name) }
 }
@@ -135,11 +121,8 @@ function readersOf(
     durationMs(name, minMs, maxMs) {
       const value = text(name)
       if (value === undefined) return undefined
-      const { oldName, unitMs = 1 } = specs[name] ?? {}
-      if (oldName !== undefined && texts.has(oldName))
-        return (number(oldName, Math.ceil(minMs / unitMs), Math.floor(maxMs / unitMs)) ?? 0) * unitMs
-      const takesCount = value === '0' || (oldName === undefined && specs[name]?.unitMs !== undefined)
-      const ms = takesCount ? durationOrCountMs(value, unitMs) : durationMs(value)
+      const unitMs = specs[name]?.unitMs
+      const ms = value === '0' || unitMs !== undefined ? durationOrCountMs(value, unitMs ?? 1) : durationMs(value)
       if (ms === undefined)
         usage(`--${name} must be a duration such as 500ms, 30s or 14d, not ${JSON.stringify(value)}`)
       if (ms < minMs) usage(`--${name} must be at least ${durationText(minMs)}, not ${value}`)

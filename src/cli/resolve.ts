@@ -1,7 +1,7 @@
-/** Resolves a command line to one command of the table and its options. The forms of earlier releases are translated. */
+/** Resolves a command line to one command of the table and its options. */
 import { nearest } from '../platform/base/index.ts'
 import type { Command, Subcommand } from './command.ts'
-import { COMMANDS, FORMER_COMMANDS, withSubcommands } from './commands.ts'
+import { COMMANDS, withSubcommands } from './commands.ts'
 import { usage } from './exit.ts'
 import { isGiven, parseOptions, type OptionSpecs, type Parsed } from './options.ts'
 
@@ -10,10 +10,8 @@ export type Runnable = Subcommand & Pick<Command, 'subcommands'>
 
 export type Resolved = {
   readonly command: Runnable
-  /** For a verb, the first positional is its documented name. */
+  /** For a verb, the first positional is its name. */
   readonly parsed: Parsed
-  /** The given options that the command ignores. */
-  readonly ignored: readonly string[]
 }
 
 /** Throws a usage error for an unknown command, verb or option. */
@@ -21,58 +19,40 @@ export async function resolve(name: string, args: readonly string[]): Promise<Re
   const noun = await findCommand(name)
   if (noun.subcommands === undefined) {
     const parsed = parseOptions(name, noun.isForeign === true ? passThrough(args) : args, noun.options)
-    return { command: noun, parsed, ignored: [] }
+    return { command: noun, parsed }
   }
   // Options may precede the verb, so those of all verbs are parsed.
-  const verbs = await verbsOf(noun)
+  const verbs = verbsOf(noun)
   const leading = verbs.get(args[0] ?? '')
-  const formerOptions = noun.formerForms?.options ?? {}
-  const all = Object.assign({}, formerOptions, ...[...verbs.values()].map(({ options }) => options)) as OptionSpecs
+  const all = Object.assign({}, ...[...verbs.values()].map(({ options }) => options)) as OptionSpecs
   const specs = leading === undefined ? all : { ...hidden(all), ...leading.options }
   const given = parseOptions(leading?.name ?? name, args, specs)
 
   const [first, ...rest] = given.positionals
-  const asksForHelp = given.flag('help') && (first === undefined || verbs.has(first))
-  const former = asksForHelp ? undefined : noun.formerForms?.translate(given)
-  const verb = former?.verb ?? first
-  if (verb === undefined) return { command: noun, parsed: given, ignored: [] }
+  const verb = first ?? (given.flag('help') ? undefined : noun.defaultVerb?.(given))
+  if (verb === undefined) return { command: noun, parsed: given }
   const command = verbs.get(verb) ?? rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
-  const parsed: Parsed = {
-    ...given,
-    positionals: [command.name.slice(command.name.indexOf(' ') + 1), ...(former?.words ?? rest)],
-    flag: (option) => former?.flags?.includes(option) === true || given.flag(option),
-  }
-
-  const own = { ...(former && formerOptions), ...command.options }
-  const ignored = Object.keys(all).filter((option) => isGiven(given, option) && !Object.hasOwn(own, option))
-  const misplaced = ignored.find((option) => command.ignores?.includes(option) !== true)
-  if (misplaced !== undefined) rejectMisplaced(misplaced, command, [...verbs.values()])
-  return { command, parsed, ignored }
+  const misplaced = Object.keys(all).find((option) => isGiven(given, option) && !Object.hasOwn(command.options, option))
+  if (misplaced !== undefined) rejectMisplaced(misplaced, [...verbs.values()])
+  return { command, parsed: { ...given, positionals: [verb, ...rest] } }
 }
 
 /** Looks up a command, or its verb if one is given. */
 export async function find(name: string, verb?: string): Promise<Runnable> {
   const noun = await findCommand(name)
   if (noun.subcommands === undefined || verb === undefined) return noun
-  return (await verbsOf(noun)).get(verb) ?? rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
+  return verbsOf(noun).get(verb) ?? rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
 }
 
 async function findCommand(name: string): Promise<Command> {
-  const command = [...COMMANDS, ...FORMER_COMMANDS].find((candidate) => candidate.name === name)
+  const command = COMMANDS.find((candidate) => candidate.name === name)
   if (command !== undefined) return withSubcommands(command)
   if (name.startsWith('-')) usage(`the command comes first: skein COMMAND ${name}`)
   return rejectUnknown(name, COMMANDS)
 }
 
-/** A noun's verbs, by their current and former names. */
-async function verbsOf({ name, subcommands = [], formerVerbs = {} }: Command): Promise<ReadonlyMap<string, Runnable>> {
-  const verbs = new Map(subcommands.map((verb) => [verb.name, withFullName(name, verb)]))
-  for (const [former, current] of Object.entries(formerVerbs)) {
-    const [noun = '', verb = ''] = current.split(' ')
-    verbs.set(former, (noun === name ? verbs.get(verb) : undefined) ?? (await find(noun, verb)))
-  }
-  return verbs
-}
+const verbsOf = ({ name, subcommands = [] }: Command): ReadonlyMap<string, Runnable> =>
+  new Map(subcommands.map((verb) => [verb.name, withFullName(name, verb)]))
 
 export function withFullName(noun: string, verb: Subcommand): Subcommand {
   return { ...verb, name: `${noun} ${verb.name}`, examples: verb.examples.map((example) => `${noun} ${example}`) }
@@ -86,9 +66,8 @@ const hidden = (specs: OptionSpecs): OptionSpecs =>
 const passThrough = (words: readonly string[]): readonly string[] =>
   words.some((word) => /^--?h(?:elp)?$/.test(word)) ? ['--help'] : ['--', ...words.filter((word) => word !== '--json')]
 
-function rejectMisplaced(option: string, command: Runnable, verbs: readonly Runnable[]): never {
+function rejectMisplaced(option: string, verbs: readonly Runnable[]): never {
   const owners = new Set(verbs.flatMap(({ name, options }) => (Object.hasOwn(options, option) ? `skein ${name}` : [])))
-  if (owners.size === 0) usage(`skein ${command.name} has no option --${option}`)
   usage(`--${option} can only be used with ${[...owners].join(', ').replace(/, (?=[^,]*$)/, ' and ')}`)
 }
 

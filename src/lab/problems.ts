@@ -1,13 +1,12 @@
 /** Formats the problems found in a run. Each is one line: `<check name>: <description>`. */
 import { InvariantViolation, messageOf, SkeinError } from '../platform/base/index.ts'
 import type { Finding, Simulation } from './sim/simulation.ts'
-import { currentCheckName } from './former-names.ts'
 
 const CHECK = /^([a-z]+(?:[ -][a-z0-9]+)*): /
 
-/** Extracts the check's name from a problem. It groups failures. A recorded problem may have a former name. */
+/** Extracts the check's name from a problem. It groups failures. */
 export function checkOf(problem: string): string {
-  return currentCheckName(CHECK.exec(problem)?.[1] ?? 'unnamed')
+  return CHECK.exec(problem)?.[1] ?? 'unnamed'
 }
 
 /** Names the workload or operator that found a problem, as in `sum: [bank] …`. */

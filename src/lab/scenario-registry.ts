@@ -60,7 +60,6 @@ import { DEPLOYS } from './scenarios/deploys/scenario.ts'
 import { MIXED } from './scenarios/mixed/scenario.ts'
 import { withDataServers } from './with-data-servers.ts'
 import { scenarioFrom } from './scenarios/scenario-template.ts'
-import { currentScenarioName } from './former-names.ts'
 
 /** All scenarios. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -130,10 +129,8 @@ export const SCENARIOS: readonly Scenario[] = [
   ARCHIVE,
 ].map(withDataServers)
 
-/** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */
 export function scenarioOf(name: string): Scenario | undefined {
-  const found = SCENARIOS.find((scenario) => scenario.name === currentScenarioName(name))
-  return found === undefined || found.name === name ? found : { ...found, name }
+  return SCENARIOS.find((scenario) => scenario.name === name)
 }
 
 /**

@@ -189,7 +189,6 @@ test('a suggested next step reaches the same cluster and space, whatever the nam
     await succeed([...wordsOf(line).map((word) => (/^[A-Z]{3,}$/.test(word) ? fill : word)), ...at.slice(2)])
   }
   await follow(['member', 'drain', 'S1'])
-  assert.equal(await succeed(['drain', ...at]), 'No server is drained.\n')
   assert.equal(await succeed(['member', 'list', '--drained', ...at]), 'No server is drained.\n')
   await follow(['space', 'create', 'carts', '--available'])
   await follow(['space', 'create', 'orders'])

@@ -1,4 +1,4 @@
-/** Runs the stress cases of `npm run bad-cases` at small scale. Memory is measured only on Linux. */
+/** Runs the stress cases of `npm run chaos:stress` at small scale. Memory is measured only on Linux. */
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'

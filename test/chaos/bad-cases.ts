@@ -1,6 +1,6 @@
 /**
- * `npm run bad-cases` runs full-size stress cases of misbehaving clients and machines, and measures server memory.
- * bad-cases.long.test.ts runs them at small scale. Arguments select cases: `npm run bad-cases -- backlog idle`. Needs
+ * `npm run chaos:stress` runs full-size stress cases of misbehaving clients and machines, and measures server memory.
+ * bad-cases.long.test.ts runs them at small scale. Arguments select cases: `npm run chaos:stress -- backlog idle`. Needs
  * Linux, and `ulimit -n` of 10,500 for 10,000 connections. Exits with 1 on any problem.
  */
 import { readFileSync } from 'node:fs'

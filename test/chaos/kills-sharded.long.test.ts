@@ -1,4 +1,4 @@
-/** A short version of `npm run kills -- --wide`, which kills the servers of a sharded space under load. */
+/** A short version of `npm run chaos:kill -- --wide`, which kills the servers of a sharded space under load. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { killSharded, shardedSummaryOf } from './kills-sharded.ts'

@@ -1,5 +1,5 @@
 /**
- * `npm run kills -- --wide --kills 100` is `kills.ts` for one sharded space: it kills servers while clients write,
+ * `npm run chaos:kill -- --wide --kills 100` is `kills.ts` for one sharded space: it kills servers while clients write,
  * read, scan and watch, shards split and replicas move. The checker detects lost, duplicated and stale writes.
  */
 import { SkeinError } from '../../src/platform/base/index.ts'
@@ -45,7 +45,7 @@ export async function killSharded(
   log: (line: string) => void,
 ): Promise<ShardedKillReport> {
   const { seed, servers: count = 5, electionTimeoutMs = 1_000 } = options
-  const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
+  const servers = await serverProcesses(count, ['--election-timeout', `${electionTimeoutMs}ms`])
   const world = openNodeWorld({
     onFail: (violation) => {
       throw violation

@@ -1,4 +1,4 @@
-/** A short version of `npm run kills`, which kills servers under load. */
+/** A short version of `npm run chaos:kill`, which kills servers under load. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { killServers, summaryOf } from './kills.ts'

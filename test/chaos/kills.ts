@@ -1,5 +1,5 @@
 /**
- * `npm run kills -- --kills 100` is a chaos test: it kills five real servers under load with SIGKILL at random times
+ * `npm run chaos:kill -- --kills 100` is a chaos test: it kills five real servers under load with SIGKILL at random times
  * and restarts them, with at most two down at once (not counting recovering ones). It also kills and pauses lock
  * holders.
  *
@@ -49,7 +49,7 @@ type Log = (line: string) => void
 /** Runs one cluster from startup to the final checks. */
 export async function killServers(options: KillOptions, report: Log): Promise<KillReport> {
   const { kills, seed, servers: count = 5, spaces = 0, electionTimeoutMs = 1_000 } = options
-  const servers = await serverProcesses(count, ['--election-timeout-ms', `${electionTimeoutMs}`])
+  const servers = await serverProcesses(count, ['--election-timeout', `${electionTimeoutMs}ms`])
   for (let i = 0; i < count; i++) servers.start(i)
   const loads = Array.from({ length: spaces }, (_, i): LoadOptions => ({ ...SMALL_LOAD, space: `space-${i + 1}` }))
   let moves = 0

@@ -75,7 +75,7 @@ test('Skein takes over from three members that compact, and lose their leader in
   const compactions = repeat(t, async () => old.compact((await client.maintenance.follow({ type: 'look' })).revision))
   // `skein follow` waits out an outage only once it has begun.
   await look()
-  const follower = startSkein(['follow', etcd.endpoints.join(), '--endpoints', servers.endpoints.join()])
+  const follower = startSkein(['follow', 'run', etcd.endpoints.join(), '--endpoints', servers.endpoints.join()])
   t.after(() => follower.child.kill('SIGKILL'))
   const untilFollowed = async (): Promise<void> => {
     const { revision } = await insist(async () => old.put('marker', 'x'))

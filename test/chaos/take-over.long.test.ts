@@ -1,4 +1,4 @@
-/** A short version of `npm run take-over`, which kills processes during a live migration from etcd. */
+/** A short version of `npm run chaos:migration`, which kills processes during a live migration from etcd. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'

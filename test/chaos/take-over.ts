@@ -1,5 +1,5 @@
 /**
- * `npm run take-over -- --minutes 10 --writes 500` is a chaos test of live migration from a loaded etcd. It kills
+ * `npm run chaos:migration -- --minutes 10 --writes 500` is a chaos test of live migration from a loaded etcd. It kills
  * `skein follow`, `skein follow finish`, its guard process, etcd and the new servers at random times.
  *
  * After each attempt, exactly one side must be serving: either etcd accepts writes, or the new cluster has every
@@ -60,7 +60,7 @@ async function end(child: ChildProcess): Promise<void> {
 
 /** Restores a new cluster from an etcd snapshot with `--follow`, and starts it. */
 export async function makeCluster(etcd: EtcdCluster, count: number): Promise<ServerProcesses> {
-  const servers = await serverProcesses(count, ['--election-timeout-ms', '2000'])
+  const servers = await serverProcesses(count, ['--election-timeout', '2000ms'])
   const file = join(servers.directory, 'snapshot.db')
   const run = promisify(execFile)
   const env = { ...process.env, ETCDCTL_API: '3' }
@@ -76,7 +76,7 @@ export async function makeCluster(etcd: EtcdCluster, count: number): Promise<Ser
 
 /** Runs `skein follow` until `ms` after its first progress report. It also cleans up after a killed `finish`. */
 async function followFor({ etcd, servers }: Setup, ms: number): Promise<void> {
-  const follower = command('follow', etcd.endpoints.join(), '--endpoints', servers.endpoints.join())
+  const follower = command('follow', 'run', etcd.endpoints.join(), '--endpoints', servers.endpoints.join())
   const late = setTimeout(() => follower.kill('SIGKILL'), TIMEOUT_MS)
   await Promise.race([once(follower.stdout as NodeJS.ReadableStream, 'data'), once(follower, 'exit')])
   clearTimeout(late)

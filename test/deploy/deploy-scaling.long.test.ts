@@ -53,7 +53,7 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     PATH: `${directory}:${process.env['PATH']}`,
   })
   // A stopping leader transfers leadership only if its successor responds within a fraction of this timeout.
-  const settings = ['insecure=true', 'extraArgs={--election-timeout-ms,3000}']
+  const settings = ['insecure=true', 'extraArgs={--election-timeout,3s}']
 
   /** `uid` distinguishes a new pod from a restarted container. */
   const start = (i: number, uid = 'evening'): void => {

@@ -35,6 +35,6 @@ test('a bounded-staleness read sees all earlier acknowledged writes, or names th
   assert.equal(await first.counter('views').get({ atMostStaleMs: 3_600_000 }), 30)
   await first.counter('views').add(1)
   await statusWith(/Replicas of carts differ: S3 is away for \d+ m?s and lacks 1 change, the oldest for \d+ m?s\./, at)
-  const get = await skein(['value', 'counter', 'views', '--at-most-stale-ms', '0', '--space', 'carts', ...at])
+  const get = await skein(['value', 'get', 'counter', 'views', '--at-most-stale', '0ms', '--space', 'carts', ...at])
   assert.deepEqual([get.code, /S3/.test(get.stderr)], [1, true], get.stderr)
 })

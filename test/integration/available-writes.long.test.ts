@@ -37,7 +37,7 @@ test('values expire on all replicas, and a write reports its replica count', asy
   const at = ['--space', 'carts', '--endpoints', cluster.endpoints.slice(0, 2).join(',')]
   // Retry: a write waits only one second for other replicas, which a stalled machine can miss.
   await untilTrue('a write is on all copies', async () => {
-    const { stdout } = await skein(['put', 'theme', 'dark', '--copies', '3', '--ttl', '60', ...at])
+    const { stdout } = await skein(['put', 'theme', 'dark', '--replicas', '3', '--ttl', '60', ...at])
     return stdout === 'OK on 3 replicas\n'
   })
   assert.deepEqual(await first.register('theme').put('blue'), { copies: 1 })
@@ -48,7 +48,7 @@ test('values expire on all replicas, and a write reports its replica count', asy
     return copies === 2
   })
   await untilTrue('the command says the same', async () => {
-    const { stdout } = await skein(['value', 'set', 'ann', 'add', 'pen', '--copies', '3', '--json', ...at])
+    const { stdout } = await skein(['value', 'add', 'set', 'ann', 'pen', '--replicas', '3', '--json', ...at])
     return stdout === '{"ok":true,"copies":2}\n'
   })
 })

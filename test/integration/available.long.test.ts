@@ -124,7 +124,7 @@ test('users of an available space can authenticate and write at a partitioned se
   await assert.rejects(views(0, { ...ann, password: 'wrong' }).add(1), { code: 'no-leader' })
   await assert.rejects(views(0, undefined).add(1), { code: 'authentication-failed' })
   const endpoints = `127.0.0.1:${cluster.clientPorts[0]}`
-  const command = ['value', 'counter', 'views', '--space', 'carts', '--endpoints', endpoints]
+  const command = ['value', 'get', 'counter', 'views', '--space', 'carts', '--endpoints', endpoints]
   const { stdout, stderr } = await skein([...command, '--user', 'ann:pa55'])
   assert.equal(stdout, '2\n', stderr)
 

@@ -13,9 +13,9 @@ test('drain exits if it is undone while replicas remain', async (t) => {
   await client.spaces.create('orders', { timeoutMs: 30_000 })
   // No other server could take the replica.
   const at = ['--endpoints', cluster.endpoints.join(',')]
-  const draining = startSkein(['drain', 'S1', ...at])
+  const draining = startSkein(['member', 'drain', 'S1', ...at])
   await until(() => draining.stderr().includes('1 replica is still on S1: orders'))
-  const undone = await skein(['drain', 'S1', '--undo', ...at])
+  const undone = await skein(['member', 'undrain', 'S1', ...at])
   assert.equal(undone.code, 0, undone.stderr)
   const { code } = await draining.ended()
   assert.deepEqual([code, draining.stdout()], [1, ''], draining.stderr())
@@ -35,8 +35,7 @@ test('the drain of the last server exits with the reason, and the advice of doct
   assert.match(stderr, /still on S1: orders\. No other server may take them/)
   const advice = /no other server may take its replicas of orders[^]*member undrain S1/
   assert.match((await skein(['doctor', ...at])).stdout, advice)
-  for (const list of [['member', 'list', '--drained'], ['drain']])
-    assert.equal((await skein([...list, ...at])).stdout, 'S1\n')
+  assert.equal((await skein(['member', 'list', '--drained', ...at])).stdout, 'S1\n')
   assert.equal((await skein(['member', 'undrain', 'S1', ...at])).code, 0)
   assert.doesNotMatch((await skein(['doctor', ...at])).stdout, /drained/)
 })
@@ -55,7 +54,7 @@ test('--disk-lost is refused while no server may take a last replica, and then n
   const refused = await skein(['member', 'replace', 'S3', 'S4', '127.0.0.1:1', '--disk-lost', ...at])
   assert.notEqual(refused.code, 0)
   assert.match(refused.stderr, /S3 has the last replica of carts[^]*member undrain SERVER/)
-  assert.equal((await skein(['drain', 'S1', '--undo', ...at])).code, 0)
+  assert.equal((await skein(['member', 'undrain', 'S1', ...at])).code, 0)
   const malformed = await skein(['member', 'replace', 'S3', 'no-port', '--disk-lost', ...at])
   assert.match(malformed.stderr, /is not an address/)
   assert.doesNotMatch(malformed.stderr, /without its data/)

@@ -4,7 +4,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { byFile, mutated, WORKER } from '../../src/cli/lab/mutants.ts'
 import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
-import { RENAMED_CHECKS } from '../../src/lab/former-names.ts'
 import { drawMixedWith, scenarioOf } from '../../src/lab/index.ts'
 import { repository } from '../architecture/sources.ts'
 import { MUTANTS } from './mutants.ts'
@@ -63,14 +62,6 @@ test('the mutants of mixed, and no others, name workloads and operators that exi
 test('no mutant names a test of the bundles, which could fail only because its build has none', () => {
   assert.deepEqual(
     MUTANTS.filter((mutant) => mutant.test?.file.startsWith('test/packaging/')).map(({ name }) => name),
-    [],
-  )
-})
-
-test('no mutant expects a check by its former name, which no problem has', () => {
-  const checks = MUTANTS.flatMap((mutant) => (mutant.test === undefined ? [mutant.check] : []))
-  assert.deepEqual(
-    checks.filter((check) => RENAMED_CHECKS.has(check)),
     [],
   )
 })

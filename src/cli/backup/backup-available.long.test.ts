@@ -41,8 +41,8 @@ test('an available space is backed up and restored, alone and with all spaces', 
     }
 
     const file = join(directory.path, 'carts.one')
-    assert.match(await run(`backup ${file} --space carts`), /values of an available space/)
-    await run(`backup ${join(directory.path, 'all')} --all-spaces`)
+    assert.match(await run(`backup create ${file} --space carts`), /values of an available space/)
+    await run(`backup create ${join(directory.path, 'all')} --all-spaces`)
     assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), [
       '.skein-spaces.json',
       'carts.skein',
@@ -64,11 +64,11 @@ test('an available space is backed up and restored, alone and with all spaces', 
       assert.equal(await again.register('gone').get(), undefined)
     }
     await client.users.delete('bob')
-    assert.match(await run(`restore ${file} --space again --copies 1`), /do not exist in this cluster: bob\n/)
+    assert.match(await run(`restore ${file} --space again --replicas 1`), /do not exist in this cluster: bob\n/)
     await expect('again')
     assert.deepEqual(await client.spaces.users('again'), [{ name: 'ann', right: 'read' }])
     await run('space delete carts --yes')
-    await run(`restore ${join(directory.path, 'all')} --all-spaces --copies 1`)
+    await run(`restore ${join(directory.path, 'all')} --all-spaces --replicas 1`)
     await expect('carts')
   })
 })

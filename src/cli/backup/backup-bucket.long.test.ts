@@ -41,19 +41,19 @@ async function saveAndRestore(
   const run = (...args: readonly string[]): ReturnType<typeof skein> => skein(args, { env })
   for (const name of ['cat', 'note'])
     assert.equal((await s3('PUT', `/photos/${name}`, { body: name === 'cat' ? LARGE : name })).status, 200)
-  const first = await run('backup', location, '--all-spaces', '--files', ...at)
+  const first = await run('backup', 'create', location, '--all-spaces', '--files', ...at)
   assert.equal(first.code, 0, first.stderr)
   assert.match(first.stdout, /default, and 2 objects with 8\.6 MiB\n {2}sent 2 of 2 chunks/)
   assert.equal((await s3('DELETE', '/photos/cat')).status, 204)
-  assert.match((await run('backup', location, '--all-spaces', '--files', ...at)).stdout, /sent 0 of 0 chunks/)
+  assert.match((await run('backup', 'create', location, '--all-spaces', '--files', ...at)).stdout, /sent 0 of 0 chunks/)
   const listed = await run('backup', 'list', location)
   assert.equal(listed.stdout.trim().split('\n').length, 3, listed.stderr)
   const [, moment = ''] = /\n(\S+)/.exec(listed.stdout) ?? []
-  assert.match((await run('backup', 'check', location)).stdout, /2 snapshots and 2 chunks are intact/)
+  assert.match((await run('backup', 'verify', location)).stdout, /2 snapshots and 2 chunks are intact/)
   const restored = await run('restore', location, '--bucket', 'photos', '--at', moment, ...at)
   assert.match(restored.stdout, /1 object with 8\.6 MiB is back/, restored.stderr)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE)
-  const forgotten = await run('backup', 'forget', location, '--keep-days', '0')
+  const forgotten = await run('backup', 'prune', location, '--keep', '0')
   assert.match(forgotten.stdout, /1 snapshot forgotten, 1 kept, 8\.\d MiB freed/, forgotten.stderr)
   return first.stderr
 }
@@ -68,16 +68,20 @@ test('a cluster is backed up to a bucket, and S3 errors are reported', async (t)
   assert.doesNotMatch(await saveAndRestore(own, location, env), /If-None-Match/)
 
   const save = ['--all-spaces', '--files', '--endpoints', own.address]
-  const wrong = await skein(['backup', location, ...save], { env: { ...env, AWS_SECRET_ACCESS_KEY: 'wrong' } })
+  const wrong = await skein(['backup', 'create', location, ...save], {
+    env: { ...env, AWS_SECRET_ACCESS_KEY: 'wrong' },
+  })
   assert.equal(wrong.code, 1)
   assert.match(wrong.stderr, /the bucket backups at .* refuses the access key: The signature does not match/)
-  const missing = await skein(['backup', 's3://missing', ...save], { env })
+  const missing = await skein(['backup', 'create', 's3://missing', ...save], { env })
   assert.equal(missing.code, 1)
   assert.match(missing.stderr, /there is no bucket missing at/)
-  const nowhere = await skein(['backup', location, ...save], { env: { ...env, AWS_ENDPOINT_URL: '', AWS_REGION: '' } })
+  const nowhere = await skein(['backup', 'create', location, ...save], {
+    env: { ...env, AWS_ENDPOINT_URL: '', AWS_REGION: '' },
+  })
   assert.equal(nowhere.code, 3)
   assert.match(nowhere.stderr, /the bucket’s endpoint is unknown/)
-  const alone = await skein(['backup', location, '--endpoints', own.address], { env })
+  const alone = await skein(['backup', 'create', location, '--endpoints', own.address], { env })
   assert.equal(alone.code, 3)
 
   const file = join(directory.path, 'keys')

@@ -1,9 +1,8 @@
 /** The verbs of `skein backup`. */
 import { CLIENT_OPTIONS, DATA_OPTIONS } from '../client-session.ts'
-import type { Command, Translation } from '../command.ts'
-import { usage } from '../exit.ts'
+import type { Command } from '../command.ts'
 import { noun } from '../noun.ts'
-import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, option, type OptionSpecs } from '../options.ts'
 import { createBackup, verifyBackup } from './backup.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { isArchive, refuseArchive } from './known-target.ts'
@@ -22,8 +21,6 @@ const SINGLE_WRITER_OPTION: OptionSpecs = {
   'single-writer': flag('promise that no two servers use the archive at once, so that it needs no conditional writes'),
 }
 const archiveCommands = async (): Promise<typeof import('./archive/commands.ts')> => import('./archive/commands.ts')
-const IGNORED: readonly string[] = [...Object.keys(CREATE_OPTIONS), 'at', 'keep']
-const FORMER_VERBS = { status: 'backup verify', check: 'backup verify', forget: 'backup prune' } as const
 
 export const BACKUP_COMMAND: Command = noun({
   name: 'backup',
@@ -33,9 +30,6 @@ export const BACKUP_COMMAND: Command = noun({
     'TARGET is a directory or s3://BUCKET/PREFIX. It has incremental snapshots, or the archive of continuous backup.',
   ],
   options: { ...ENCRYPTION_OPTION, ...S3_OPTIONS },
-  ignores: IGNORED,
-  formerVerbs: FORMER_VERBS,
-  formerForms: { translate },
   examples: ['backup create monday.skein', 'backup create /mnt/backup --all', 'backup prune /mnt/backup --keep 14d'],
   verbs: [
     {
@@ -113,14 +107,9 @@ export const BACKUP_COMMAND: Command = noun({
       options: {
         keep: duration(
           'delete older snapshots, except the newest, and the newest that is complete and intact (required without --at)',
-          {
-            oldName: 'keep-days',
-            unitMs: 86_400_000,
-          },
         ),
         at: option('SNAPSHOT', 'delete only this snapshot, as named by backup list (required without --keep)'),
       },
-      ignores: IGNORED.filter((name) => name !== 'space'),
       examples: ['prune /mnt/backup --keep 14d'],
       run: async ([location = ''], parsed, output) => {
         await refuseArchive(location, parsed, output, 'Its server prunes it: set `backup.keepMs`, or --backup-keep.')
@@ -133,7 +122,6 @@ export const BACKUP_COMMAND: Command = noun({
       usage: 'TARGET',
       options: { ...CLIENT_OPTIONS, ...SINGLE_WRITER_OPTION },
       details: ['For an archive, --data DIR names the directory of a stopped single server, which becomes its writer.'],
-      ignores: IGNORED.filter((name) => !['at', 'keep', 'space'].includes(name)),
       run: async ([location = ''], parsed, output) =>
         (await isArchive(location, parsed, output))
           ? (await archiveCommands()).adoptArchive(location, parsed, output)
@@ -141,11 +129,3 @@ export const BACKUP_COMMAND: Command = noun({
     },
   ],
 })
-
-/** `skein backup FILE`. A lone verb is no file name: its argument is missing, perhaps as an unset shell variable. */
-function translate({ positionals, literals }: Parsed): Translation | undefined {
-  const [first = '', second] = positionals
-  const isVerb = Object.hasOwn(FORMER_VERBS, first) || BACKUP_COMMAND.subcommands?.some(({ name }) => name === first)
-  if (second !== undefined && !isVerb) usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
-  return positionals.length === 1 && (!isVerb || literals > 0) ? { verb: 'create', words: [first] } : undefined
-}

@@ -55,8 +55,8 @@ test('encrypted backups', async (t) => {
     .concat([Buffer.from(LARGE.subarray(1_000, 1_032))])
   const found = (location: string): number => secrets.filter((one) => contentOf(location).includes(one)).length
   const [plain, target] = [path('plain'), path('target')]
-  await succeeds('backup', plain, ...EVERYTHING, ...at)
-  await succeeds('backup', target, ...EVERYTHING, ...key, ...at)
+  await succeeds('backup', 'create', plain, ...EVERYTHING, ...at)
+  await succeeds('backup', 'create', target, ...EVERYTHING, ...key, ...at)
 
   await t.test('hold no plaintext, and no hash of it', () => {
     assert.equal(found(plain), secrets.length, 'the search finds every secret in an unencrypted backup')
@@ -70,10 +70,10 @@ test('encrypted backups', async (t) => {
   await t.test('are refused without their key, and never mixed with unencrypted ones', async () => {
     const before = [contentOf(plain), contentOf(target)]
     const commandsFor = (location: string): readonly (readonly string[])[] => [
-      ['backup', location, ...EVERYTHING, ...at],
+      ['backup', 'create', location, ...EVERYTHING, ...at],
       ['backup', 'list', location],
-      ['backup', 'check', location],
-      ['backup', 'forget', location, '--keep-days', '0'],
+      ['backup', 'verify', location],
+      ['backup', 'prune', location, '--keep', '0'],
       ['restore', location, '--bucket', 'photos', ...at],
       ['restore', location, '--up-data', path('never')],
     ]
@@ -92,20 +92,20 @@ test('encrypted backups', async (t) => {
       cpSync(filesIn(join(from, 'moments'))[0] ?? '', planted)
       const reason = /encrypted, unlike the other snapshots/
       await fails(reason, 'restore', to, '--bucket', 'photos', ...own, ...at)
-      await fails(reason, 'backup', 'forget', to, '--keep-days', '0', ...own)
-      await succeeds('backup', 'forget', to, '--at', basename(planted, '.json'), ...own)
+      await fails(reason, 'backup', 'prune', to, '--keep', '0', ...own)
+      await succeeds('backup', 'prune', to, '--at', basename(planted, '.json'), ...own)
     }
   })
 
   await t.test('are incremental, and can be pruned, checked and restored', async () => {
-    assert.match(await succeeds('backup', target, ...EVERYTHING, ...key, ...at), /sent 0 of 1 chunk/)
-    assert.match(await succeeds('backup', 'forget', target, '--keep-days', '0', ...key), /1 snapshot forgotten, 1 kept/)
+    assert.match(await succeeds('backup', 'create', target, ...EVERYTHING, ...key, ...at), /sent 0 of 1 chunk/)
+    assert.match(await succeeds('backup', 'prune', target, '--keep', '0', ...key), /1 snapshot forgotten, 1 kept/)
     assert.match(await succeeds('backup', 'list', target, ...key), /default, orders/)
     await s3('DELETE', '/photos/cat')
     // The key alone is enough, even without the file that names it.
     rmSync(join(target, 'cluster'))
-    await fails(/is encrypted\n/, 'backup', target, ...EVERYTHING, ...at)
-    assert.match(await succeeds('backup', 'check', target, ...key), /1 snapshot and 1 chunk are intact/)
+    await fails(/is encrypted\n/, 'backup', 'create', target, ...EVERYTHING, ...at)
+    assert.match(await succeeds('backup', 'verify', target, ...key), /1 snapshot and 1 chunk are intact/)
     await succeeds('restore', target, '--bucket', 'photos', ...key, ...at)
     assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
     const advice = await succeeds('restore', target, '--up-data', path('new'), '--servers', '1', ...key)
@@ -115,7 +115,7 @@ test('encrypted backups', async (t) => {
   await t.test('reveal truncated and swapped content', async () => {
     const [one = '', other = ''] = filesIn(join(target, 'pieces'))
     swap(one, other)
-    await fails(/does not belong here/, 'backup', 'check', target, ...key)
+    await fails(/does not belong here/, 'backup', 'verify', target, ...key)
     swap(one, other)
     truncateSync(filesIn(join(target, 'chunks'))[0] ?? '', 81 + 65_552)
     await fails(
@@ -135,12 +135,12 @@ test('encrypted backups', async (t) => {
 
   await t.test('work as files and directories of files', async () => {
     const [monday, tuesday, file] = [path('monday'), path('tuesday'), path('orders.skein')]
-    for (const day of [monday, tuesday]) await succeeds('backup', day, '--all-spaces', ...key, ...at)
-    await succeeds('backup', file, '--space', 'orders', ...key, ...at)
+    for (const day of [monday, tuesday]) await succeeds('backup', 'create', day, '--all-spaces', ...key, ...at)
+    await succeeds('backup', 'create', file, '--space', 'orders', ...key, ...at)
     assert.equal(found(monday), 0)
     for (const location of [monday, file]) {
-      assert.match(await succeeds('backup', 'status', location, ...key), /orders.skein is intact/)
-      await fails(/is encrypted\n/, 'backup', 'status', location)
+      assert.match(await succeeds('backup', 'verify', location, ...key), /orders.skein is intact/)
+      await fails(/is encrypted\n/, 'backup', 'verify', location)
       await fails(/but the given key is/, 'restore', location, '--space', 'orders', ...wrong, ...at)
     }
     assert.match(await succeeds('restore', file, '--space', 'copy', ...key, ...at), /copy has 1 key/)
@@ -151,7 +151,7 @@ test('encrypted backups', async (t) => {
     assert.match(await succeeds('restore', monday, '--all-spaces', ...key, ...at), /orders has 1 key/)
     const manifest = join(monday, '.skein-spaces.json')
     writeFileSync(manifest, readFileSync(manifest, 'utf8').replace(',"orders"', ''))
-    await fails(/does not belong here/, 'backup', 'status', monday, ...key)
+    await fails(/does not belong here/, 'backup', 'verify', monday, ...key)
     truncateSync(file, statSync(file).size - 1)
     await fails(/truncated or changed/, 'restore', file, '--space', 'other', ...key, ...at)
   })

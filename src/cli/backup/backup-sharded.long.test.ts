@@ -24,8 +24,8 @@ test('a sharded space is backed up to one file and restored with its shards', as
   }
   await withWorld(async (connect) => {
     const client = connect({ endpoints: cluster.endpoints })
-    assert.match(await run('space create users --wide --copies 1 --cut g/ --cut p/'), /users has 3 shards/)
-    assert.match(await run('space create users --wide --cut g/1', 1), /inside the partition key "g\/"/)
+    assert.match(await run('space create users --sharded --replicas 1 --splits g/ --splits p/'), /users has 3 shards/)
+    assert.match(await run('space create users --sharded --splits g/1', 1), /inside the partition key "g\/"/)
     const listed = await run('space list')
     assert.match(listed, /users\.2 +sharded .*to "g\/"/)
     assert.match(listed, /users\.3 +sharded .*from "g\/" to "p\/"/)
@@ -44,10 +44,10 @@ test('a sharded space is backed up to one file and restored with its shards', as
     await client.spaces.allow('users', 'ann', 'read')
 
     // The child shard is last in the list of spaces, but not in key order.
-    await run('space cut users c/')
+    await run('space split users c/')
     const file = join(directory.path, 'users.one')
-    assert.match(await run(`backup ${file} --space users`), /keys of a sharded space/)
-    await run(`backup ${join(directory.path, 'all')} --all-spaces`)
+    assert.match(await run(`backup create ${file} --space users`), /keys of a sharded space/)
+    await run(`backup create ${join(directory.path, 'all')} --all-spaces`)
     assert.deepEqual(readdirSync(join(directory.path, 'all')).toSorted(), [
       '.skein-spaces.json',
       'default.skein',
@@ -59,7 +59,7 @@ test('a sharded space is backed up to one file and restored with its shards', as
     assert.equal(saved.length, names.length)
     await client.users.delete('ann')
     assert.match(
-      await run(`restore ${file} --space again --copies 1`),
+      await run(`restore ${file} --space again --replicas 1`),
       /300 keys[^]*do not exist in this cluster: ann\n/,
     )
     const again = client.space('again', { kind: 'sharded' }).with({ codec: codecs.bytes })

@@ -78,7 +78,7 @@ test('a live cluster is backed up and restored with every key, revision and leas
     await client.put(`big`, 'y'.repeat(1_000_000))
   })
   const before = await dump(endpoints)
-  const ran = await skein(['backup', file, '--json', '--endpoints', endpoints.join(',')])
+  const ran = await skein(['backup', 'create', file, '--json', '--endpoints', endpoints.join(',')])
   assert.equal(ran.code, 0, ran.stderr)
   const told = JSON.parse(ran.stdout) as { revision: number; records: number }
   assert.equal(told.revision, before.revision)
@@ -89,7 +89,7 @@ test('a live cluster is backed up and restored with every key, revision and leas
   running.child.kill('SIGTERM')
   await running.ended()
 
-  const status = await skein(['backup', 'status', file, '--json'])
+  const status = await skein(['backup', 'verify', file, '--json'])
   assert.deepEqual(JSON.parse(status.stdout), { ...JSON.parse(ran.stdout), file })
 
   const data = join(directory.path, 'two')
@@ -123,7 +123,7 @@ test('one server, with the revision bumped: what was before is compacted', async
   const one = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   const endpoint = [`127.0.0.1:${port}`]
   await withClient(endpoint, (client) => client.put('key1', '1'))
-  const ran = await skein(['backup', file, '--json', '--endpoints', endpoint.join()])
+  const ran = await skein(['backup', 'create', file, '--json', '--endpoints', endpoint.join()])
   assert.equal(ran.code, 0, ran.stderr)
   one.child.kill('SIGTERM')
   await one.ended()
@@ -166,7 +166,7 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
   await withClient([one.address], (client) => client.put('key1', '1'))
   process.kill(other.pid, 'SIGKILL')
   const file = join(directory.path, 'b')
-  const asked = ['backup', file, '--endpoints', one.address]
+  const asked = ['backup', 'create', file, '--endpoints', one.address]
   const refused = await skein(asked)
   assert.equal(refused.code, 4, refused.stderr)
   assert.match(refused.stderr, /add --serializable to save what this server has/)
@@ -179,7 +179,7 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
     assert.match(full.stderr, /the disk is full/)
   }
   assert.match(
-    (await skein(['backup', join(directory.path, 'none', 'b'), ...asked.slice(2), '--serializable'])).stderr,
+    (await skein(['backup', 'create', join(directory.path, 'none', 'b'), ...asked.slice(2), '--serializable'])).stderr,
     /no such directory/,
   )
   const saved = await skein([...asked, '--serializable'])
@@ -192,8 +192,8 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
   assert.deepEqual([kept.code, readFileSync(file, 'utf8')], [1, 'precious'])
   assert.match(kept.stderr, /exists already\n.*--force\.\n.*already-exists/)
   assert.equal((await skein([...asked, '--serializable', '--force'])).code, 0)
-  assert.equal((await skein(['backup', 'status', file])).code, 0)
-  const inTheWay = await skein(['backup', directory.path, ...asked.slice(2), '--serializable', '--force'])
+  assert.equal((await skein(['backup', 'verify', file])).code, 0)
+  const inTheWay = await skein(['backup', 'create', directory.path, ...asked.slice(2), '--serializable', '--force'])
   assert.match(inTheWay.stderr, /cannot be written: .*directory/)
   cluster.child.kill('SIGTERM')
   await cluster.ended()
@@ -206,7 +206,7 @@ test('a damaged backup is rejected with the position of the damage', async (t) =
   const file = join(directory.path, 'b')
   const one = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   await withClient([`127.0.0.1:${port}`], (client) => client.put('key1', 'v'.repeat(1_000)))
-  assert.equal((await skein(['backup', file, '--endpoints', `127.0.0.1:${port}`])).code, 0)
+  assert.equal((await skein(['backup', 'create', file, '--endpoints', `127.0.0.1:${port}`])).code, 0)
   one.child.kill('SIGTERM')
   await one.ended()
 

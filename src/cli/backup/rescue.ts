@@ -2,7 +2,7 @@
 import { findUnapplied, withSurvivors, type Survivors } from '../../ops/backup/index.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { CLIENT_OPTIONS, withSession, withWorld } from '../client-session.ts'
+import { CLIENT_OPTIONS, withSession, withWorld, timeoutOf } from '../client-session.ts'
 import { EXIT } from '../exit.ts'
 import { warnIfGiven, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -25,7 +25,7 @@ export async function withRescue(
   const warn = (message: string): void => output.progress(`warning: ${message}`)
   if (directories.length > 0) {
     const { timeout: _, ...unused } = CLIENT_OPTIONS
-    const timeoutMs = parsed.durationMs('timeout', 1, 3_600_000) ?? DEFAULT_TIMEOUT_MS
+    const timeoutMs = timeoutOf(parsed) ?? DEFAULT_TIMEOUT_MS
     warnIfGiven(parsed, Object.keys(unused), 'with --from-directory')
     const { withDirectories } = await import('./rescue-directories.ts')
     return withWorld(async (_connect, world) =>

@@ -15,8 +15,8 @@ test('a directory of --all-spaces restores a cluster, and the advice restores th
     await client.spaces.create('orders')
     for (const value of ['1', '2']) await client.space('orders').put('a', value)
   })
-  await run(['backup', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
-  assert.equal((await run(['backup', 'status', saved])).match(/is intact/g)?.length, 2)
+  await run(['backup', 'create', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
+  assert.equal((await run(['backup', 'verify', saved])).match(/is intact/g)?.length, 2)
 
   const port = await freePortRange(1)
   const printed = await run([

@@ -36,7 +36,7 @@ async function withCluster(t: TestContext, use: (stage: Stage) => Promise<void>)
   await withWorld(async (connect) => {
     const client = connect({ endpoints: cluster.endpoints })
     const digestOf: Stage['digestOf'] = async (space) =>
-      (JSON.parse(await run(`backup status ${join(all, `${space}.skein`)} --json`)) as { readonly sha256: string })
+      (JSON.parse(await run(`backup verify ${join(all, `${space}.skein`)} --json`)) as { readonly sha256: string })
         .sha256
     await use({ cluster, client, all, run, digestOf })
   })
@@ -66,7 +66,7 @@ test('a resumed restore keeps newer writes and restores the rest', async (t) => 
     }
     await client.users.add('ann', 'pa55')
     await client.spaces.allow('carts', 'ann', 'readwrite')
-    await run(`backup ${all} --all-spaces`)
+    await run(`backup create ${all} --all-spaces`)
 
     for (const space of [orders, users]) {
       await space.put('a/changed', 'newer')
@@ -113,7 +113,7 @@ test('a partly restored space is never taken for a complete one', async (t) => {
     await orders.users.grant('ann', 'root')
     await orders.users.enable()
     mkdirSync(all)
-    await run(`backup ${join(all, 'orders.skein')} --space orders --user root:secret`)
+    await run(`backup create ${join(all, 'orders.skein')} --space orders --user root:secret`)
     await run('space delete orders --yes')
 
     await client.spaces.create('orders')
@@ -144,13 +144,13 @@ test('a partly restored space replaces no file in etcd’s format', async (t) =>
   await withCluster(t, async ({ client, all: file, run }) => {
     await client.spaces.create('orders')
     await client.space('orders').put('a', '')
-    await run(`backup ${file} --space orders --as etcd`)
+    await run(`backup create ${file} --space orders --as etcd`)
     const whole = readFileSync(file)
     await client.space('orders').put('skein/restoring', 'a digest')
-    assert.match(await run(`backup ${file} --space orders --as etcd --force`, 1), /must not replace/)
+    assert.match(await run(`backup create ${file} --space orders --as etcd --force`, 1), /must not replace/)
     assert.deepEqual(readFileSync(file), whole)
-    assert.match(await run(`backup ${file}.part --space orders --as etcd`, 8), /only a part/)
+    assert.match(await run(`backup create ${file}.part --space orders --as etcd`, 8), /only a part/)
     await client.space('orders').delete('skein/restoring')
-    await run(`backup ${file} --space orders --as etcd --force`)
+    await run(`backup create ${file} --space orders --as etcd --force`)
   })
 })

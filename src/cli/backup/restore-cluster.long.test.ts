@@ -99,7 +99,7 @@ async function followRunbook(t: TestContext, { read, before }: FilledCluster, sa
 async function failToRestore(t: TestContext, { endpoint }: FilledCluster): Promise<void> {
   const directory = temporaryDirectory()
   t.after(async () => directory.remove())
-  await ends(0, 'backup', directory.path, '--all-spaces', '--endpoints', endpoint, ...AS_ROOT)
+  await ends(0, 'backup', 'create', directory.path, '--all-spaces', '--endpoints', endpoint, ...AS_ROOT)
   const restoreInto = async (): Promise<readonly [restore: readonly string[], at: readonly string[]]> => {
     const fresh = await startCluster(1, { bcryptCost: 4 })
     t.after(async () => fresh.close())
@@ -109,7 +109,7 @@ async function failToRestore(t: TestContext, { endpoint }: FilledCluster): Promi
   const [restore, at] = await restoreInto()
   assert.match((await ends(3, ...restore)).stderr, /add --user root/)
   await ends(1, ...restore, '--user', 'root:wrong')
-  const backUp = ['backup', join(directory.path, 'new'), ...at, ...AS_ROOT]
+  const backUp = ['backup', 'create', join(directory.path, 'new'), ...at, ...AS_ROOT]
   assert.match((await ends(1, ...backUp)).stderr, /until its restore is complete/)
   assert.match((await ends(0, 'restore', '--whole-cluster', '--abandon', ...at, ...AS_ROOT)).stdout, /is abandoned/)
   await ends(0, ...backUp)
@@ -127,7 +127,7 @@ async function killEachStep(t: TestContext, { endpoint, read, before }: FilledCl
   const env = { ...variablesOf(storage.address, storage.key), TMPDIR: storage.directory }
   const location = 's3://photos/backups'
   const backUp = async (): Promise<void> => {
-    const words = ['backup', location, '--all-spaces', '--files', ...key, '--endpoints', endpoint, ...AS_ROOT]
+    const words = ['backup', 'create', location, '--all-spaces', '--files', ...key, '--endpoints', endpoint, ...AS_ROOT]
     const running = startSkein(words, { env })
     assert.equal((await running.ended()).code, 0, running.stderr())
   }

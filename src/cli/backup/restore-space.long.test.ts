@@ -43,9 +43,9 @@ test('a space is restored from its file, and all spaces from a directory', async
 
     await statusWith(/Besides default there are 2 spaces; 2 can be written\./, at)
     const file = join(directory.path, 'orders.one')
-    await run('backup', file, '--space', 'orders')
+    await run('backup', 'create', file, '--space', 'orders')
     const everything = join(directory.path, 'all')
-    await run('backup', everything, '--all-spaces')
+    await run('backup', 'create', everything, '--all-spaces')
     assert.deepEqual(readdirSync(everything).toSorted(), [
       '.skein-spaces.json',
       'carts.skein',
@@ -57,7 +57,7 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.match(occupied.stderr, /has 700 keys already/)
     await run('space', 'delete', 'orders', '--yes')
     assert.match(
-      await run('restore', file, '--space', 'orders', '--copies', '2', '--dry-run'),
+      await run('restore', file, '--space', 'orders', '--replicas', '2', '--dry-run'),
       /^orders would get 700 keys from .*, with revisions and history, as a new strong space with 2 replicas\n/,
     )
     const planned = (await run('restore', everything, '--all-spaces', '--dry-run', '--json')).trim().split('\n')
@@ -71,7 +71,7 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.match(local.stdout, /would be made: 5 servers of a new cluster, with 1 key in default/)
     assert.deepEqual(readdirSync(directory.path).toSorted(), ['all', 'orders.one'])
     assert.equal((await client.spaces.list()).length, 2)
-    await run('restore', file, '--space', 'orders', '--copies', '2')
+    await run('restore', file, '--space', 'orders', '--replicas', '2')
     assert.deepEqual(await all(), before)
     assert.equal((await client.spaces.list()).find(({ name }) => name === 'orders')?.replicas.length, 2)
 
@@ -82,7 +82,7 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.equal(await run('get', 'cart', '--space', 'carts'), 'cart\n1\n')
 
     // The last restore was interrupted in `orders`, and `carts` is already in use.
-    const { sha256 } = JSON.parse(await run('backup', 'status', join(everything, 'orders.skein'), '--json')) as {
+    const { sha256 } = JSON.parse(await run('backup', 'verify', join(everything, 'orders.skein'), '--json')) as {
       readonly sha256: string
     }
     for (let i = 100; i < 300; i++) await client.space('orders').delete(`key${i}`)
@@ -103,10 +103,10 @@ test('a space is restored from its file, and all spaces from a directory', async
 
     // Half a space is saved with exit code 8, but replaces no file. Nor does a closed space stop the others.
     const half = join(directory.path, 'half.skein')
-    assert.equal((await skein(['backup', half, '--space', 'orders', ...at])).code, 8)
+    assert.equal((await skein(['backup', 'create', half, '--space', 'orders', ...at])).code, 8)
     assert.equal((await skein(['restore', half, '--space', 'half', '--dry-run', ...at])).code, 1)
     await client.spaces.reserve('again')
-    const nightly = await skein(['backup', everything, '--all-spaces', '--force', ...at])
+    const nightly = await skein(['backup', 'create', everything, '--all-spaces', '--force', ...at])
     for (const name of ['again', 'orders'])
       assert.ok(nightly.stderr.includes(`${name}.skein was not written`), nightly.stderr)
     assert.deepEqual([nightly.code, nightly.stdout.includes('carts.skein written')], [1, true])
@@ -149,7 +149,7 @@ test('a space is restored with its users, roles, passwords and authentication', 
     await users.grant('ann', 'keeper')
     await users.enable()
   })
-  await run(0, 'backup', file, '--space', 'orders', '--user', 'root:secret')
+  await run(0, 'backup', 'create', file, '--space', 'orders', '--user', 'root:secret')
   assert.match(await run(0, 'restore', file, '--space', 'again'), /^again has 1 key and 3 users from /)
   await withWorld(async (connect) => {
     const as = (username: string, password: string): ReturnType<typeof connect> =>

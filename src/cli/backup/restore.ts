@@ -2,7 +2,7 @@
 import { withDisk } from '../../ops/node/backup-files/index.ts'
 import { CLIENT_OPTIONS } from '../client-session.ts'
 import { usage } from '../exit.ts'
-import { flag, formerly, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { flag, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { checkSelection, isArchive } from './known-target.ts'
@@ -18,9 +18,9 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   abandon: flag('with --whole-cluster and no backup: give up an unfinished restore, and keep what it has restored'),
   space: option('NAME', 'restore into this space of a running cluster, created if missing (default: none)'),
   'all-spaces': flag('restore every space except default from a directory written by skein backup create --all-spaces'),
-  replicas: formerly(
-    'copies',
-    option('N', 'with --space or --all-spaces: number of replicas of a new space (default: as in the backup, else 3)'),
+  replicas: option(
+    'N',
+    'with --space or --all-spaces: number of replicas of a new space (default: as in the backup, else 3)',
   ),
   data: option('DIR', 'create one server’s data directory, for skein server --data DIR (default: none)'),
   name: option('NAME', 'this server’s name in --cluster (required with --data)'),

@@ -31,7 +31,7 @@ async function started(t: TestContext, values: readonly string[]): Promise<strin
 }
 
 const backUp = (code: number, target: string, at: readonly string[]): Promise<string> =>
-  ends(code, 'backup', target, '--all-spaces', '--files', ...at)
+  ends(code, 'backup', 'create', target, '--all-spaces', '--files', ...at)
 
 test('a restored cluster warns of missing backups, and continues them once it has adopted the target', async (t) => {
   const target = targetOf(t)
@@ -52,7 +52,7 @@ test('a restored cluster warns of missing backups, and continues them once it ha
   assert.match(await backUp(1, target, old), /another cluster/)
   await backUp(0, target, restored)
   assert.match(await backUp(1, target, old), /another cluster/)
-  assert.match(await ends(0, 'backup', 'forget', target, '--keep-days', '0'), /2 snapshots forgotten, 1 kept/)
+  assert.match(await ends(0, 'backup', 'prune', target, '--keep', '0'), /2 snapshots forgotten, 1 kept/)
   await ends(1, 'backup', 'adopt', `${target}-mistyped`, ...restored)
 })
 
@@ -142,7 +142,7 @@ test('a space without a quorum costs neither the other spaces their backup, nor 
 
   const printed = await backUp(8, target, at)
   assert.match(printed, /single is saved as it was in the previous snapshot[^]*pair is saved from one replica/)
-  assert.match(await ends(0, 'backup', 'forget', target, '--keep-days', '0'), /0 snapshots forgotten, 2 kept/)
+  assert.match(await ends(0, 'backup', 'prune', target, '--keep', '0'), /0 snapshots forgotten, 2 kept/)
   const fresh = await started(t, [])
   const restored = await ends(1, 'restore', target, '--whole-cluster', ...fresh)
   assert.match(restored, /warning: in the snapshot .* the space pair/)
@@ -160,7 +160,7 @@ test('an S3 endpoint that is down is not reported as the cluster', async (t) => 
   const at = await started(t, [])
   const endpoint = `127.0.0.1:${await freePortRange(1)}`
   const env = { AWS_ENDPOINT_URL: `http://${endpoint}`, AWS_ACCESS_KEY_ID: 'KEY', AWS_SECRET_ACCESS_KEY: 'secret' }
-  for (const words of ['backup s3://b --all-spaces --files', 'restore s3://b --whole-cluster']) {
+  for (const words of ['backup create s3://b --all-spaces --files', 'restore s3://b --whole-cluster']) {
     const { code, stderr } = await skein([...words.split(' '), ...at], { env })
     assert.equal(code, 4, stderr)
     assert.match(stderr, new RegExp(`the S3 endpoint ${endpoint} does not answer[^]*--endpoint-url`))

@@ -29,13 +29,16 @@ test('backup targets', async (t) => {
   await t.test('only the files of the last --all-spaces backup are restored, also beside a damaged one', async () => {
     const all = join(directory, 'all')
     await setSpaces(['carts', 'deleted', 'orders'])
-    assert.match((await skein(['backup', all, '--all-spaces', ...at])).stderr, /^This backup leaves out .*\n$/)
+    assert.match(
+      (await skein(['backup', 'create', all, '--all-spaces', ...at])).stderr,
+      /^This backup leaves out .*\n$/,
+    )
     await setSpaces(['carts', 'orders'])
-    assert.equal((await skein(['backup', all, '--all-spaces', '--force', ...at])).code, 0)
+    assert.equal((await skein(['backup', 'create', all, '--all-spaces', '--force', ...at])).code, 0)
     copyFileSync(join(all, 'orders.skein'), join(all, 'monday.skein'))
     for (const stray of ['._orders.skein', '.DS_Store', 'carts.skein']) writeFileSync(join(all, stray), 'stray')
     mkdirSync(join(all, 'lost+found'))
-    const status = await skein(['backup', 'status', all])
+    const status = await skein(['backup', 'verify', all])
     assert.equal(status.code, 1)
     assert.match(status.stderr, /carts\.skein/)
     assert.match(status.stdout, /orders\.skein is intact/)
@@ -49,7 +52,7 @@ test('backup targets', async (t) => {
 
   await t.test('a damaged space does not keep the other spaces and the objects from being restored', async () => {
     const target = join(directory, 'everything')
-    assert.equal((await skein(['backup', target, ...EVERYTHING, ...at])).code, 0)
+    assert.equal((await skein(['backup', 'create', target, ...EVERYTHING, ...at])).code, 0)
     const [manifest = ''] = readdirSync(join(target, 'moments'))
     const { spaces } = JSON.parse(readFileSync(join(target, 'moments', manifest), 'utf8')) as Manifest
     const [id = ''] = spaces.find(({ name }) => name === 'carts')?.pieces ?? []
@@ -62,7 +65,7 @@ test('backup targets', async (t) => {
     assert.match(stderr, /carts was not restored: .* is missing/)
     assert.deepEqual(await setSpaces([]), ['orders'])
     assert.equal((await s3('GET', '/photos/cat')).status, 200)
-    assert.match((await skein(['backup', 'check', target])).stdout, /the space carts: .* is missing/)
+    assert.match((await skein(['backup', 'verify', target])).stdout, /the space carts: .* is missing/)
   })
 
   await t.test('a selection that would be ignored, or that names nothing, is refused', async () => {
@@ -73,14 +76,14 @@ test('backup targets', async (t) => {
       [
         /--space can only be used with skein backup create/,
         'backup',
-        'forget',
+        'prune',
         target,
-        '--keep-days',
+        '--keep',
         '0',
         '--space',
         'orders',
       ],
-      [/no snapshot 2020/, 'backup', 'check', target, '--at', '2020'],
+      [/no snapshot 2020/, 'backup', 'verify', target, '--at', '2020'],
     ] as const) {
       const { code, stderr } = await skein([...words, ...at])
       assert.notEqual(code, 0)
@@ -90,8 +93,11 @@ test('backup targets', async (t) => {
 
   await t.test('a backup into the cluster itself or into its data directory warns', async () => {
     const env = variablesOf(address, key)
-    assert.match((await skein(['backup', 's3://photos/größe', ...EVERYTHING, ...at], { env })).stderr, /cluster itself/)
-    const inside = await skein(['backup', join(directory, 'data', 'S1', 'monday.skein'), ...at])
+    assert.match(
+      (await skein(['backup', 'create', 's3://photos/größe', ...EVERYTHING, ...at], { env })).stderr,
+      /cluster itself/,
+    )
+    const inside = await skein(['backup', 'create', join(directory, 'data', 'S1', 'monday.skein'), ...at])
     assert.equal(inside.code, 0)
     assert.match(inside.stderr, /inside the data directory/)
   })

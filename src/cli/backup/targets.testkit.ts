@@ -120,15 +120,15 @@ export async function roundTrip({ at, s3 }: Source, address: string): Promise<st
     assert.doesNotMatch(ran.stderr, /cluster itself/)
     return ran
   }
-  const { moment } = JSON.parse((await run('backup', location, ...EVERYTHING, '--json', ...at)).stdout) as {
+  const { moment } = JSON.parse((await run('backup', 'create', location, ...EVERYTHING, '--json', ...at)).stdout) as {
     moment: string
   }
   await s3('DELETE', '/photos/cat')
-  await run('backup', location, ...EVERYTHING, ...at)
+  await run('backup', 'create', location, ...EVERYTHING, ...at)
   await run('restore', location, '--bucket', 'photos', '--at', moment, ...at)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
-  const pruned = await run('backup', 'forget', location, '--at', moment)
+  const pruned = await run('backup', 'prune', location, '--at', moment)
   assert.match(pruned.stdout, /1 snapshot forgotten, 1 kept, \d+ KiB freed/)
-  assert.match((await run('backup', 'check', location)).stdout, /1 snapshot and 0 chunks are intact/)
+  assert.match((await run('backup', 'verify', location)).stdout, /1 snapshot and 0 chunks are intact/)
   return pruned.stderr
 }

@@ -30,8 +30,8 @@ test('a server killed during defragmentation loses nothing and restarts with one
       key,
       '--cluster',
       `S1=${address}`,
-      '--election-timeout-ms',
-      '100',
+      '--election-timeout',
+      '100ms',
     ])
     t.after(() => server.child.kill('SIGKILL'))
     await server.line(/^serving/)

@@ -130,24 +130,6 @@ export const MEMBER_COMMAND: Command = noun({
   ],
 })
 
-export const FORMER_DRAIN_COMMAND: Command = {
-  name: 'drain',
-  group: 'cluster',
-  summary: 'the former name of member drain, member undrain and member list --drained',
-  usage: '[SERVER] [--undo]',
-  options: { undo: flag('allow replicas on the server again'), ...CLIENT_OPTIONS },
-  examples: [],
-  run(parsed, output) {
-    const { positionals } = parsed
-    if (positionals.length > 1) usage(`usage: ${commandName()} member drain SERVER`)
-    if (positionals.length === 0 && parsed.flag('undo')) usage('--undo needs the name of a drained server')
-    return connected(async (context, [server]) => {
-      if (server === undefined) return listDrained(context)
-      return (parsed.flag('undo') ? undrain : drain)(context, await findMember(context.client, server))
-    })(positionals, parsed, output)
-  },
-}
-
 async function remove(
   { client, session, output, parsed }: MemberContext,
   [server = '']: readonly string[],

@@ -11,11 +11,11 @@ import { MAX_SERVERS } from '../../ops/node/supervisor/index.ts'
 import { followSize, underLock, type Hook } from '../../ops/scale/index.ts'
 import { MIN_SCALING_VOTERS, TARGET_UTILIZATION_PERCENT, type ScalingStatus } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
-import type { Command, Translation } from '../command.ts'
+import type { Command } from '../command.ts'
 import { durationMs } from '../duration.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { noun } from '../noun.ts'
-import { flag, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
@@ -37,10 +37,8 @@ export const SCALE_COMMAND: Command = noun({
   group: 'cluster',
   summary: 'show how many servers are needed, or let the cluster size itself',
   options: CLIENT_OPTIONS,
-  formerForms: {
-    options: { ...RUN_OPTIONS, off: flag('as scale disable'), run: option('PROGRAM', 'as scale run PROGRAM') },
-    translate: translateOptions,
-  },
+  // The Helm chart of 0.11.0 gives no verb.
+  defaultVerb: (parsed) => (isGiven(parsed, 'kubernetes') ? 'run' : 'show'),
   examples: ['scale show', 'scale set --min 3 --max 50', 'scale run ./resize.sh', 'scale disable'],
   verbs: [
     {
@@ -83,17 +81,6 @@ export const SCALE_COMMAND: Command = noun({
     },
   ],
 })
-
-/** Until 0.6.0, options chose what the command does. */
-function translateOptions(parsed: Parsed): Translation | undefined {
-  if (parsed.positionals.length > 0) return undefined
-  const program = parsed.text('run')
-  const hasHook = (program ?? parsed.text('kubernetes')) !== undefined
-  const hasBounds = Object.keys(BOUND_OPTIONS).some((name) => isGiven(parsed, name))
-  if (parsed.flag('off') && (hasBounds || hasHook)) usage('--off takes no bounds and no hook')
-  if (hasHook) return { verb: 'run', words: program === undefined ? [] : [program] }
-  return { verb: parsed.flag('off') ? 'disable' : hasBounds ? 'set' : 'show', words: [] }
-}
 
 /** A StatefulSet is cheap to read, and a Helm upgrade may have written a stale number. */
 const KUBERNETES_REPEAT_MS = 5_000

@@ -8,7 +8,7 @@ import { EXIT, refuse, usage } from '../exit.ts'
 import { findMember } from './member-lookup.ts'
 import { followUp } from '../follow-up.ts'
 import { commandName } from '../command-name.ts'
-import { flag, formerly, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { inOneLine } from '../printable.ts'
 import type { Command } from '../command.ts'
 import { noun, type Verb } from '../noun.ts'
@@ -28,10 +28,7 @@ const connected =
     })
 
 const replicasOption = (note: string): OptionSpecs => ({
-  replicas: formerly(
-    'copies',
-    option('N', `number of replicas, each on a different server; at most ${MAX_REPLICATION_FACTOR} (${note})`),
-  ),
+  replicas: option('N', `number of replicas, each on a different server; at most ${MAX_REPLICATION_FACTOR} (${note})`),
 })
 const replicasOf = (parsed: Parsed): number | undefined => parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
 
@@ -45,8 +42,6 @@ export const SPACE_COMMAND: Command = noun({
     'A space is like a database: it has its own revisions, transactions, watches, leases and leader. Every data command takes --space NAME, and any server serves any space.',
   ],
   options: CLIENT_OPTIONS,
-  ignores: ['serializable'],
-  formerVerbs: { cut: 'space split' },
   examples: ['space create orders --replicas 3', 'put User_Balance 100 --space orders'],
   verbs: [
     {
@@ -66,11 +61,8 @@ export const SPACE_COMMAND: Command = noun({
       options: {
         ...replicasOption(`default ${DEFAULT_REPLICAS}`),
         available: flag('an eventually consistent space whose replicas accept writes during a partition'),
-        sharded: formerly('wide', flag('a sharded space, which can outgrow one server')),
-        splits: formerly(
-          'cut',
-          option('KEY', 'with --sharded: a split point; repeat the option for more (default: one shard)'),
-        ),
+        sharded: flag('a sharded space, which can outgrow one server'),
+        splits: option('KEY', 'with --sharded: a split point; repeat the option for more (default: one shard)'),
       },
       details: [
         'Spaces are strong (linearizable) by default. An --available space is eventually consistent: it has no leader, every replica accepts writes, and its values are CRDTs. A --sharded space is divided into key ranges.',

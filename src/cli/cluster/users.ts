@@ -178,7 +178,6 @@ export const ROLE_COMMAND: Command = noun({
   group: 'security',
   summary: 'manage roles and their permissions on key ranges',
   options: DATA_OPTIONS,
-  ignores: ['prefix'],
   examples: ['role add reader --user root', 'role allow reader read orders/ --prefix --user root'],
   verbs: [
     {

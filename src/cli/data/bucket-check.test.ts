@@ -1,4 +1,4 @@
-/** Tests the output of `skein bucket check`. */
+/** Tests the output of `skein bucket verify`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BucketCheck } from '../../client/index.ts'

@@ -56,8 +56,6 @@ const UNDELETE_OPTIONS: OptionSpecs = {
   'allow-public': flag('include objects that were deleted before their prefix became public'),
   expired: flag('include objects that a lifecycle rule expired'),
 }
-/** Only verbs that change nothing may ignore `--dry-run`. */
-const IGNORED_BY_READS = Object.keys(UNDELETE_OPTIONS)
 const RECURSIVE = { recursive: flag('all objects below the folder') } as const
 const PERMISSIONS = permissionVerbs('bucket', ['read', 'readwrite'], (client) => client.buckets)
 
@@ -78,22 +76,12 @@ export const BUCKET_COMMAND: Command = noun({
   summary: 'manage S3 buckets, their permissions and versioning',
   details: ['Every server serves the S3 API on its port, for the AWS SDK, rclone, s3cmd and others.'],
   options: CLIENT_OPTIONS,
-  formerVerbs: {
-    ls: 'object list',
-    get: 'object get',
-    put: 'object put',
-    rm: 'object delete',
-    copy: 'object copy',
-    undelete: 'object undelete',
-    check: 'bucket verify',
-  },
   examples: ['bucket create photos', 'bucket allow photos ann readwrite', 'bucket versions photos 30d'],
   verbs: withoutEmptyWords('bucket', [
     {
       name: 'list',
       summary: 'list the buckets, with their sizes and public prefixes',
       usage: '',
-      ignores: IGNORED_BY_READS,
       run: connected(async ({ client, output }) => listBuckets(client, output)),
     },
     {
@@ -108,7 +96,7 @@ export const BUCKET_COMMAND: Command = noun({
       usage: 'NAME',
       run: connected(async ({ client, output }, name) => deleteBucket(client, name, output)),
     },
-    { ...PERMISSIONS.users, ignores: IGNORED_BY_READS },
+    PERMISSIONS.users,
     { ...PERMISSIONS.allow, details: ['With authentication enabled, root grants other users access.'] },
     PERMISSIONS.disallow,
     accessVerb('public', 'let anyone download the objects with a prefix, without a signature', [
@@ -133,7 +121,6 @@ export const BUCKET_COMMAND: Command = noun({
       options: {
         without: option('S1,S2', 'report what would be lost with these servers and their disks (default: none)'),
       },
-      ignores: [...IGNORED_BY_READS, 'recursive'],
       examples: ['verify --without S1,S2'],
       run: async ([bucket], parsed, output) => checkBucket(bucket, parsed, output),
     },
@@ -163,7 +150,6 @@ export const OBJECT_COMMAND: Command = noun({
   summary: 'list, download, upload, delete or undelete the objects of a bucket',
   options: CLIENT_OPTIONS,
   // `skein bucket` took it with every verb.
-  ignores: ['yes'],
   examples: ['object copy ~/Pictures photos/2026', 'object list photos/2026', 'object get photos/2026/cat.jpg'],
   verbs: withoutEmptyWords('object', [
     {
@@ -171,7 +157,6 @@ export const OBJECT_COMMAND: Command = noun({
       summary: 'list the objects in a folder',
       usage: 'BUCKET[/FOLDER] [--recursive]',
       options: RECURSIVE,
-      ignores: [...IGNORED_BY_READS, 'yes'],
       run: connected(async (context, place) =>
         transferIn(context, place, ({ listObjects }, objects) =>
           listObjects(objects, place, context.parsed.flag('recursive'), context.output),
@@ -239,7 +224,6 @@ export const ACCESS_KEY_COMMAND: Command = noun({
   group: 'objects',
   summary: 'list, create or delete S3 access keys',
   options: CLIENT_OPTIONS,
-  formerVerbs: { revoke: 'access-key delete' },
   examples: ['access-key create', 'access-key delete SKEINAXXXXXXXXXXXXXX'],
   verbs: withoutEmptyWords('access-key', [
     {

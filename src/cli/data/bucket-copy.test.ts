@@ -1,4 +1,4 @@
-/** Tests `skein bucket copy` with files that change and a bucket that rejects them. */
+/** Tests `skein object copy` with files that change and a bucket that rejects them. */
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

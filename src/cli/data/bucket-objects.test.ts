@@ -1,4 +1,4 @@
-/** Tests `skein bucket get` and `rm` with calls that fail midway. `test/integration/bucket-files.long.test.ts` has a real server. */
+/** Tests `skein object get` and `rm` with calls that fail midway. `test/integration/bucket-files.long.test.ts` has a real server. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

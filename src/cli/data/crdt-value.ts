@@ -86,8 +86,6 @@ export async function deleteRegister(space: AvailableSpace, parsed: Parsed, outp
 const plainBytes = (bytes: Uint8Array): Readonly<Record<string, string>> =>
   strictText(bytes) === undefined ? { value: text(bytes), valueHex: toHex(bytes) } : { value: text(bytes) }
 
-const TYPES: readonly string[] = ['counter', 'set', 'register']
-
 const verb = (entry: Omit<Verb, 'run'>): Verb => ({
   ...entry,
   run: async (words, parsed, output) =>
@@ -104,12 +102,6 @@ export const VALUE_COMMAND: Command = noun({
     'A counter and a set with the same name are different values. In an available space, skein get, put and del operate on registers.',
   ],
   options: { map: option('NAME', 'the map that contains the value (default: none)'), ...DATA_OPTIONS },
-  ignores: Object.keys({ ...STALE_OPTION, ...WRITTEN_OPTIONS }),
-  formerForms: {
-    // `skein value TYPE NAME [VERB [ARGUMENT]]`
-    translate: ({ positionals: [type = '', name = '', act = 'get', ...rest] }) =>
-      TYPES.includes(type) ? { verb: act, words: [type, name, ...rest] } : undefined,
-  },
   examples: ['value add counter views 1 --space carts', 'value get set ann --space carts'],
   verbs: [
     verb({ name: 'get', summary: 'print a value', usage: 'counter|set|register NAME', options: STALE_OPTION }),

@@ -14,7 +14,7 @@ test('del rejects a misspelt option as a range start, and an empty --space', () 
   assert.doesNotThrow(() => range('--', '--from_key', 'a'))
 })
 
-test('bucket rm, delete and versions reject the options of undelete', async () => {
+test('object delete, delete and versions reject the options of undelete', async () => {
   for (const form of [
     ['rm', 'photos', '--recursive'],
     ['delete', 'photos'],

@@ -5,7 +5,7 @@ import { EXIT, usage } from '../exit.ts'
 import { readInput, readInputText } from '../input.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { commandName } from '../command-name.ts'
-import { duration, flag, formerly, option, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { duration, flag, option, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { prefixEnd, type Client } from '../../client/index.ts'
 import { printable } from '../printable.ts'
@@ -18,16 +18,12 @@ const HEX_OPTION: OptionSpecs = { hex: flag('KEY and END are hexadecimal, for bi
 export const STALE_OPTION: OptionSpecs = {
   'at-most-stale': duration(
     'available spaces: bounded staleness; fail if the result may lack an older write (default: unbounded)',
-    { oldName: 'at-most-stale-ms', unitMs: 1 },
   ),
 }
 export const REPLICAS_OPTION: OptionSpecs = {
-  replicas: formerly(
-    'copies',
-    option(
-      'N',
-      'available spaces: wait up to a second for this number of replicas, and print how many have the write (default: no wait)',
-    ),
+  replicas: option(
+    'N',
+    'available spaces: wait up to a second for this number of replicas, and print how many have the write (default: no wait)',
   ),
 }
 export const WRITTEN_OPTIONS: OptionSpecs = {

@@ -26,7 +26,6 @@ export const LEASE_COMMAND: Command = noun({
     'A key written with skein put --lease ID is deleted when the lease expires or is revoked. Ids are hexadecimal.',
   ],
   options: DATA_OPTIONS,
-  ignores: ['id', 'keys', 'once'],
   examples: ['lease grant 60s', 'put worker/7 here --lease 58b2c0ffee01', 'lease keep-alive 58b2c0ffee01'],
   verbs: [
     {

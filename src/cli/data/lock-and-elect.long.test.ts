@@ -18,7 +18,7 @@ describe('skein lock and skein elect', () => {
   test('a lock is held until Ctrl-C, and then passes to the next waiter', async () => {
     const first = startSkein(['lock', 'a', ...at])
     await first.line(/^a\//)
-    const refused = await skein(['lock', 'a', '--wait-ms', '300', ...at])
+    const refused = await skein(['lock', 'a', '--wait', '300ms', ...at])
     assert.equal(refused.code, 1)
     assert.match(refused.stderr, /took longer than 300 ms; nothing is held/)
     const second = startSkein(['lock', 'a', '--json', ...at])
@@ -35,7 +35,7 @@ describe('skein lock and skein elect', () => {
     await using client = Skein.connect({ endpoints: cluster.endpoints })
     await using _ = await client.lock('taken')
     const run = async (name: string, ms: string): Promise<unknown> =>
-      (await skein(['lock', name, '--wait-ms', ms, ...at, '--', 'sh', '-c', 'exit 7'])).code
+      (await skein(['lock', name, '--wait', `${ms}ms`, ...at, '--', 'sh', '-c', 'exit 7'])).code
     assert.deepEqual([await run('free', '0'), await run('free', '1'), await run('taken', '0')], [7, 7, 1])
   })
 
@@ -107,7 +107,7 @@ describe('skein lock and skein elect', () => {
       (await client.range({ prefix: 'hooks/hung/' })).count + (await queue.counts()).delayed === 2
     while (!(await isShown())) await new Promise((resolve) => setTimeout(resolve, 100))
     assert.match((await skein(['doctor', '--json', ...at])).stdout, /hung-handlers.*hooks/s)
-    assert.match((await skein(['queue', 'hooks', ...at])).stdout, /^RETRYING.*\nh +1 .*took longer/m)
+    assert.match((await skein(['queue', 'show', 'hooks', ...at])).stdout, /^RETRYING.*\nh +1 .*took longer/m)
     const { stdout } = await skein(['queue', 'show', 'hooks', 'h', ...at])
     assert.match(stdout, /^h is delayed\n\nh failed in attempt 1 on hooks-1:\n.*took longer.*\n +at /)
     await queue.purge()
@@ -122,26 +122,26 @@ describe('skein lock and skein elect', () => {
     await queue.push('later', { id: 'l', delayMs: 1e6 })
     const job = await queue.take()
     await job.progress('half')
-    const { stdout } = await skein(['queue', 'shown', ...at])
+    const { stdout } = await skein(['queue', 'show', 'shown', ...at])
     assert.match(stdout, /^0 waiting, 1 active, 1 delayed, 1 dead-lettered\n/)
     assert.match(stdout, /^g +.+ \(pid \d+\) +20\S+ +"half"$/m)
     assert.match(stdout, /^b +1 +20\S+ +no such address$/m)
-    assert.equal((await skein(['queue', 'shown', '--retry', 'all', ...at])).stdout, '1 job retried\n')
+    assert.equal((await skein(['queue', 'retry', 'shown', '--all-dead', ...at])).stdout, '1 job retried\n')
     const again = await queue.tryTake()
     assert.equal(again?.value, 'bad')
     await again?.fail(new Error('still bad'))
-    assert.equal((await skein(['queue', 'shown', '--value', 'x', ...at])).code, 3)
-    for (const extra of [[], ['--batched'], ['--cancel', 'a']])
-      assert.equal((await skein(['queue', '', ...extra, ...at])).code, 3)
-    const changed = ['--retry', 'b', '--value', 'better']
-    assert.equal((await skein(['queue', 'shown', ...changed, ...at])).stdout, '1 job retried\n')
+    assert.equal((await skein(['queue', 'show', 'shown', '--value', 'x', ...at])).code, 3)
+    for (const [verb, ...extra] of [['show'], ['configure', '--batched'], ['cancel', 'a']] as const)
+      assert.equal((await skein(['queue', verb, '', ...extra, ...at])).code, 3)
+    assert.equal((await skein(['queue', 'retry', 'shown', 'b', '--value', 'better', ...at])).stdout, '1 job retried\n')
     assert.equal((await queue.tryTake())?.value, 'better')
-    assert.equal((await skein(['queue', 'shown', '--forget', 'x', ...at])).code, 2)
-    assert.match((await skein(['queue', 'shown', '--pause', ...at])).stdout, /the queue is paused\n/)
+    assert.equal((await skein(['queue', 'delete', 'shown', 'x', ...at])).code, 2)
+    assert.match((await skein(['queue', 'pause', 'shown', ...at])).stdout, /the queue is paused\n/)
     assert.equal(await queue.tryTake(), undefined)
-    assert.doesNotMatch((await skein(['queue', 'shown', '--resume', ...at])).stdout, /paused/)
+    assert.doesNotMatch((await skein(['queue', 'resume', 'shown', ...at])).stdout, /paused/)
     const limited = await skein([
       'queue',
+      'configure',
       'limited',
       '--rate',
       '50/2s',
@@ -152,23 +152,23 @@ describe('skein lock and skein elect', () => {
       ...at,
     ])
     assert.match(limited.stdout, /\nlimits: 50 per 2000 ms\neach group: 1 at once\ndefaults: attempts 3\n$/)
-    assert.doesNotMatch((await skein(['queue', 'limited', '--rate', 'none', ...at])).stdout, /limits/)
-    assert.equal((await skein(['queue', 'limited', '--rate', '50', ...at])).code, 3)
-    for (const extra of [[], ['--retry', 'all'], ['--pause']]) {
-      const typo = await skein(['queue', 'show', ...extra, ...at])
+    assert.doesNotMatch((await skein(['queue', 'configure', 'limited', '--rate', 'none', ...at])).stdout, /limits/)
+    assert.equal((await skein(['queue', 'configure', 'limited', '--rate', '50', ...at])).code, 3)
+    for (const extra of [['show'], ['retry', '--all-dead'], ['pause']]) {
+      const typo = await skein(['queue', ...extra, 'show', ...at])
       assert.equal(typo.code, 1)
       assert.match(typo.stderr, /there is no queue show/)
     }
     // An emptied queue is still accepted, even if compaction hides that it existed.
     await client.deleteRange({ prefix: 'shown/' })
-    assert.equal((await skein(['queue', 'shown', ...at])).code, 0)
+    assert.equal((await skein(['queue', 'show', 'shown', ...at])).code, 0)
     await client.compact((await client.put('a', 'b')).revision)
-    const emptied = await skein(['queue', 'shown', ...at])
+    const emptied = await skein(['queue', 'show', 'shown', ...at])
     assert.equal(emptied.code, 0)
     assert.match(emptied.stderr, /all jobs of the queue shown are done, or there is no such queue/)
   })
 
-  test('queue --retry all names a job that it must leave, and retries the others', async () => {
+  test('queue retry --all-dead names a job that it must leave, and retries the others', async () => {
     await using client = Skein.connect({ endpoints: cluster.endpoints })
     const queue = client.queue('bulk', codecs.text)
     for (const id of ['a', 'b', 'c']) {
@@ -177,7 +177,7 @@ describe('skein lock and skein elect', () => {
     }
     await client.put('bulk/why/c', 'damaged')
     await queue.push('new', { id: 'a', delayMs: 3_600_000 })
-    const { code, stdout } = await skein(['queue', 'bulk', '--retry', 'all', ...at])
+    const { code, stdout } = await skein(['queue', 'retry', 'bulk', '--all-dead', ...at])
     assert.match(stdout, /^2 jobs retried\nleft a: .* another job with that id is delayed\n$/)
     assert.equal(code, 1)
     assert.deepEqual(await queue.counts(), { waiting: 2, active: 0, delayed: 1, dead: 1 })

@@ -15,10 +15,7 @@ const HOLD_OPTIONS: OptionSpecs = {
     `lease TTL: how long others wait if this command crashes (default ${durationText(DEFAULT_TTL_SECONDS * 1_000)})`,
     { unitMs: 1_000 },
   ),
-  wait: duration('how long to wait for the lock or the leadership; 0 tries once (default: no limit)', {
-    oldName: 'wait-ms',
-    unitMs: 1,
-  }),
+  wait: duration('how long to wait for the lock or the leadership; 0 tries once (default: no limit)'),
 }
 export const LOCK_OPTIONS: OptionSpecs = HOLD_OPTIONS
 export const ELECT_OPTIONS: OptionSpecs = {

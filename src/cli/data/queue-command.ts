@@ -2,18 +2,18 @@
 import { codecs, type Client, type JobQueue } from '../../client/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import { DATA_OPTIONS, withSpace } from '../client-session.ts'
-import type { Command, Translation } from '../command.ts'
+import type { Command } from '../command.ts'
 import { commandName } from '../command-name.ts'
 import { EXIT, usage } from '../exit.ts'
 import { noun, rejectUsage, type Verb } from '../noun.ts'
-import { flag, isGiven, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { listQueues, showQueue } from './queue.ts'
 import { cancel, forDeadJobs, promote, retryWithPlan } from './queue-changes.ts'
 import { FLOW_OPTIONS, flowChangeOf, RETENTION_OPTIONS, retentionChangeOf } from './queue-flow.ts'
 import { JOB_OPTIONS, showJob } from './queue-job.ts'
 import { listJobs, LISTING_OPTIONS, listSchedules } from './queue-listings.ts'
-import { checkName, hasQueue, hasUnnamedQueue } from './queue-names.ts'
+import { checkName, hasUnnamedQueue } from './queue-names.ts'
 
 type QueueContext = {
   readonly client: Client
@@ -130,8 +130,8 @@ const CONFIGURE: Verb = {
     const retention = retentionChangeOf(parsed)
     const hasSettings = batches || (flow ?? retention) !== undefined
     if ((batches && unbatches) || (!hasSettings && !unbatches)) rejectUsage('queue', CONFIGURE)
-    // A queue may be configured before its first job. But `queue configure --rate 5/1s` more likely lacks the name.
-    if (!hasSettings || parsed.flag(NAME_IS_VERB)) await requireQueue(context)
+    // A queue may be configured before its first job.
+    if (!hasSettings) await requireQueue(context)
     await queue.configure({ ...flow, ...retention, ...((batches || unbatches) && { batched: batches }) })
     await showQueue(client, name, output)
   }),
@@ -142,14 +142,7 @@ const VERBS: readonly Verb[] = [
     name: 'list',
     summary: 'list the queues, with their numbers of jobs',
     usage: '',
-    run: async (_words, parsed, output) =>
-      withSpace(parsed, async (client) => {
-        // Earlier releases showed the queue of that name.
-        if (!(await hasQueue(client, 'list'))) return listQueues(client, output)
-        if (!output.json) output.progress(`This is the queue named list. To list all queues: ${commandName()} queue`)
-        await showQueue(client, 'list', output)
-        return EXIT.ok
-      }),
+    run: async (_words, parsed, output) => withSpace(parsed, async (client) => listQueues(client, output)),
   },
   {
     name: 'show',
@@ -208,46 +201,13 @@ const VERBS: readonly Verb[] = [
   CONFIGURE,
 ]
 
-/** The options of `skein queue NAME` that have become verbs. */
-const FORMER_ACTIONS = { retry: 'retry', forget: 'delete', cancel: 'cancel', pause: 'pause', resume: 'resume' } as const
-const NAME_IS_VERB = 'name-is-verb'
-
 export const QUEUE_COMMAND: Command = noun({
   name: 'queue',
   group: 'coordination',
   summary: 'inspect, pause and configure job queues, and retry or cancel their jobs',
   details: ['NAME is the name in client.queue(NAME).'],
   options: DATA_OPTIONS,
-  formerForms: {
-    options: {
-      retry: { ...option('ID', ''), hidden: true },
-      forget: { ...option('ID', ''), hidden: true },
-      cancel: { ...option('ID', ''), hidden: true },
-      pause: { ...flag(''), hidden: true },
-      resume: { ...flag(''), hidden: true },
-    },
-    translate,
-  },
   examples: ['queue list', 'queue show mails', 'queue jobs mails --state dead', 'queue retry mails --all-dead'],
   verbs: VERBS,
-  run: async (parsed, output) => withSpace(parsed, async (client) => listQueues(client, output)),
+  defaultVerb: () => 'list',
 })
-
-/** `skein queue [NAME]` with at most one action as an option. It never had a second argument, so NAME may be a verb. */
-function translate(parsed: Parsed): Translation | undefined {
-  const [name, ...extra] = parsed.positionals
-  const given = (options: object): readonly string[] => Object.keys(options).filter((one) => isGiven(parsed, one))
-  const [actions, settings] = [given(FORMER_ACTIONS), given(SETTINGS)]
-  const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD, ...JOB_OPTIONS, ...ACTIVE, ...RESTORED })
-  const [first] = [...actions, ...settings, ...newer, ...given({ value: true, from: true, 'dry-run': true })]
-  if (name === undefined && first !== undefined) usage(`--${first} needs a verb and the name of a queue`)
-  if (name === undefined || extra.length > 0 || newer.length > 0) return undefined
-  if (actions.length + Math.min(settings.length, 1) > 1) usage(`usage: ${commandName()} queue VERB NAME, with one verb`)
-  if (settings.length > 0)
-    return { verb: 'configure', words: [name], flags: name === 'configure' ? [NAME_IS_VERB] : [] }
-  const [action, verb] = Object.entries(FORMER_ACTIONS).find(([one]) => actions.includes(one)) ?? []
-  if (verb === undefined) return name === 'list' && parsed.literals === 0 ? undefined : { verb: 'show', words: [name] }
-  const id = parsed.text(action ?? '')
-  if (id === 'all' && verb !== 'cancel') return { verb, words: [name], flags: ['all-dead'] }
-  return { verb, words: id === undefined ? [name] : [name, id] }
-}

@@ -13,15 +13,9 @@ export const FLOW_OPTIONS: OptionSpecs = {
   ),
   'group-rate': option('N/DURATION', 'the most starts of each group in a time, or none (default: unchanged)'),
   attempts: option('N', 'the number of attempts of a job whose push gives none, or none (default: unchanged)'),
-  backoff: duration('the same for the backoff after its first failure (default: unchanged)', {
-    oldName: 'backoff-ms',
-    unitMs: 1,
-  }),
+  backoff: duration('the same for the backoff after its first failure (default: unchanged)'),
   'backoff-factor': option('FACTOR', 'the same for the backoff multiplier (default: unchanged)'),
-  'time-limit': duration('the same for the time limit per attempt (default: unchanged)', {
-    oldName: 'time-limit-ms',
-    unitMs: 1,
-  }),
+  'time-limit': duration('the same for the time limit per attempt (default: unchanged)'),
 }
 
 export const RETENTION_OPTIONS: OptionSpecs = {

@@ -28,7 +28,7 @@ test('the indexes of a sharded space are listed by shard, queried, and restored'
   assert.equal(await inDesk('index', 'query', 'a/t/', '[each 1]t/,n'), 'a/t/1\n{"n":2}\n')
 
   const file = join(directory.path, 'desk.skein')
-  await inDesk('backup', file)
+  await inDesk('backup', 'create', file)
   await run('restore', file, '--space', 'again', '--replicas', '1')
   const { indexes } = JSON.parse(await run('index', 'list', '--space', 'again', '--json')) as {
     indexes: readonly { fields: readonly string[]; state: string; entries: number }[]

@@ -32,14 +32,6 @@ export const FOLLOW_COMMAND: Command = noun({
     'etcd-key': option('FILE', 'private key (required with --etcd-cert)'),
     ...CLIENT_OPTIONS,
   },
-  ignores: Object.keys(FINISH_OPTIONS),
-  formerForms: {
-    // `skein follow ETCD`
-    translate: ({ positionals }) =>
-      positionals.length === 1 && VERBS.every((name) => name !== positionals[0])
-        ? { verb: 'run', words: positionals }
-        : undefined,
-  },
   examples: [
     'restore monday.db --up-data ./data --follow',
     'follow run 10.0.0.1:2379 --data ./data',

@@ -65,7 +65,7 @@ test('skein follow migrates from a live etcd', { skip }, async (t) => {
   let server = await serve(...atOld)
   const to = ['--endpoints', own]
   assert.match((await skein(['put', 'a', 'b', ...to])).stderr, /follows an etcd, and answers no clients yet/)
-  const nowhere = await skein(['follow', `127.0.0.1:${await freePortRange(1)}`, ...to])
+  const nowhere = await skein(['follow', 'run', `127.0.0.1:${await freePortRange(1)}`, ...to])
   assert.match(nowhere.stderr, /the etcd cannot be reached[^]*--etcd-ca/)
 
   // Starts a client that knows only the etcd's address.
@@ -85,7 +85,7 @@ test('skein follow migrates from a live etcd', { skip }, async (t) => {
   const load = startLoad(client, A_SECOND)
 
   for (const isKilled of [false, true]) {
-    const follower = startSkein(['follow', old, ...to])
+    const follower = startSkein(['follow', 'run', old, ...to])
     await follower.line(/^at revision \d+/)
     if (isKilled) {
       await end(server, 'SIGKILL')

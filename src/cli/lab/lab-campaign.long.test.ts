@@ -270,9 +270,9 @@ test('invalid campaign options are rejected', async () => {
   for (const args of [
     ['--scenario', 'chaos'],
     ['--seeds', '0'],
-    ['--minutes', '-1'],
+    ['--duration', '-1m'],
     ['--shard', '2/2'],
-    ['--minutes', '1', '--shard', '0/2'],
+    ['--duration', '1m', '--shard', '0/2'],
     ['x'],
   ]) {
     const told: string[] = []

@@ -1,6 +1,6 @@
 /** Runs a campaign: many seeded simulations on several worker threads, whose results it collects. */
 import { createHash } from 'node:crypto'
-import { checkOf, SCENARIOS, currentScenarioName, originalScenarioName } from '../../lab/index.ts'
+import { checkOf, SCENARIOS, originalScenarioName } from '../../lab/index.ts'
 import { type LabThread, openLabThread, type Result } from './lab-thread.ts'
 import type { SimulationJob, Outcome } from './lab-worker.ts'
 
@@ -171,15 +171,14 @@ export function isOutcome(result: Result | FailedSeed): result is Outcome {
   return 'events' in result
 }
 
-/** Identifies a run, by whichever name its scenario was given. */
+/** Identifies a run. A campaign's hash includes it, so it has the scenario's original name. */
 export function runKey({ scenario, seed }: Pick<Outcome, 'scenario' | 'seed'>): string {
   return `${originalScenarioName(scenario)} ${seed}`
 }
 
 /** Orders simulation results by the scenario's position in `SCENARIOS`, then by seed. */
 export function inOrder(a: Outcome, b: Outcome): number {
-  const positionOf = ({ scenario }: Outcome): number =>
-    SCENARIOS.findIndex(({ name }) => name === currentScenarioName(scenario))
+  const positionOf = ({ scenario }: Outcome): number => SCENARIOS.findIndex(({ name }) => name === scenario)
   return positionOf(a) - positionOf(b) || a.seed - b.seed
 }
 

@@ -18,7 +18,6 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
   seeds: option('N', 'maximum number of seeds per mutant (default: each mutant’s own budget)'),
   'search-time': duration(
     'time for all searches beyond the recorded seeds; the other mutants are listed as unchecked (default: no limit)',
-    { oldName: 'search-minutes', unitMs: 60_000 },
   ),
   workers: option('N', 'number of mutants that run at once (default: one per CPU)'),
   'skip-baseline': flag('do not check that each test passes without its mutant, because the tests have just run'),

@@ -171,14 +171,14 @@ function endless(): Reproducer {
 
 test('every command terminates a recorded run that hangs', async () => {
   const path = file('endless.json', formatReproducer(endless()))
-  const replayed = await lab('replay', path, '--seconds', '1')
+  const replayed = await lab('replay', path, '--duration', '1s')
   assert.equal(replayed.code, 1)
   assert.match(replayed.out, /^fails again by hangs\n {2}hangs: it runs for more than 1000 ms\n.* left no trace$/)
-  const shown = await lab('show', path, '--seconds', '1')
+  const shown = await lab('show', path, '--duration', '1s')
   assert.deepEqual([shown.code, shown.out.split('\n')[0]], [1, 'nothing to show: the run did not finish'])
   // The answer is the same if `hangs` is looked for, because a run that was cut short has shown nothing.
   for (const check of ['hangs', 'linearizable']) {
-    const { code, out } = await lab('shrink', path, '--seconds', '1', '--check', check)
+    const { code, out } = await lab('shrink', path, '--duration', '1s', '--check', check)
     assert.deepEqual(
       [code, out],
       [1, 'nothing to shrink: the first run takes longer than 1 s: allow more with --duration'],

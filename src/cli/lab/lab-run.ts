@@ -1,6 +1,6 @@
 /** `skein lab run` runs a campaign of seeded simulations, with progress on stderr and a summary at the end. */
 import { availableParallelism, constants } from 'node:os'
-import { SCENARIOS, currentScenarioName } from '../../lab/index.ts'
+import { SCENARIOS } from '../../lab/index.ts'
 import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
 import { startCampaign, type Campaign, type FailedSeed } from './lab-campaign.ts'
@@ -121,15 +121,12 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   return isInterrupted && signal !== undefined ? SIGNALLED + constants.signals[signal] : EXIT.ok
 }
 
-/**
- * Parses `--scenario` into names, in the order of `SCENARIOS`. A former name stays as it was given, because the program
- * that gives it looks for it in the output.
- */
+/** Parses `--scenario` into names, in the order of `SCENARIOS`. */
 function selectScenarios(list: string): readonly string[] {
   const all = SCENARIOS.map(({ name }) => name)
   if (list === 'all') return all
   const requested = list.split(',')
-  const selected = all.flatMap((current) => requested.find((name) => currentScenarioName(name) === current) ?? [])
+  const selected = all.filter((name) => requested.includes(name))
   if (selected.length < requested.length)
     usage(`--scenario must be all or some of ${all.join(', ')}, each once, not ${JSON.stringify(list)}`)
   return selected

@@ -10,7 +10,6 @@ import {
   scenarioOf,
   shrink,
   type ShrinkStep,
-  currentCheckName,
 } from '../../lab/index.ts'
 import { quote } from '../../platform/base/index.ts'
 import { buildOf } from './build-id.ts'
@@ -54,7 +53,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
       'the run was recorded as passing; if it fails since you edited it, name the check that fails with --check'
     return reportNothingToShrink(output, { file: path }, reason)
   }
-  const check = checkOption === undefined ? checkOf(recorded.problem) : currentCheckName(checkOption)
+  const check = checkOption ?? checkOf(recorded.problem)
   const totalMs = limitOf(parsed) ?? SHRINK_LIMIT_MS
   const out = parsed.text('out') ?? path.replace(/(?:\.json)?$/, '.min.json')
   const from = hashOf(build, check, recorded.given)

@@ -1,5 +1,5 @@
 /** `skein lab`: simulation campaigns, chaos tests on real processes, and consistency checkers for histories. */
-import { SCENARIOS, originalScenarioName } from '../../lab/index.ts'
+import { SCENARIOS } from '../../lab/index.ts'
 import type { Subcommand } from '../command.ts'
 import { EXIT } from '../exit.ts'
 import { LAB_CHAOS_OPTIONS, labChaos } from './lab-chaos.ts'
@@ -187,8 +187,7 @@ function withGuard(subcommand: Subcommand): Subcommand {
 function labList(output: Output): number {
   const width = Math.max(...SCENARIOS.map(({ name }) => name.length))
   for (const { name, summary } of SCENARIOS) {
-    const formerName = originalScenarioName(name)
-    if (output.json) output.object({ name, summary, ...(formerName !== name && { formerName }) })
+    if (output.json) output.object({ name, summary })
     else output.print(`${name.padEnd(width)}  ${summary}`)
   }
   return EXIT.ok

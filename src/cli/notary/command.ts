@@ -17,12 +17,6 @@ export const NOTARY_COMMAND: Command = noun({
   group: 'security',
   summary: 'keep a signed, tamper-evident log of a space’s history',
   options: {},
-  ignores: ['dir', 'listen', 'name', 'url', ...Object.keys({ ...CHANGE_OPTIONS, ...DATA_OPTIONS })],
-  formerVerbs: { check: 'notary audit' },
-  formerForms: {
-    translate: (parsed) =>
-      parsed.positionals.length === 0 && parsed.text('dir') !== undefined ? { verb: 'run', words: [] } : undefined,
-  },
   examples: ['notary run --dir /var/notary --space audit', 'notary audit --dir /var/notary --space audit'],
   verbs: [
     {

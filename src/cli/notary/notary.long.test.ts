@@ -29,7 +29,7 @@ describe('skein notary', () => {
     await cluster?.close()
   })
   const start = async (extra: readonly string[] = []): Promise<{ running: Running; url: string; key: string }> => {
-    const running = startSkein(['notary', '--json', '--listen', '127.0.0.1:0', ...at, ...extra])
+    const running = startSkein(['notary', 'run', '--json', '--listen', '127.0.0.1:0', ...at, ...extra])
     const { url, key } = JSON.parse(await running.line(/"ready"/)) as { url: string; key: string }
     return { running, url, key }
   }
@@ -62,8 +62,8 @@ describe('skein notary', () => {
       /^c2sp.org\/tlog-proof@v1\n/,
     )
     assert.equal((await skein(['notary', 'prove', change.key, 'another', ...asked])).code, 1)
-    assert.equal((await skein(['notary', ...at])).code, 1, 'its directory is in use')
-    assert.match((await skein(['notary', 'check', ...at])).stdout, /: 6 changes are as they were signed\n$/)
+    assert.equal((await skein(['notary', 'run', ...at])).code, 1, 'its directory is in use')
+    assert.match((await skein(['notary', 'audit', ...at])).stdout, /: 6 changes are as they were signed\n$/)
     running.child.kill('SIGTERM')
     assert.equal((await running.ended()).code, 0)
     await client.put('unsigned', 'value')
@@ -85,7 +85,7 @@ describe('skein notary', () => {
     await untilTrue('the notary finds it out', () => /the tree has ended/.test(running.stdout()))
     const proof = await openNotary({ url, key }).prove(change)
     await verifyProof(proof, change, [key])
-    const checked = await skein(['notary', 'check', ...at])
+    const checked = await skein(['notary', 'audit', ...at])
     assert.deepEqual([checked.code, checked.stdout.split('\n')[0]], [1, 'revision 2: a is not as it was signed'])
     running.child.kill('SIGTERM')
     assert.equal((await running.ended()).code, 1)
@@ -97,8 +97,8 @@ describe('skein notary', () => {
       ['chek'],
       ['prove', 'a', 'b'],
       ['verify'],
-      ['check'],
-      ['--dir', directory, '--listen', 'x'],
+      ['audit'],
+      ['run', '--dir', directory, '--listen', 'x'],
     ])
       assert.equal((await skein(['notary', ...words])).code, 3, words.join(' '))
   })

@@ -92,8 +92,10 @@ function withPeerUrls(values: Values, name: string, { identity, hasKey }: Stored
       // A server with a stored identity never contacts the addresses of `--join`.
       joins ? `--join=${identity === undefined ? sources.join() : address}` : `--cluster=${list.join()}`,
       `--advertise=${address}`,
-      ...word('heartbeat-interval-ms', integerOf(values, 'heartbeat-interval')),
-      ...word('election-timeout-ms', integerOf(values, 'election-timeout')),
+      ...['heartbeat-interval', 'election-timeout'].flatMap((flag) => {
+        const ms = integerOf(values, flag)
+        return ms === undefined ? [] : word(flag, `${ms}ms`)
+      }),
     ],
     peers: { listen: [first, ...extra], tls, ...(sharesKey && { keyHandover }) },
     warnings:

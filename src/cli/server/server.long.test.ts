@@ -92,7 +92,7 @@ test('missing or malformed options are reported with an example', async () => {
     [server({ 'cluster-key-file': file('none') }), 1, /--cluster-key-file names .*none, but there is no such file/],
     [server({ 'cluster-key-file': file('bad-key') }), 1, /which is 64 hex digits[\s\S]*Copy the key again/],
     [server({ data: file('key') }), 1, /the data directory .* cannot be created/],
-    [server({ 'heartbeat-interval-ms': '900' }), 1, /at most a fifth of the election timeout/],
+    [server({ 'heartbeat-interval': '900ms' }), 1, /at most a fifth of the election timeout/],
   ]
   await Promise.all(
     cases.map(async ([args, code, message]) => {

@@ -69,20 +69,12 @@ export const SERVER_OPTIONS: OptionSpecs = {
     'dial these members at other addresses, such as a proxy (default: their advertised addresses)',
   ),
   engine: option('NAME', 'storage engine: lmdb, or memory, which holds all data in RAM (default lmdb)'),
-  'election-timeout': duration(`Raft election timeout (default ${durationText(SERVER_DEFAULTS.electionTimeoutMs)})`, {
-    oldName: 'election-timeout-ms',
-    unitMs: 1,
-  }),
+  'election-timeout': duration(`Raft election timeout (default ${durationText(SERVER_DEFAULTS.electionTimeoutMs)})`),
   'heartbeat-interval': duration(
     `Raft heartbeat interval, at most a fifth of the election timeout (default ${durationText(SERVER_DEFAULTS.heartbeatIntervalMs)})`,
-    {
-      oldName: 'heartbeat-interval-ms',
-      unitMs: 1,
-    },
   ),
   'spare-copy-delay': duration(
     `lazy replication: maximum delay of small writes to followers outside the quorum; 0 disables it (default ${durationText(SERVER_DEFAULTS.spareCopyDelayMs)})`,
-    { oldName: 'spare-copy-delay-ms', unitMs: 1 },
   ),
   'cluster-token': option('TEXT', 'distinguishes this cluster from others with the same server names (default: empty)'),
   ...MAINTENANCE_OPTIONS,

@@ -27,7 +27,7 @@ test('rotated credentials are read again, or the command exits', async (t) => {
   const sync = syncWords(earth, 's3://relay', '--every', '100ms', '--endpoint-url', `http://${earth.addresses[0]}`)
   const sendsNews = async (): Promise<void> => {
     const names = async (): Promise<readonly string[]> =>
-      (await succeed('bucket', 'ls', 'relay', '--recursive', ...earth.at)).stdout.match(/\S+\.bundle/g) ?? []
+      (await succeed('object', 'list', 'relay', '--recursive', ...earth.at)).stdout.match(/\S+\.bundle/g) ?? []
     const before = await names()
     await earth.crew.counter('days').add(1)
     await untilTrue('a new file is in the bucket', async () => (await names()).some((name) => !before.includes(name)))
@@ -62,7 +62,7 @@ test('rotated credentials are read again, or the command exits', async (t) => {
   })
 
   await t.test('an agent, a notary and a scaling hook exit if their password is refused', async (inner) => {
-    const notary = ['notary', '--dir', join(root, 'notary'), '--listen', '127.0.0.1:0', ...earth.at]
+    const notary = ['notary', 'run', '--dir', join(root, 'notary'), '--listen', '127.0.0.1:0', ...earth.at]
     const first = start(inner, notary)
     await first.line(/^ready/)
     first.child.kill('SIGTERM')
@@ -71,7 +71,7 @@ test('rotated credentials are read again, or the command exits', async (t) => {
     await client.users.roles.add('root')
     await client.users.grant('root', 'root')
     await client.users.enable()
-    const commands = [notary, syncWords(earth, scratch(inner)), ['scale', '--run', '/bin/true', ...earth.at]]
+    const commands = [notary, syncWords(earth, scratch(inner)), ['scale', 'run', '/bin/true', ...earth.at]]
     for (const running of commands.map((words) => start(inner, [...words, '--user', 'root:old']))) {
       assert.equal((await running.ended()).code, 1, running.stderr())
       assert.match(running.stderr(), /authentication-failed/)

@@ -117,7 +117,7 @@ test('two clusters share a space through a directory', async (t) => {
 
   await t.test('a restored space cannot join, and a linked one cannot be restored into', async () => {
     const backup = join(root, 'crew.backup')
-    await succeed('backup', backup, '--space', 'crew', ...earth.at)
+    await succeed('backup', 'create', backup, '--space', 'crew', ...earth.at)
     await succeed('restore', backup, '--space', 'restored', ...mars.at)
     const joinAs = (space: string) => [
       'site',

@@ -95,10 +95,10 @@ test('the cluster follows --min from 3 to 8 and back under writes, and a removed
       }
     })()
     try {
-      assert.match(await run('scale', '--min', '8', '--shrink-after', '1s'), /Policy: 8 to 8 servers/)
+      assert.match(await run('scale', 'set', '--min', '8', '--shrink-after', '1s'), /Policy: 8 to 8 servers/)
       await reaches(8)
       await untilTrue('every server has a replica', async () => (await holders(client)).size === 8)
-      await run('scale', '--min', '3')
+      await run('scale', 'set', '--min', '3')
       await reaches(3)
       await run('scale', 'set', '--min', '4')
       await reaches(4)
@@ -167,7 +167,7 @@ test('an empty server takes the slot of an absent member, and one beyond the num
 test('a founder that was removed joins again when its slot returns', async () => {
   await withAutoscaling(async ({ directory, run, reaches, restart }) => {
     await run('member', 'voters', '3')
-    await run('scale', '--min', '3', '--shrink-after', '1s')
+    await run('scale', 'set', '--min', '3', '--shrink-after', '1s')
     await reaches(3)
     await run('scale', 'set', '--min', '4')
     await reaches(4)
@@ -182,7 +182,7 @@ test('a hook gets the number, and may only add servers without a leader', async 
     const [script, calls] = [join(directory, '..', 'hook; one'), join(directory, '..', 'calls')]
     const line = '$SKEIN_SERVERS $SKEIN_SLOT_PREFIX$SKEIN_FIRST_SLOT [$SKEIN_GROW_ONLY]'
     writeFileSync(script, `#!/bin/sh\necho "${line}" >> "$(dirname "$0")/calls"\n`, { mode: 0o755 })
-    const hook = startSkein(['scale', '--run', script, '--data', directory])
+    const hook = startSkein(['scale', 'run', script, '--data', directory])
     const called = async (text: string): Promise<void> =>
       untilTrue(`the hook gets ${text}`, () => existsSync(calls) && readFileSync(calls, 'utf8').includes(`${text}\n`))
     try {
@@ -190,7 +190,7 @@ test('a hook gets the number, and may only add servers without a leader', async 
       const page = (await (await fetch(`http://127.0.0.1:${port}/scale`)).json()) as { wanted: number }
       assert.equal(page.wanted, 3)
       assert.match(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text(), /^skein_servers_wanted 3$/m)
-      const refused = await skein(['scale', '--min', '9', '--data', directory])
+      const refused = await skein(['scale', 'set', '--min', '9', '--data', directory])
       assert.deepEqual([refused.code, /--min 9 is above the policy’s --max 8/.test(refused.stderr)], [3, true])
       await run('kill', 'S1', 'S2')
       await called('3 S1 [1]')

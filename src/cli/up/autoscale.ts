@@ -54,7 +54,7 @@ export async function followPolicy(context: Autoscaling, output: Output): Promis
   const hook: Hook = async (read) => {
     const resize = await read()
     if (resize === undefined) return
-    // `skein scale --max` may ask for more processes than this command was allowed to start.
+    // `skein scale set --max` may ask for more processes than this command was allowed to start.
     const servers = Math.max(Math.min(resize.servers, Math.max(max, running)), resize.isGrowOnly ? running : 0)
     // Recorded first, so that the next `skein up` starts every server that may have data.
     if (servers !== running) await cluster.resize(servers)

@@ -72,7 +72,7 @@ test(
 )
 
 test('Skein on hosts of its own is linearizable', { skip: whyNoHosts()?.message ?? false }, async () => {
-  const flags = ['--netns', '--seconds', '6', '--clients', '4', '--out', join(directory, 'hosts')]
+  const flags = ['--netns', '--duration', '6s', '--clients', '4', '--out', join(directory, 'hosts')]
   assert.equal(await runIsolated([CLI, 'lab', 'chaos', ...flags]), 0)
 })
 

@@ -14,7 +14,6 @@ import { simulate } from './simulate.ts'
 
 export * from '../checkers/index.ts'
 export * from '../index.ts'
-export * from './deprecated.ts'
 export { SimulationFailed } from './failure.ts'
 export { guarded } from './guard.ts'
 export type { Faults } from './fault-injection.ts'

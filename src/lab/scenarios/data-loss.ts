@@ -10,7 +10,7 @@ import { drawPlan } from '../faults/plan.ts'
 import { KV } from './kv.ts'
 import type { Operation } from '../checkers/index.ts'
 import type { Case, Loss, Scenario, ScenarioRun } from '../scenario.ts'
-import { originalScenarioName } from '../former-names.ts'
+import { originalScenarioName } from '../original-names.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 5_000 } as const
 const EVERYBODY: readonly number[] = [0, 1, 2, 3, 4, 5, 6]

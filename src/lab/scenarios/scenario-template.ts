@@ -11,7 +11,7 @@ import { drawTopology, TOPOLOGIES } from '../topologies.ts'
 import { FAR_MS, withQuietStart } from './space-plan.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
-import { originalScenarioName } from '../former-names.ts'
+import { originalScenarioName } from '../original-names.ts'
 
 /** Context of one client operation. */
 export type OperationContext = {

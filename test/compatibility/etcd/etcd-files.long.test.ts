@@ -115,7 +115,7 @@ describe('files of etcd 3.4', { skip }, () => {
   }
 
   test('an etcd snapshot restores to an equal Skein cluster, and back to an etcd', async () => {
-    const status = await skein(['backup', 'status', snapshot])
+    const status = await skein(['backup', 'verify', snapshot])
     assert.match(
       status.stdout,
       /is intact: a snapshot of etcd 3\.4 or older\n.*\n {2}11 keys in \d+ versions, 2 leases, 2 users/,
@@ -125,7 +125,7 @@ describe('files of etcd 3.4', { skip }, () => {
       assert.deepEqual(await seen(endpoint), expected)
       await ctl(endpoint, `snapshot save ${back}`)
       const saved = `${back}.skein`
-      const ran = await skein(['backup', saved, '--as', 'etcd', '--endpoints', endpoint])
+      const ran = await skein(['backup', 'create', saved, '--as', 'etcd', '--endpoints', endpoint])
       assert.match(ran.stdout, /written for etcd\n.*\n {2}11 keys in /, ran.stderr)
       assert.deepEqual(readFileSync(saved), readFileSync(back))
       await checkUsers(endpoint)
@@ -189,7 +189,7 @@ describe('files of etcd 3.4', { skip }, () => {
     const lazy = await startEtcd(1, ['--data-dir', killed, '--backend-batch-interval=1h'])
     await ctl(lazy.endpoints[0] ?? '', 'put key value')
     await lazy.close()
-    const { code, stderr } = await skein(['backup', 'status', killed])
+    const { code, stderr } = await skein(['backup', 'verify', killed])
     assert.equal(code, 1)
     assert.match(stderr, /its log may have changes that its database lacks.*\n.*etcdctl snapshot save/)
   })

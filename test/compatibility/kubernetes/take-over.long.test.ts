@@ -88,7 +88,7 @@ test('skein follow takes over the etcd of a running kube-apiserver', { skip }, a
     '--etcd-key',
     key,
   ]
-  const follower = startSkein(['follow', ...sides])
+  const follower = startSkein(['follow', 'run', ...sides])
   await follower.line(/^at revision/)
   await moreWrites()
   assert.match(await succeed(['follow', 'finish', ...sides, '--stop-writes', '--yes']), /^equal at revision/)

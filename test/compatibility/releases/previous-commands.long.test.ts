@@ -114,11 +114,11 @@ const WITH_SPACES: readonly (readonly string[])[] = [
   ['space', 'users', 'carts'],
   ['put', 'order', '2', '--space', 'orders'],
   ['get', 'order', '--space', 'orders'],
-  ['value', 'counter', 'visits', 'add', '1', '--space', 'carts'],
+  ['value', 'add', 'counter', 'visits', '1', '--space', 'carts'],
   ['user', 'list'],
   ['role', 'list'],
   ['auth', 'status'],
-  ['queue', 'mails'],
+  ['queue', 'show', 'mails'],
 ]
 
 /** One is stored inline, and one as a blob. */
@@ -164,8 +164,8 @@ test(`the commands of ${version} work with servers of today`, { skip: missing(co
   await findsNoError(older, ...to)
   const file = join(servers.directory, 'backup')
   const before = await contentsOf(client)
-  await works(older, 'backup', file, ...to)
-  await works(older, 'backup', 'status', file)
+  await works(older, 'backup', 'create', file, ...to)
+  await works(older, 'backup', 'verify', file)
   // The previous release's server refuses data of the current feature level.
   for (const restore of [older, CURRENT_CLI]) assert.deepEqual(await restored(t, file, restore), before)
   await usesSpaces(t, older, servers, client)

@@ -104,16 +104,16 @@ test('the command copies a folder into a bucket', async (t) => {
   symlinkSync('large', join(folder, 'deep', 'link'))
   const keys = await client.accessKeys.list()
   const endpoints = ['--endpoints', cluster.endpoints.join(',')]
-  const copied = await skein(['bucket', 'copy', folder, 'films/2026', '--skip-special', ...endpoints])
+  const copied = await skein(['object', 'copy', folder, 'films/2026', '--skip-special', ...endpoints])
   const told = '3 files with 293 KiB are in films/2026.\nLinks and special files that were not copied: 1\n'
   assert.deepEqual([copied.code, copied.stdout], [0, told], copied.stderr)
   assert.equal((await s3('GET', '/films/2026/a%20b%2B%C3%BC.txt')).body, 'small')
   assert.equal((await s3('GET', '/films/2026/empty')).status, 200)
   assert.ok(large.equals((await s3('GET', '/films/2026/deep/large')).bytes))
   assert.deepEqual(await client.accessKeys.list(), keys)
-  const nowhere = await skein(['bucket', 'copy', folder, 'nowhere/2026', ...endpoints])
+  const nowhere = await skein(['object', 'copy', folder, 'nowhere/2026', ...endpoints])
   assert.match(nowhere.stderr, /there is no bucket "nowhere"\n {2}See all buckets: /)
-  const unknown = await skein(['access-key', 'revoke', 'SKEINX', ...endpoints])
+  const unknown = await skein(['access-key', 'delete', 'SKEINX', ...endpoints])
   assert.match(unknown.stderr, /there is no access key "SKEINX"\n {2}See all: /)
 })
 

@@ -53,7 +53,7 @@ test('a server counts as drained only after its objects have moved too', async (
     one.close()
   }
   const [first = ''] = await holders()
-  const drained = await skein(['drain', first, '--endpoints', cluster.endpoints.join(',')])
+  const drained = await skein(['member', 'drain', first, '--endpoints', cluster.endpoints.join(',')])
   assert.equal(drained.code, 0, drained.stderr)
   const left = await holders()
   assert.deepEqual([left.length, left.includes(first)], [3, false])

@@ -145,9 +145,7 @@ function signatureOf(of: Declaration, node: Node, listsMembers: boolean): string
 }
 
 function docOf({ module }: Declaration, start: number): string {
-  return docBefore(module, start)
-    .replace('@deprecated', '**Deprecated.**')
-    .replaceAll(/^```[^]*?^```|`[^`]*`|</gm, (found) => (found === '<' ? '\\<' : found))
+  return docBefore(module, start).replaceAll(/^```[^]*?^```|`[^`]*`|</gm, (found) => (found === '<' ? '\\<' : found))
 }
 
 /** Returns the line that links the types in these parts of a declaration, if there are any. */

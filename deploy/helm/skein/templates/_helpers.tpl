@@ -185,7 +185,7 @@ and the servers of a later revision may rejoin by themselves.
 {{ include "skein.hookStart" . }}
 {{- if not $replicas }}
 # A release of a fixed size has spec.replicas, and removing that field resets it to 1.
-scaling=$(skein scale --json $ask)
+scaling=$(skein scale show --json $ask)
 case "$scaling" in *'"policy":{'*) exit 0 ;; esac
 echo "This rollback from a fixed size could stop all servers but one. Set autoscale.max with helm upgrade instead." >&2
 exit 1

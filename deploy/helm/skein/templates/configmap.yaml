@@ -35,7 +35,7 @@ data:
     {{- end }}
     # With authentication the cluster refuses the question, which also shows that it runs.
     is_running() {
-      answer=$(skein member list --timeout-ms 3000 --endpoints "$running"{{ include "skein.trust" . }} 2>&1) ||
+      answer=$(skein member list --timeout 3s --endpoints "$running"{{ include "skein.trust" . }} 2>&1) ||
         case "$answer" in *authentication-failed* | *permission-denied*) ;; *) return 1 ;; esac
     }
     if [ "$ordinal" -lt {{ .Values.bootstrapReplicas }} ] && [ ! -e "$DATA/identity.json" ] &&

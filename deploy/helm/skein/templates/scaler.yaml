@@ -78,6 +78,7 @@ spec:
           command: [skein]
           args:
             - scale
+            - run
             - --kubernetes={{ $name }}
             - --min={{ .Values.replicas }}
             - --max={{ include "skein.autoscaleMax" . }}

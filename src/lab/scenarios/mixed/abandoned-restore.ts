@@ -60,7 +60,7 @@ export async function checkAbandoned(
     report(`unfinished: the snapshot ${nightly.name} has the half-restored ${space.name} as complete`)
   const options = { beforeMs: nightly.manifest.endedMs + 1, owner: 'the operator' }
   await perform({
-    title: 'backup forget DIR --keep-days 0',
+    title: 'backup prune DIR --keep 0',
     isAuxiliary: true,
     run: async (process) => backups.within(process, async (context) => prune(context, options)),
     retries: ({ code }) => code === 'data-in-use',

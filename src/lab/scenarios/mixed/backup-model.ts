@@ -115,7 +115,7 @@ export interface OperatorBackups {
   ) => Promise<Report>
   /** `skein backup`. It checks that a run, however it ends, leaves only intact snapshots. */
   readonly command: Command<SaveReport>
-  /** What `skein backup check` finds. */
+  /** What `skein backup verify` finds. */
   readonly damage: () => Promise<readonly string[]>
 }
 

@@ -1,4 +1,4 @@
-/** `skein backup` and `skein backup forget`. The scenario `backups` has them race for one target. */
+/** `skein backup` and `skein backup prune`. The scenario `backups` has them race for one target. */
 import type { BackupContext, Manifest, PruneReport, SaveReport } from '../../../ops/backup/index.ts'
 import { listSnapshots, prune, readManifests } from '../../../ops/backup/index.ts'
 import { BackupDirectory } from '../backup-commands.ts'
@@ -99,7 +99,7 @@ export const PRUNE: MixedOperator = {
           return [...lost.map(({ name }) => `${name} is gone before its time`), ...(await damage())]
         }
         await perform<PruneReport>({
-          title: 'backup forget DIR --keep-days N',
+          title: 'backup prune DIR --keep N',
           steps: PRUNE_STEPS,
           isAuxiliary: expired.length === 0,
           run: async (process) => within(process, async (own) => prune(own, { beforeMs, owner: 'the operator' })),

@@ -1,4 +1,4 @@
-/** `skein drain`, `member replace`, `member remove` and `space resize`: the commands that move replicas. */
+/** `skein member drain`, `member replace`, `member remove` and `space resize`: the commands that move replicas. */
 import { drainServer, removeMember } from '../../../ops/members/index.ts'
 import type { MemberId, SkeinError } from '../../../platform/base/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'

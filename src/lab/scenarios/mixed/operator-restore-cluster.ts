@@ -94,7 +94,7 @@ async function checkChain(
   count('restored chains')
 }
 
-/** Runs rounds as `skein scale --run` does, under its lock. Resolves after the first, with a function that stops it. */
+/** Runs rounds as `skein scale run` does, under its lock. Resolves after the first, with a function that stops it. */
 async function startHook({ stage: { simulation } }: OperatorStage, client: Client): Promise<() => Promise<void>> {
   const hook = underLock(client, async () => simulation.sleep(HOOK_ROUND_MS))
   const round = async (): Promise<void> =>

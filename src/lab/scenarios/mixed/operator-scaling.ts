@@ -94,7 +94,7 @@ function ignoreFailure(error: unknown): void {
   if (!(error instanceof SkeinError)) throw error
 }
 
-/** Runs `skein scale --run` until the returned function is called. The scenario `scaling` has hooks that misbehave. */
+/** Runs `skein scale run` until the returned function is called. The scenario `scaling` has hooks that misbehave. */
 function startHook({ simulation, cluster }: Stage): () => Promise<void> {
   const { world } = simulation.process('scaling-hook')
   const founders = cluster.endpoints.slice(0, FOUNDERS)

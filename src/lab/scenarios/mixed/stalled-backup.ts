@@ -1,5 +1,5 @@
 /**
- * `skein backup --space` of a sharded space, stalled between two reads while money moves and the shard splits. The check
+ * `skein backup create --space` of a sharded space, stalled between two reads while money moves and the shard splits. The check
  * `outcome` demands every account once, and their total.
  */
 import { connectClient, type CallReport } from '../../../client/index.ts'

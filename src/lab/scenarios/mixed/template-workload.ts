@@ -1,5 +1,5 @@
 /** Makes a workload of `mixed` from a scenario's template. */
-import { originalScenarioName } from '../../former-names.ts'
+import { originalScenarioName } from '../../original-names.ts'
 import type { Stage } from '../../run-case.ts'
 import { type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
 import { insist } from './retry.ts'

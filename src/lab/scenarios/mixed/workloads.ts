@@ -1,5 +1,5 @@
 /** The workloads that `mixed` draws from. Most are those of the scenarios for single features. */
-import { originalScenarioName } from '../../former-names.ts'
+import { originalScenarioName } from '../../original-names.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { BANK } from '../bank.ts'

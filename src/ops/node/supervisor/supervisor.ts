@@ -222,7 +222,7 @@ function argsOf(options: SupervisorOptions, { name, address, extraArgs: serverAr
     'cluster-key-file': keyFile,
     'cluster-token': token,
     'log-level': logLevel,
-    'election-timeout-ms': String(ELECTION_TIMEOUT_MS),
+    'election-timeout': `${ELECTION_TIMEOUT_MS}ms`,
   }
   const words = Object.entries(optionValues).map(([option, value]) => `--${option}=${value}`)
   const rejoin = options.rejoins === true && !isFounder ? ['--rejoin'] : []
