@@ -1,5 +1,5 @@
 /** Reads standard input to its end, up to a limit. */
-import { concatBytes, strictFileText } from '../platform/base/index.ts'
+import { concatBytes, fileText } from '../platform/base/index.ts'
 import { refuse } from './exit.ts'
 
 /** The limit on standard input: larger than any request that a server accepts. */
@@ -24,14 +24,6 @@ export async function readInput(prompt: string): Promise<Uint8Array> {
   return concatBytes(chunks)
 }
 
-/**
- * Reads stdin as UTF-8 or UTF-16 text. Other encodings are rejected, because a wrong guess would corrupt a password or
- * key.
- */
 export async function readInputText(prompt: string): Promise<string> {
-  const hint = 'Convert it, for example with: iconv -f latin1 -t utf-8'
-  return (
-    strictFileText(await readInput(prompt)) ??
-    refuse('invalid-request', 'standard input is not text in UTF-8 or UTF-16', hint)
-  )
+  return fileText(await readInput(prompt), 'standard input')
 }

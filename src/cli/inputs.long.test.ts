@@ -26,6 +26,7 @@ function saved(content: string | Uint8Array): string {
   return path
 }
 
+const IS_UTF16 = /saved is UTF-16: save it as UTF-8/
 const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le')
 
 test('a variable loses its line end, padding and quotes, and a password keeps its spaces', () => {
@@ -75,7 +76,7 @@ test('the credentials file may have comments, quotes and colons', () => {
     }).signer
   const clean = `[default]\naws_access_key_id = ID\naws_secret_access_key = ${KEY.secret}\n[other]\naws_access_key_id = NO\n`
   const variants = [
-    utf16(clean),
+    `\uFEFF${clean}`,
     clean.replace('[other]', '[other'),
     clean.replaceAll('\n', ' # note\n'),
     clean.replaceAll(/= (.*)/g, '= "$1" ; note'),
@@ -85,6 +86,7 @@ test('the credentials file may have comments, quotes and colons', () => {
     `export AWS_ACCESS_KEY_ID=ID\nexport AWS_SECRET_ACCESS_KEY='${KEY.secret}'\n`,
   ]
   for (const content of variants) assert.deepEqual(signerOf(content), KEY, JSON.stringify(content))
+  assert.throws(() => signerOf(utf16(clean)), IS_UTF16)
   assert.deepEqual(signerOf(clean.replace('default', 'profile work'), 'work\n'), KEY)
   assert.deepEqual(signerOf(clean.replace('default', 'work'), '', 'work'), KEY)
   assert.deepEqual(signerOf(clean, 'default', 'other'), KEY)
@@ -109,7 +111,7 @@ test('a CA file is read in every common form, and one without a certificate is n
   )
   const pkcs7 = der(0x30, Buffer.from('06092a864886f70d010702', 'hex'), der(0xa0, signedData))
   const variants = [
-    utf16(clean),
+    `\uFEFF${clean}`,
     clean.replaceAll(/^/gm, '    '),
     clean.replaceAll('\n', ' '),
     JSON.stringify(clean),
@@ -127,6 +129,7 @@ test('a CA file is read in every common form, and one without a certificate is n
       `variant ${i}`,
     )
   }
+  assert.throws(() => readPemFile('ca', saved(utf16(clean)), '--tls-ca'), IS_UTF16)
   for (const content of ['', '<html>', clean.slice(0, 300), pkcs7.subarray(0, 300)])
     assert.throws(() => readPemFile('ca', saved(content), '--tls-ca'), /saved has no certificate/)
 })
@@ -134,22 +137,23 @@ test('a CA file is read in every common form, and one without a certificate is n
 test('a cluster key survives editors, and a damaged one is not to be replaced by a new one', () => {
   const hex = '0123456789abcdef'.repeat(4)
   for (const content of [
-    utf16(`${hex}\n`),
+    `\uFEFF${hex}\r\n`,
     `"${hex}"`,
     `${hex.slice(0, 60)}\n${hex.slice(60)}`,
     `\u200B${hex.toUpperCase()}`,
   ])
     assert.equal(toHex(readClusterKey(saved(content))), hex)
+  assert.throws(() => readClusterKey(saved(utf16(hex))), IS_UTF16)
   assert.throws(
     () => readClusterKey(saved(hex.slice(1))),
     ({ message, hint }: SkeinError) => message.endsWith('has 63 characters') && hint.startsWith('Copy the key again'),
   )
 })
 
-test('the key file of a link survives mail', () => {
+test('the key file of a link is JSON in UTF-8', () => {
   const key = { format: 1, space: 'notes', sites: ['a', 'b'], marker: '0'.repeat(16), secret: '1'.repeat(64) }
   const clean = JSON.stringify(key, undefined, 2)
-  for (const content of [utf16(clean), clean.replaceAll(' ', '\u00A0'), clean.replaceAll(/"(\w+)"/g, '“$1”')])
-    assert.deepEqual(readLinkKey(saved(content)), key)
+  assert.deepEqual(readLinkKey(saved(`\uFEFF${clean}`)), key)
+  assert.throws(() => readLinkKey(saved(utf16(clean))), IS_UTF16)
   assert.throws(() => readLinkKey(saved(clean.slice(0, -9))), /saved is not the key file of a link: it is not JSON/)
 })

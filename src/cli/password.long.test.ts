@@ -4,7 +4,7 @@ import { startCluster } from '../../test/support/cluster.testkit.ts'
 import { Skein } from '../index.ts'
 import { startSkein } from './cli.testkit.ts'
 
-test('a piped password may be UTF-16, and one in an unknown encoding adds no user', async (t) => {
+test('a piped password may have a byte-order mark, and one in another encoding adds no user', async (t) => {
   const cluster = await startCluster(1)
   const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 120_000 })
   t.after(() => (client.close(), cluster.close()))
@@ -21,7 +21,8 @@ test('a piped password may be UTF-16, and one in an unknown encoding adds no use
     running.child.stdin?.end(input)
     return (await running.ended()).code
   }
-  assert.equal(await add('root', Buffer.from('\uFEFFsésame\r\n', 'utf16le')), 0)
+  assert.equal(await add('root', Buffer.from('\uFEFFsésame\r\n')), 0)
+  assert.equal(await add('bob', Buffer.from('\uFEFFsésame\r\n', 'utf16le')), 1)
   assert.equal(await add('ann', Buffer.from('sésame\n', 'latin1')), 1)
   assert.deepEqual(await client.users.list(), ['root'])
   await client.users.grant('root', 'root')

@@ -1,6 +1,6 @@
 /** Decodes a history file to text: decompresses gzip and detects the encoding from the first bytes. */
 import { gunzipSync } from 'node:zlib'
-import { concatBytes, encodingOf } from '../../platform/base/index.ts'
+import { concatBytes, refuseUtf16 } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
 
 /** Bytes needed to detect the file type: the tar magic is at offset 257. */
@@ -48,18 +48,17 @@ export function* textOf(file: string, chunks: Iterable<Uint8Array>): Generator<s
   for (const { magic, at: offset, what: reason, hint } of BINARY_FORMATS)
     if (latin1(beginning.subarray(offset, offset + magic.length)) === magic)
       refuse('invalid-request', `${file} is ${reason}`, hint)
-  const encoding = encodingOf(beginning)
-  const decoder = new TextDecoder(encoding, { fatal: true })
+  refuseUtf16(beginning, file)
+  const decoder = new TextDecoder('utf-8', { fatal: true })
   let offset = 0
   const decode = (bytes: Uint8Array | undefined): string => {
     try {
       return decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {
-      const name = encoding.toUpperCase().replace(/[BL]E$/, '')
       const reason =
         bytes === undefined
-          ? `ends in the middle of a character of ${name}`
-          : `is not text: bytes ${offset} to ${offset + bytes.length} are not valid ${name}`
+          ? 'ends in the middle of a character of UTF-8'
+          : `is not text: bytes ${offset} to ${offset + bytes.length} are not valid UTF-8`
       return refuse('invalid-request', `${file} ${reason}`, UNKNOWN_FORMAT_HINT)
     }
   }

@@ -136,15 +136,12 @@ test('an invalid file or option exits with 3 and a hint', async () => {
   assert.equal((await run('lab', 'chek', good)).code, 3)
 })
 
-test('reads gzipped histories and Windows encodings', async () => {
+test('reads gzipped histories and Windows text, but not UTF-16', async () => {
   const utf16 = Buffer.from(`\uFEFF${OK}`, 'utf16le')
   const files: readonly (readonly [string, Uint8Array])[] = [
     ['packed.log.gz', gzipSync(OK)],
-    ['packed-twice.gz', gzipSync(gzipSync(utf16))],
+    ['packed-twice.gz', gzipSync(gzipSync(OK))],
     ['utf-8-mark.log', Buffer.from(`\uFEFF${OK}`)],
-    ['utf-16le.log', utf16],
-    ['utf-16be.log', Buffer.from(utf16).swap16()],
-    ['utf-16-without-mark.log', utf16.subarray(2)],
     ['windows.log', Buffer.from(OK.replaceAll('\n', '\r\n'))],
   ]
   for (const [name, content] of files) {
@@ -152,6 +149,7 @@ test('reads gzipped histories and Windows encodings', async () => {
     const { out } = await run('lab', 'convert', file(name, content), '--to', 'jepsen-log')
     assert.equal(`${out}\n`, OK, name)
   }
+  assert.match((await run('lab', 'check', file('utf-16.log', utf16))).told, /utf-16.log is UTF-16/)
 })
 
 /** This text moves the cursor, names the window, and sets a colour by the short form of a control sequence. */

@@ -50,8 +50,9 @@ export function readRun(path: string, build: string, anyway: boolean): Reproduce
 /** Throws not-found, permission-denied, or request-too-large if the file has more than `maxBytes`. */
 export function textOf(path: string, maxBytes: number = Number.POSITIVE_INFINITY): string {
   try {
-    if (statSync(path).size <= maxBytes) return fileText(readFileSync(path))
+    if (statSync(path).size <= maxBytes) return fileText(readFileSync(path), path)
   } catch (error) {
+    if (error instanceof SkeinError) throw error
     const { code, message } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') refuse('not-found', `there is no file ${path}`)
     refuse('permission-denied', `${path} cannot be read: ${message}`)

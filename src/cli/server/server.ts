@@ -274,7 +274,7 @@ export function readClusterKey(path: string, flagName: string = '--cluster-key-f
   const bytes = readOptionBytes(path, flagName)
   const key = hexKeyOfFile(bytes)
   if (key !== undefined) return key
-  const { length } = fileText(bytes).trim()
+  const { length } = fileText(bytes, path).trim()
   return refuse(
     'invalid-request',
     `${path} must have the cluster key, which is 64 hex digits, but has ${length === 64 ? 'other characters' : `${length} characters`}`,

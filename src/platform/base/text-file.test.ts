@@ -1,20 +1,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fileText, strictFileText } from './text-file.ts'
+import { fileText } from './text-file.ts'
 
-test('UTF-8 and UTF-16 of either byte order decode alike, with and without a byte-order mark', () => {
-  const text = 'sésame \u{1F511} a\uFEFFb\r\n'
-  for (const written of [text, `\uFEFF${text}`])
-    for (const bytes of [
-      Buffer.from(written),
-      Buffer.from(written, 'utf16le'),
-      Buffer.from(written, 'utf16le').swap16(),
-    ])
-      assert.deepEqual([fileText(bytes), strictFileText(bytes)], [text, text])
-  assert.equal(fileText(Buffer.from('\uFEFFa\n\uFEFFb')), 'a\nb')
+const TEXT = 'sésame \u{1F511} a\uFEFFb\r\n'
+
+test('UTF-8 is read with and without a byte-order mark', () => {
+  for (const written of [TEXT, `\uFEFF${TEXT}`]) assert.equal(fileText(Buffer.from(written), 'f'), TEXT)
 })
 
-test('Latin-1, UTF-32 and truncated UTF-16 are not taken for other characters', () => {
-  for (const hex of ['73e90a', 'fffe000061000000', '0000feff00000061', 'fffe61000a'])
-    assert.equal(strictFileText(Buffer.from(hex, 'hex')), undefined, hex)
+test('any other encoding is refused', () => {
+  for (const written of [TEXT, `\uFEFF${TEXT}`])
+    for (const bytes of [Buffer.from(written, 'utf16le'), Buffer.from(written, 'utf16le').swap16()])
+      assert.throws(() => fileText(bytes, 'f'), { message: 'f is UTF-16: save it as UTF-8' })
+  for (const hex of ['73e90a', 'fffe000061000000', '0000feff00000061'])
+    assert.throws(() => fileText(Buffer.from(hex, 'hex'), 'f'), /save it as UTF-8/, hex)
 })

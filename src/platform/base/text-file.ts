@@ -1,31 +1,24 @@
-/** Decodes text that a person supplies in a file or a pipe. Windows tools write UTF-16, or UTF-8 with a byte-order mark. */
-import { fromHex } from './bytes.ts'
+/** Decodes text that a person supplies in a file or a pipe: UTF-8, with or without a byte-order mark. */
+import { documentText, fromHex } from './bytes.ts'
+import { refuse } from './failure.ts'
 
-/** Detects the encoding by the byte-order mark, or else by the zero byte beside the first character. */
-export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (first === undefined || second === undefined) return 'utf-8'
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? 'utf-16be' : 'utf-8'
+const ICONV_HINT = 'Convert it, for example with: iconv -f ENCODING -t utf-8'
+
+/** Windows PowerShell writes UTF-16. Without a byte-order mark it may be valid UTF-8, with a NUL beside each letter. */
+export function refuseUtf16([first, second]: Uint8Array, name: string): void {
+  const hasMark = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff)
+  const hasLetter = second !== undefined && (first === 0) !== (second === 0)
+  if (hasMark || hasLetter) refuse('invalid-request', `${name} is UTF-16: save it as UTF-8`, ICONV_HINT)
 }
 
-/** Decodes a text file. Malformed sequences become U+FFFD, so a comment in a legacy encoding does no harm. */
-export function fileText(bytes: Uint8Array): string {
-  return decode(bytes, false)
-}
-
-/** Decodes a text file strictly. Returns undefined if it is malformed, or contains NUL, as misread UTF-32 does. */
-export function strictFileText(bytes: Uint8Array): string | undefined {
+/** Throws `invalid-request` for any other encoding, because a wrong guess would corrupt a password or key. */
+export function fileText(bytes: Uint8Array, name: string): string {
+  refuseUtf16(bytes, name)
   try {
-    const text = decode(bytes, true)
-    return text.includes('\0') ? undefined : text
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
   } catch {
-    return undefined
+    return refuse('invalid-request', `${name} is not UTF-8: save it as UTF-8`, ICONV_HINT)
   }
-}
-
-/** Concatenated files have a byte-order mark at the start of a later line too. */
-function decode(bytes: Uint8Array, fatal: boolean): string {
-  return new TextDecoder(encodingOf(bytes), { fatal }).decode(bytes).replaceAll(/(?<=^|\n)\uFEFF+/g, '')
 }
 
 /** Invisible characters that web pages and chat programs add to what is copied from them. */
@@ -46,22 +39,20 @@ export function unquoted(text: string): string {
   return /^(["'])(.*)\1$/s.exec(text)?.[2] ?? text
 }
 
-/** Parses a JSON file, or returns undefined. Valid JSON is read as it is, so that its strings stay unchanged. */
-export function jsonOfFile(bytes: Uint8Array): unknown {
-  const text = fileText(bytes)
-  for (const candidate of [text, plainText(text)]) {
-    try {
-      return JSON.parse(candidate)
-    } catch {
-      // The caller reports it, without the parser's message, which would quote a secret.
-    }
+/** Parses a JSON file, or returns undefined. Throws as `fileText` does. */
+export function jsonOfFile(bytes: Uint8Array, name: string): unknown {
+  const text = fileText(bytes, name)
+  try {
+    return JSON.parse(text)
+  } catch {
+    // The caller reports it, without the parser's message, which would quote a secret.
+    return undefined
   }
-  return undefined
 }
 
 /** Reads a 32-byte key in hex digits, as `skein keygen` writes it, with any white space. Undefined if it is not one. */
 export function hexKeyOfFile(bytes: Uint8Array): Uint8Array | undefined {
-  const digits = unquoted(plainText(fileText(bytes)).replaceAll(/\s/g, ''))
+  const digits = unquoted(plainText(documentText(bytes)).replaceAll(/\s/g, ''))
   const hex = /^(?:0x)?([0-9a-f]{64})$/i.exec(digits)?.[1]
   return hex === undefined ? undefined : fromHex(hex)
 }

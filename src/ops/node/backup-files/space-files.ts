@@ -59,7 +59,7 @@ export function writeManifest(directory: string, manifest: Manifest): void {
 export function readManifest(directory: string): Manifest | undefined {
   const path = join(directory, MANIFEST)
   if (!existsSync(path)) return undefined
-  const json = jsonOfFile(readFileSync(path))
+  const json = jsonOfFile(readFileSync(path), path)
   try {
     const manifest = json as Manifest
     if (manifest.spaces.every((name) => typeof name === 'string' && isSpaceName(name)))

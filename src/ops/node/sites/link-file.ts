@@ -65,7 +65,7 @@ function rejectKey(path: string, reason = ''): never {
 function readFields(path: string): Link {
   const stats = statSync(path)
   if (!stats.isFile() || stats.size > MAX_FILE_BYTES) rejectKey(path)
-  const json = jsonOfFile(readFileSync(path)) ?? rejectKey(path, ': it is not JSON, or not complete')
+  const json = jsonOfFile(readFileSync(path), path) ?? rejectKey(path, ': it is not JSON, or not complete')
   const fields: Readonly<Record<string, unknown>> = { ...json }
   const { format, space, sites, marker, secret } = fields
   if (typeof format === 'number' && format > FORMAT)

@@ -75,14 +75,15 @@ export function otherPort(port: number): number {
  */
 export function readClusterFile(directory: string): ClusterFile | undefined {
   const path = join(directory, FILE)
-  let json: unknown
+  let bytes: Uint8Array
   try {
-    json = jsonOfFile(readFileSync(path))
+    bytes = readFileSync(path)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
     return refuse('permission-denied', `${path} cannot be read: ${(error as Error).message}`)
   }
+  const json = jsonOfFile(bytes, path)
   if (json === undefined)
     refuse('data-mismatch', `${path} is not JSON`, 'Restore it from a backup, or choose another --data.')
   const { format, servers, founders, port, token } = Object(json) as Partial<Record<string, unknown>>

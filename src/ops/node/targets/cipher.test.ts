@@ -92,17 +92,17 @@ test('a key file is read as tools and editors save it', () => {
   const encoded = [`${KEY.toString('base64')}\n`, KEY.toString('base64url')]
   for (const bytes of [
     KEY,
-    utf16,
-    Buffer.from(utf16).swap16(),
     ...[...texts, ...encoded].map((one) => Buffer.from(one)),
   ])
     assert.ok(KEY.equals(parseKeyFile('key', bytes)), bytes.toString('latin1'))
+  for (const bytes of [utf16, Buffer.from('\uFEFFa short secret!', 'utf16le')])
+    assert.throws(() => parseKeyFile('key', bytes), /key is UTF-16/)
 })
 
 test('a key file without 32 random bytes is rejected, and not shown', () => {
   const hex = KEY.toString('hex')
   const passphrase = 'correct horse battery staple 123'
   const texts = ['', '\n', hex.slice(2), `${hex}00`, hex.slice(32), passphrase, `${hex}\n${hex}`, 'ä'.repeat(16)]
-  for (const bytes of [...texts.map((one) => Buffer.from(one)), Buffer.from('\uFEFFa short secret!', 'utf16le')])
+  for (const bytes of texts.map((one) => Buffer.from(one)))
     assert.throws(() => parseKeyFile('key', bytes), { message: /^key must have a key of 32 random bytes[\w ,]*$/ })
 })

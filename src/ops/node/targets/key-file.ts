@@ -1,24 +1,25 @@
 /** Reads the key of encrypted backups, in the forms in which tools and editors save 32 random bytes. */
 import { isUtf8 } from 'node:buffer'
-import { fileText, hexKeyOfFile, refuse } from '../../../platform/base/index.ts'
+import { documentText, hexKeyOfFile, refuse, refuseUtf16 } from '../../../platform/base/index.ts'
 import { commandLine } from '../index.ts'
 
 const KEY_BYTES = 32
 const BASE64 = /^[\w+/-]{43}=?$/
 
 /**
- * Accepts hex or base64, in any text encoding and with any white space, or the raw bytes. Rejects a passphrase, with an
+ * Accepts hex or base64, with any white space, or the raw bytes. Rejects a passphrase, with an
  * error that names `path`, which may also be an option.
  */
 export function parseKeyFile(path: string, bytes: Uint8Array): Uint8Array {
   const hex = hexKeyOfFile(bytes)
   if (hex !== undefined) return Buffer.from(hex)
-  const written = fileText(bytes)
+  const written = documentText(bytes)
   // Only base64 of 32 bytes survives the round trip: it leaves the last two bits zero.
   const base64 = written.trim().replace(/=$/, '').replaceAll('+', '-').replaceAll('/', '_')
   const decoded = Buffer.from(base64, 'base64url')
   if (BASE64.test(written.trim()) && decoded.toString('base64url') === base64) return decoded
   if (bytes.length === KEY_BYTES && !isText(bytes)) return bytes
+  refuseUtf16(bytes, path)
   return refuse(
     'invalid-request',
     `${path} must have a key of 32 random bytes, as 64 hex digits, in base64 or raw${bytes.length === 0 ? ', but is empty' : ''}`,

@@ -4,7 +4,7 @@ import { fileText, refuse } from '../../base/index.ts'
 import { damagedCertificatesIn, pemOf, pemProblem, type PemPart } from './pem.ts'
 
 export function readOptionFile(path: string, name: string): string {
-  return fileText(readOptionBytes(path, name))
+  return fileText(readOptionBytes(path, name), path)
 }
 
 export function readOptionBytes(path: string, name: string): Buffer {

@@ -9,21 +9,17 @@ import { createTestCa } from '../../../../test/support/certificates.testkit.ts'
 import { missing } from '../../../../test/compatibility/etcd/etcd.testkit.ts'
 import { createCredentials } from './tls-credentials.ts'
 import { type PemPart, pemOf } from './pem.ts'
-import { fileText } from '../../base/index.ts'
 import { openSigner } from './signatures.ts'
 
 const needs = { skip: missing('openssl') }
 
 const derOf = (pem: string): Buffer => Buffer.from(pem.replaceAll(/-----[^-]+-----|\s/g, ''), 'base64')
-const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le')
 
 /** The same contents as different programs write them. */
 const FORMS: Readonly<Record<string, (pem: string) => Uint8Array>> = {
   PEM: (pem) => Buffer.from(pem),
   'a byte-order mark': (pem) => Buffer.from(`\uFEFF${pem}`),
   'CRLF and blanks': (pem) => Buffer.from(`${pem.replaceAll('\n', ' \t\r\n')} \r\n\r\n`),
-  'UTF-16': utf16,
-  'UTF-16 of the other order': (pem) => utf16(pem).swap16(),
   'a text before it': (pem) => Buffer.from(`0 is the version\n${pem}`),
   DER: derOf,
   'DER and a line break': (pem) => Buffer.concat([derOf(pem), Buffer.from('\n')]),
@@ -83,5 +79,4 @@ test('keys are read in every encoding that DER has for them', () => {
 
 test('input that is neither PEM nor DER is unchanged, even if it starts like DER', () => {
   for (const text of ['', '0', 'hello', '0\u0003ab', '0123456789']) assert.equal(pemOf('crl', Buffer.from(text)), text)
-  assert.equal(fileText(Buffer.from('\uFEFFab\r\n')), 'ab\r\n')
 })

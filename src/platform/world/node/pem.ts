@@ -3,7 +3,7 @@
  * byte-order mark that OpenSSL cannot parse.
  */
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
-import { asBytes, fileText, plainText } from '../../base/index.ts'
+import { asBytes, documentText, plainText } from '../../base/index.ts'
 
 export type PemPart = 'cert' | 'ca' | 'crl' | 'key' | 'publicKey'
 
@@ -33,7 +33,7 @@ const CONTEXT_0 = 0xa0
  * Anything else is returned as text, for `pemProblem` or OpenSSL to refuse.
  */
 export function pemOf(part: PemPart, bytes: Uint8Array): string {
-  const text = fileText(bytes)
+  const text = documentText(bytes)
   if (text.includes('-----BEGIN')) return tidyPem(text)
   const digits = text.replaceAll(/\s/g, '')
   const binary = BASE64.test(digits) ? Buffer.from(digits, 'base64') : Buffer.from(bytes)
@@ -73,6 +73,7 @@ export function tidyPem(text: string): string {
 
 /** Says why PEM text is useless as this part, as the end of a sentence about its file. Undefined if it is usable. */
 export function pemProblem(part: PemPart, pem: string): string | undefined {
+  if (pem.includes('-\0-\0-\0')) return 'is UTF-16: save it as UTF-8'
   if (part === 'crl') return pem.includes('-----BEGIN X509 CRL-----') ? undefined : 'has no CRL in PEM or DER format'
   // The first certificate is the holder's own, so none of a chain may be skipped.
   if (part === 'cert' && damagedCertificatesIn(pem) > 0) return 'has a certificate that is damaged or truncated'
