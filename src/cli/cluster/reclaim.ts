@@ -80,7 +80,7 @@ async function reclaim(client: Client, session: CommandSession, parsed: Parsed, 
     const remains = new Map(Array.from(compactions, ([name, { pins }]) => [name, [...pins]]))
     const onErased = (address: string, erasure: Erasure | undefined): void => {
       if (erasure === undefined)
-        return output.progress(`skein: ${address} is older than 0.10.0, so its WAL may keep deleted values`)
+        return output.progress(`skein: ${address} reports no erasure, so its WAL may keep deleted values`)
       for (const [name, { revision }] of compactions) {
         const reason = whyNotErased(erasure, name, revision)
         if (reason !== undefined) remains.get(name)?.push(`${address} ${reason}`)

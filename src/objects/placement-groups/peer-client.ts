@@ -186,8 +186,6 @@ function requestScrub(context: PeersContext, server: Address, request: ScrubRequ
     (result) => {
       release()
       if (result.message !== undefined) return done(SERVER_SCRUB.decode(result.message))
-      if (result.status.code === GRPC_STATUS.unimplemented)
-        return done(err(failure('unimplemented', 'it needs version 0.9.0 or newer')))
       return done(err(failure('unreachable', result.status.message || 'it does not respond')))
     },
   )

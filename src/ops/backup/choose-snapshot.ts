@@ -66,7 +66,7 @@ export async function chooseSnapshot(
   const laterDated = snapshots.findLast((candidate) => candidate.name > name)
   if (laterDated !== undefined)
     warn(
-      `warning: ${name} was made last, although ${laterDated.name} has a later date: a clock was wrong, or a version before 0.5.0 made that one. --at chooses it.`,
+      `warning: ${name} was made last, although ${laterDated.name} has a later date: a clock was wrong, or that one has no sequence number. --at chooses it.`,
     )
   const withObjects = snapshots.findLast((candidate) => candidate.manifest?.files !== undefined)
   if (needsObjects && manifest.files === undefined && withObjects !== undefined)

@@ -70,13 +70,12 @@ export type RangeRequest = {
   /** Skein extension: do not count keys beyond the limit, so `count` may be too low. */
   readonly withoutCount?: boolean
   /**
-   * Skein extension: with `keysOnly`, report each key's `valueSizeBytes`. Transactions, etcd and servers before 0.6.0
-   * ignore it.
+   * Skein extension: with `keysOnly`, report each key's `valueSizeBytes`. Transactions and etcd ignore it.
    */
   readonly withValueSizes?: boolean
   /**
    * Skein extension for the key range of a wait queue: leaves out keys that are not its waiters'. Transactions that
-   * write, etcd and servers before 0.7.0 ignore it. @internal
+   * write and etcd ignore it. @internal
    */
   readonly waitersOnly?: boolean
 }
@@ -388,9 +387,9 @@ export type StatusResponse = {
   readonly knownLevel?: number
   /** Whether the server is a data server. Its indexes are then those of its metadata, which trail by up to a second. */
   readonly isData?: boolean
-  /** The version of Skein that the server runs. etcd, 0.1.0 and 0.2.0 leave it out. */
+  /** The version of Skein that the server runs. etcd leaves it out. */
   readonly skeinVersion?: string
-  /** The fingerprint of the cluster key that it signs with. Servers before 0.7.0 leave it out. */
+  /** The fingerprint of the cluster key that it signs with. */
   readonly signingKey?: string
   /** The fingerprint of the second cluster key that it accepts during a rotation. */
   readonly acceptedKey?: string
@@ -438,7 +437,7 @@ export type BackgroundTask = {
   readonly failingMs: number
   /** The task's last error. */
   readonly problem: string
-  /** That error's code. Servers before 0.7.0 leave it out. */
+  /** That error's code. */
   readonly code?: string
 }
 

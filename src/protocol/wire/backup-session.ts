@@ -3,7 +3,7 @@
  * A backup of a cluster opens one for each strong space, to find an instant that they have in common.
  *
  * The server answers `capture` and `hold` with a `SnapshotResponse` that has no `blob`, and the captured revision in
- * `remaining_bytes`. A server before 0.8.0 ignores the steps, and sends its backup at once.
+ * `remaining_bytes`.
  */
 import { message, uint64Field, type MessageCodec } from '../etcd/index.ts'
 

@@ -33,7 +33,7 @@ export type BlobRange = {
   readonly id: string
   readonly from: number
   readonly to: number
-  /** Of a write that may use a part of the disk's reserve: the blob's size. Since 0.9.0. */
+  /** Of a write that may use a part of the disk's reserve: the blob's size. */
   readonly rewriteBytes?: number
 }
 

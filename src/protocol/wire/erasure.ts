@@ -39,7 +39,7 @@ export const ERASURE_REQUEST: MessageCodec<{ readonly reportsErasure: boolean }>
   reportsErasure: boolField(1000),
 })
 
-/** Servers before 0.10.0 report nothing, and do not purge their WAL. */
+/** etcd reports nothing. */
 export const ERASURE_RESPONSE: MessageCodec<{ readonly erasure?: Erasure }> = message('DefragmentResponse', {
   erasure: messageField(1000, ERASURE),
 })

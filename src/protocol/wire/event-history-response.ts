@@ -29,7 +29,7 @@ export type JobSeries = {
   readonly done: readonly (number | null)[]
   /** Jobs that exhausted their retries. */
   readonly failed: readonly (number | null)[]
-  /** Attempts of jobs and steps that ended with an error. Omitted if none were counted, and before 0.9.0. */
+  /** Attempts of jobs and steps that ended with an error. Omitted if none were counted. */
   readonly failedAttempts?: readonly (number | null)[]
 }
 
@@ -37,11 +37,11 @@ export type JobSeries = {
 export type QueueHistory = JobSeries & {
   readonly space: string
   readonly queue: string
-  /** The last hour by the minute. Omitted if this server has counted none of the queue's jobs, and before 0.5.0. */
+  /** The last hour by the minute. Omitted if this server has counted none of the queue's jobs. */
   readonly minutes?: JobSeries
   /** Whether this server currently leads the queue's space. Only the leader reports the fields below. */
   readonly leads: boolean
-  /** The jobs in the dead-letter queue. Omitted if there are none, and before 0.9.0. */
+  /** The jobs in the dead-letter queue. Omitted if there are none. */
   readonly dead?: number
   /** The number of clients with idle workers for this queue. */
   readonly workers?: number
@@ -69,7 +69,7 @@ export type EventHistoryResponse = {
   readonly nowMs: number
   /** Cursor: pass it as `after=` to get only newer events. */
   readonly mark: string
-  /** The bounds of the latency buckets. Omitted by servers before 0.5.0, which record none. */
+  /** The bounds of the latency buckets. */
   readonly latencyBoundsMs?: readonly number[]
   /** The current spaces, keyed by space number. */
   readonly spaces: Readonly<Record<string, HistorySpace>>

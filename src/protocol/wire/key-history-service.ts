@@ -30,16 +30,16 @@ export type HistoryRequest = {
   readonly afterMs: number
   /** Only changes in this many most recent milliseconds, by the servers' clocks. 0 means no limit. */
   readonly withinMs: number
-  /** Lists the changes in reverse. Servers before 0.5.0 ignore this and `boundsOnly`, and send no `oldestRevision`. */
+  /** Lists the changes in reverse. */
   readonly newestFirst: boolean
   /** Lists no changes, and only reports the revisions and the time. */
   readonly boundsOnly: boolean
-  /** Asks for the space's size if this many bytes are written while `pinnedRevision` is pinned. Since 0.6.0. */
+  /** Asks for the space's size if this many bytes are written while `pinnedRevision` is pinned. */
   readonly addedBytes?: number
   readonly pinnedRevision?: number
-  /** With `addedBytes`: whether the undo that asks keeps the options of packed jobs. Since 0.8.0. */
+  /** With `addedBytes`: whether the undo that asks keeps the options of packed jobs. */
   readonly keepsJobOptions?: boolean
-  /** With `addedBytes`: the caller will compact at `pinnedRevision` itself, whatever the retention. Since 0.9.0. */
+  /** With `addedBytes`: the caller will compact at `pinnedRevision` itself, whatever the retention. */
   readonly compacts?: boolean
 }
 
@@ -73,7 +73,7 @@ export type HistoryResponse = {
   readonly quotaBytes?: number
   /** Whether `neededBytes` allows for all that the caller's compaction removes. */
   readonly isAfterCompaction?: boolean
-  /** With `boundsOnly`: the `CompactionReason` of the last compaction, if a server has made it. Since 0.11.0. */
+  /** With `boundsOnly`: the `CompactionReason` of the last compaction, if a server has made it. */
   readonly limitedBy?: string
 }
 

@@ -30,7 +30,7 @@ export const OBJECT_BACKUP_PATHS = {
   restoreFile: '/skein.v1.Files/RestoreFile',
   /**
    * Restores many small objects: a `RestoreBatch`, then any number of `BatchedObjects`, each acknowledged with an empty
-   * message. The last response is `BatchResults`. Servers before 0.8.0 answer `unimplemented`.
+   * message. The last response is `BatchResults`.
    */
   restoreBatch: '/skein.v1.Files/RestoreBatch',
   /** Restores a bucket from a backup: `RestoreBucketRequest` → `RestoreResponse`. */
@@ -49,7 +49,7 @@ export const PACKS_METADATA = 'skein-packs'
 
 /**
  * gRPC metadata of a rescue backup. Its reads of blobs and permissions then need no quorum, and `snapshot` fails with
- * `not-found` if this server knows of no object metadata. Servers before 0.9.0 ignore it.
+ * `not-found` if this server knows of no object metadata.
  */
 export const SERIALIZABLE_METADATA = 'skein-serializable'
 
@@ -109,8 +109,8 @@ export type RestoreObjectRequest = ObjectBlob & {
   /** A dry run before the upload: only reports whether the restore would write this object. */
   readonly asks: boolean
   /**
-   * For a noncurrent version: the record of the backup's current version or delete marker. Without it, and on servers
-   * before 0.9.0, the version becomes current if the object has none.
+   * For a noncurrent version: the record of the backup's current version or delete marker. Without it, the
+   * version becomes current if the object has none.
    */
   readonly currentHead?: Uint8Array
 }
@@ -189,9 +189,9 @@ export type RestoreBucketRequest = {
   readonly writers: readonly string[]
   /** The restore is complete, so the bucket opens to clients. Until then it accepts only restored objects. */
   readonly opens: boolean
-  /** The stored lifecycle configuration, if the bucket had one. Servers before 0.5.0 ignore it. */
+  /** The stored lifecycle configuration, if the bucket had one. */
   readonly rules?: Uint8Array
-  /** The bucket's policy record, if it had public prefixes. Servers before 0.6.0 ignore it. */
+  /** The bucket's policy record, if it had public prefixes. */
   readonly policy?: Uint8Array
 }
 type CompleteBucketRequest = Required<RestoreBucketRequest>

@@ -23,7 +23,7 @@ export type ListObjectsRequest = {
   readonly after: Uint8Array
   /** The page size. 0 lets the server choose. */
   readonly most: number
-  /** Lists all objects with the prefix, and no folders. Servers before 0.7.0 ignore it. */
+  /** Lists all objects with the prefix, and no folders. */
   readonly isRecursive?: boolean
 }
 /** An object, or a folder (common prefix), whose name ends with a slash and whose other fields are 0. */
@@ -114,11 +114,7 @@ export type PresignRequest = {
   /** The upload request to presign. It needs `uploadOrigin`. Default: a PutObject without metadata. */
   readonly upload?: UploadToPresign
 }
-/**
- * Path and query of a presigned URL. Servers before 0.5.0 ignore `uploadOrigin` and presign a download, so `isUpload`
- * stays false. Servers before 0.6.0 ignore the request's optional fields, and report no `validSeconds`. Servers before
- * 0.7.0 ignore `upload`, and report no `operation`.
- */
+/** Path and query of a presigned URL. */
 export type PresignResponse = {
   readonly path: string
   readonly isUpload: boolean

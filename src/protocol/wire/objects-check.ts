@@ -112,7 +112,7 @@ export type BlobStatsResponse = {
   readonly groups: readonly PlacementGroupStats[]
   /** Free disk bytes for blobs, plus one, so that protobuf's default 0 means unknown. */
   readonly roomAndOne: number
-  /** What rewrites of packs may use beyond that. Since 0.9.0. */
+  /** What rewrites of packs may use beyond that. */
   readonly spareBytes?: number
 }
 

@@ -20,9 +20,9 @@ export const OBJECT_PATHS = {
   createBucket: '/skein.v1.Files/CreateBucket',
   deleteBucket: '/skein.v1.Files/DeleteBucket',
   listBuckets: '/skein.v1.Files/ListBuckets',
-  /** Lists the buckets that a restore has not opened yet. Servers before 0.7.0 answer `unimplemented`. */
+  /** Lists the buckets that a restore has not opened yet. */
   listRestoring: '/skein.v1.Files/ListRestoringBuckets',
-  /** An empty message → `QuotaResponse`. Servers before 0.7.0 answer `unimplemented`. */
+  /** An empty message → `QuotaResponse`. */
   quota: '/skein.v1.Files/Quota',
   createKey: '/skein.v1.Files/CreateKey',
   deleteKey: '/skein.v1.Files/DeleteKey',
@@ -30,7 +30,7 @@ export const OBJECT_PATHS = {
   allow: '/skein.v1.Files/Allow',
   listUsers: '/skein.v1.Files/ListUsers',
   check: '/skein.v1.Files/Check',
-  /** Scrubs every server: `ScrubRequest` → `ScrubResponse` (`blob-service.ts`). Since 0.9.0. */
+  /** Scrubs every server: `ScrubRequest` → `ScrubResponse` (`blob-service.ts`). */
   scrub: '/skein.v1.Files/Scrub',
   /** Reads or sets a bucket's versioning: `VersioningRequest` → `VersioningResponse` (`objects-versioning.ts`). */
   keep: '/skein.v1.Files/KeepVersions',
@@ -52,7 +52,7 @@ export const OBJECT_PATHS = {
   objectVersions: '/skein.v1.Files/ObjectVersions',
   /** Deletes an object: `DeleteObjectRequest` → an empty message. Requires write permission on the bucket. */
   deleteObject: '/skein.v1.Files/DeleteObject',
-  /** The same for up to 1,000 objects: `DeleteObjectsRequest`. Servers before 0.8.0 answer `unimplemented`. */
+  /** The same for up to 1,000 objects: `DeleteObjectsRequest`. */
   deleteObjects: '/skein.v1.Files/DeleteObjects',
 } as const
 

@@ -172,7 +172,7 @@ export type PeerFrame =
   | ({ readonly type: 'spaces' } & Announcement)
   /** Anti-entropy between CRDT replicas. Requires the feature level for available spaces. */
   | { readonly type: 'causal'; readonly group: GroupId; readonly message: CrdtMessage }
-  /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
+  /** The sender's release, such as `0.11.0`. */
   | { readonly type: 'version'; readonly version: string }
   /** The sender's newest lineage mark. This frame and the next two go to members that support the level `lineage`. */
   | { readonly type: 'mark'; readonly mark: LineageMark }

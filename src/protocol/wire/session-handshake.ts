@@ -33,17 +33,17 @@ export type DescribeResponse = {
   readonly leads?: boolean
   /** The time of day in Unix milliseconds. Older versions omit it. */
   readonly wallMs?: number
-  /** Whether `wallMs` is the median of the voters' clocks, and not the server's own. Omitted before 0.8.0. */
+  /** Whether `wallMs` is the median of the voters' clocks, and not the server's own. */
   readonly isMedian?: boolean
   /** Whether the server exchanges clocks, but knows too few for a median. */
   readonly lacksMedian?: boolean
-  /** The space's cluster time. Omitted by a server without a replica, and before 0.8.0. */
+  /** The space's cluster time. Omitted by a server without a replica. */
   readonly clusterMs?: number
   /** A random id of the responding process. Older versions omit it. */
   readonly processId?: bigint
   /** The responding server's address, if the call was forwarded to it and the caller is authenticated. */
   readonly address?: string
-  /** 32 bits of the cluster's identity, if no space was named and the server knows it. Omitted before 0.9.0. */
+  /** 32 bits of the cluster's identity, if no space was named and the server knows it. */
   readonly identity?: bigint
 }
 

@@ -56,9 +56,9 @@ export const FORWARDED_METADATA = 'skein-passed-on'
 export const RELAY_METADATA = 'skein-relay'
 /** gRPC metadata that marks an object metadata write that frees storage, and so may use the quota's reserve. */
 export const FREES_METADATA = 'skein-frees'
-/** gRPC metadata of a write that a claimed job needs to finish. A full store has some room for it. Since 0.11.0. */
+/** gRPC metadata of a write that a claimed job needs to finish. A full store has some room for it. */
 export const CLAIMED_METADATA = 'skein-claimed'
-/** gRPC metadata of a transaction that may exceed etcd's limit of operations. Servers before 0.11.0 ignore it. */
+/** gRPC metadata of a transaction that may exceed etcd's limit of operations. */
 export const LARGE_TXN_METADATA = 'skein-large'
 /** gRPC trailer of a delete that the disk has no room for: how many of its first keys would fit. */
 export const MAX_KEYS_METADATA = 'skein-max-keys'
@@ -158,7 +158,7 @@ export type ShardsRequest = {
   readonly name: string
   /** The client's shard map is stale, so the server must get a newer one from a leader. */
   readonly fresh: boolean
-  /** With `fresh`: fail without a leader, instead of answering from the local catalogue. Ignored before 0.7.0. */
+  /** With `fresh`: fail without a leader, instead of answering from the local catalogue. */
   readonly linearizable?: boolean
   /** The `fingerprint` of the client's shard map. If it still matches, the response lists no shards. */
   readonly fingerprint?: number

@@ -126,6 +126,6 @@ export async function checkPort(runtime: Runtime, listen: Address, link: Link): 
 function unshared({ message, details }: SkeinError): SkeinError {
   return new SkeinError({
     ...failure('data-in-use', `${message}, which does not share it: stop that first`, details),
-    hint: 'Stop that process first. Only `Skein.open` without `singleProcess` shares a directory, since 0.10.0.',
+    hint: 'Stop that process first. Only `Skein.open` without `singleProcess` shares a directory.',
   })
 }
