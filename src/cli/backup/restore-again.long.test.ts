@@ -36,8 +36,11 @@ async function withCluster(t: TestContext, use: (stage: Stage) => Promise<void>)
   await withWorld(async (connect) => {
     const client = connect({ endpoints: cluster.endpoints })
     const digestOf: Stage['digestOf'] = async (space) =>
-      (JSON.parse(await run(`backup verify ${join(all, `${space}.skein`)} --json`)) as { readonly sha256: string })
-        .sha256
+      (
+        JSON.parse((await skein(['backup', 'verify', join(all, `${space}.skein`), '--json'])).stdout) as {
+          readonly sha256: string
+        }
+      ).sha256
     await use({ cluster, client, all, run, digestOf })
   })
 }

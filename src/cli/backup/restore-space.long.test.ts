@@ -82,7 +82,9 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.equal(await run('get', 'cart', '--space', 'carts'), 'cart\n1\n')
 
     // The last restore was interrupted in `orders`, and `carts` is already in use.
-    const { sha256 } = JSON.parse(await run('backup', 'verify', join(everything, 'orders.skein'), '--json')) as {
+    const { sha256 } = JSON.parse(
+      (await skein(['backup', 'verify', join(everything, 'orders.skein'), '--json'])).stdout,
+    ) as {
       readonly sha256: string
     }
     for (let i = 100; i < 300; i++) await client.space('orders').delete(`key${i}`)

@@ -85,7 +85,7 @@ test('backup targets', async (t) => {
       ],
       [/no snapshot 2020/, 'backup', 'verify', target, '--at', '2020'],
     ] as const) {
-      const { code, stderr } = await skein([...words, ...at])
+      const { code, stderr } = await skein([...words, ...(words[0] === 'restore' ? at : [])])
       assert.notEqual(code, 0)
       assert.match(stderr, told)
     }

@@ -15,11 +15,14 @@ test('del rejects a misspelt option as a range start, and an empty --space', () 
 })
 
 test('object delete, delete and versions reject the options of undelete', async () => {
-  for (const form of [
-    ['rm', 'photos', '--recursive'],
-    ['delete', 'photos'],
-    ['versions', 'photos', '1d'],
+  for (const [noun = '', ...form] of [
+    ['object', 'delete', 'photos', '--recursive'],
+    ['bucket', 'delete', 'photos'],
+    ['bucket', 'versions', 'photos', '1d'],
   ])
     for (const extra of [['--dry-run'], ['--since', '1h'], ['--expired']])
-      await assert.rejects(resolve('bucket', [...form, ...extra]), /can only be used with skein object undelete/)
+      await assert.rejects(
+        resolve(noun, [...form, ...extra]),
+        /has no option|can only be used with skein object undelete/,
+      )
 })

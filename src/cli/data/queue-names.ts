@@ -8,18 +8,6 @@ import type { Output } from '../output.ts'
 /** How long to search the key history for past jobs. */
 const HISTORY_MS = 1_000
 
-/** Whether a queue has jobs, schedules, workers or settings that this user may read. */
-export async function hasQueue(client: Client, name: string): Promise<boolean> {
-  try {
-    const key = utf8(`${name}/`)
-    if ((await listQueuesIn(client, { key, rangeEnd: prefixEnd(key) }, {})).includes(name)) return true
-    return (await client.get(`${name}/settings`)) !== undefined
-  } catch (error) {
-    if (error instanceof SkeinError && error.code === 'permission-denied') return false
-    throw error
-  }
-}
-
 export async function hasUnnamedQueue(client: Client): Promise<boolean> {
   const { waiting, active, delayed, dead } = await client.queue('', codecs.bytes).counts()
   return waiting + active + delayed + dead > 0

@@ -51,9 +51,6 @@ test('an operator lists, promotes, cancels and retries jobs', async (t) => {
   }
   assert.match(await skein('queue show failing'), /failed in attempt 1.*\n +Error: the newest failure/)
 
-  await client.queue('list').push(1)
-  assert.match(await skein('queue list'), /^1 waiting/)
-
   await skein('put session on --ttl 5m')
   const { kvs } = await client.range({ key: 'session' })
   assert.ok(((await client.leaseTimeToLive(kvs[0]?.lease ?? 0n))?.grantedSeconds ?? 0) >= 300)

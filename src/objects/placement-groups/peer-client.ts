@@ -4,7 +4,6 @@
 import { EMPTY, err, failure, ok, type Failure, type Done } from '../../platform/base/index.ts'
 import type { BlobName, BlobReader, BlobWriter, BlobWrite } from '../../storage/blobs/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from '../../client/rpc/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { BlobStatsResponse, ScrubRequest, ServerScrub } from '../../protocol/wire/index.ts'
 import { BLOB_PATHS, BLOB_STATS_RESPONSE, BLOB_RANGE, SCRUB_REQUEST, SERVER_SCRUB } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'

@@ -80,7 +80,6 @@ export function latencyBucketsOf(kind: LatencyKind): readonly LatencyBucket[] {
   return Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, i) => `${kind}Bucket${i}` as const)
 }
 
-/** Recorded since 0.5.0, in a file of their own. */
 export const LATENCY_BUCKETS: readonly LatencyBucket[] = [...latencyBucketsOf('write'), ...latencyBucketsOf('read')]
 
 export const aggregationOf = (metric: HistoryMetric): Aggregation =>

@@ -90,10 +90,7 @@ test('a key file is read as tools and editors save it', () => {
     `${hex.slice(0, 60)}\n${hex.slice(60)}\n`,
   ]
   const encoded = [`${KEY.toString('base64')}\n`, KEY.toString('base64url')]
-  for (const bytes of [
-    KEY,
-    ...[...texts, ...encoded].map((one) => Buffer.from(one)),
-  ])
+  for (const bytes of [KEY, ...[...texts, ...encoded].map((one) => Buffer.from(one))])
     assert.ok(KEY.equals(parseKeyFile('key', bytes)), bytes.toString('latin1'))
   for (const bytes of [utf16, Buffer.from('\uFEFFa short secret!', 'utf16le')])
     assert.throws(() => parseKeyFile('key', bytes), /key is UTF-16/)
