@@ -124,6 +124,17 @@ async function finishUpgrade(cluster: Cluster): Promise<void> {
   )
 }
 
+/** The previous release refuses a finished store, and leaves it usable. */
+async function assertNoRollback({ older, servers }: Cluster, i: number): Promise<void> {
+  await servers.stop(i)
+  let printed = ''
+  servers.start(i, { program: older, onText: (text) => (printed += text) })
+  assert.notEqual(await servers.ended(i), 0)
+  assert.match(printed, /data-newer/)
+  servers.start(i)
+  await servers.healthy(i)
+}
+
 async function upgrade(cluster: Cluster): Promise<void> {
   const visits = cluster.client.space('carts', { kind: 'available' }).counter('visits')
   await visits.add()
@@ -138,12 +149,15 @@ async function upgrade(cluster: Cluster): Promise<void> {
   await restart(cluster, 1)
   await restart(cluster, 0)
   assert.deepEqual(await versionsShown(cluster), [VERSION, VERSION, PREVIOUS.version])
+  if (MAX_SUPPORTED_LEVEL !== PREVIOUS_LEVEL) assert.match((await tryFinish(cluster)) ?? 'it finished', /on S3/)
   await useOlderCommands(cluster)
   await restart(cluster, 2)
 
+  assert.deepEqual(await levelsOf(cluster), [PREVIOUS_LEVEL, PREVIOUS_LEVEL, PREVIOUS_LEVEL])
   await finishUpgrade(cluster)
   await useOlderCommands(cluster)
   assert.equal(await visits.get({ atMostStaleMs: 0 }), 3)
+  if (MAX_SUPPORTED_LEVEL !== PREVIOUS_LEVEL) await assertNoRollback(cluster, 2)
 }
 
 test(
