@@ -7,10 +7,10 @@ import { test } from 'node:test'
 import { compileFunction } from 'node:vm'
 import { freePortRange, runHere, temporaryDirectory, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { Skein, type Client, type EmbeddedServer, type OpenedSkein, type OpenOptions } from '../../src/index.ts'
-import { repository } from '../architecture/sources.ts'
 import { commandsOf, type Words } from './runbooks.testkit.ts'
+import { manual } from './pages.testkit.ts'
 
-const GUIDE = readFileSync(join(repository(), 'docs/guides/three-instances.md'), 'utf8')
+const GUIDE = readFileSync(join(manual(), 'docs/guides/three-instances.md'), 'utf8')
 const INVOICE = new Uint8Array(randomBytes(100_000))
 const PATIENT = { thread: false, client: { timeoutMs: 60_000 } } as const
 

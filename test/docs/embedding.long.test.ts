@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
 import { temporaryDirectory } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
-import { repository } from '../architecture/sources.ts'
+import { manual } from './pages.testkit.ts'
 
 test(
   'a child that is started as the guide shows inherits no file',
@@ -23,7 +23,7 @@ test(
     const inherited = spawnSync(program, args).stdout.toString()
     assert.ok(inherited.includes(directory.path), 'nothing is inherited any more, so the guide can drop its warning')
 
-    const guide = readFileSync(join(repository(), 'docs/guides/embedding.md'), 'utf8')
+    const guide = readFileSync(join(manual(), 'docs/guides/embedding.md'), 'utf8')
     const [, code = ''] = /## Child processes[^]*?```js\n([^]*?)```/.exec(guide) ?? []
     const scope = { spawn: spawnSync, program, args, uid: process.getuid?.(), gid: process.getgid?.() }
     const listed = (runInNewContext(code, scope) as SpawnSyncReturns<Buffer>).stdout.toString()

@@ -9,12 +9,13 @@ import { freePortRange, runHere, temporaryDirectory, untilTrue } from '../../src
 import { repository } from '../architecture/sources.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { Application } from './recipes.testkit.ts'
+import { manual } from './pages.testkit.ts'
 
 const blocksIn = (page: string, language: string): string =>
   [...page.matchAll(new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}$`, 'gm'))].map(([, code]) => code).join('')
 
 function textFrom(page: string, heading: string): string {
-  const text = readFileSync(join(repository(), 'docs', page), 'utf8')
+  const text = readFileSync(join(manual(), 'docs', page), 'utf8')
   assert.ok(text.includes(heading), heading)
   return text.slice(text.indexOf(heading))
 }

@@ -11,13 +11,13 @@ import type { BrowserContext, Page } from 'playwright-core'
 import { variablesOf, startSource } from '../../src/cli/backup/targets.testkit.ts'
 import { freePortRange } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
-import { repository } from '../architecture/sources.ts'
 import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
 import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
 import { assertPrefix, Customers, PASSWORD } from './helpdesk-customers.testkit.ts'
 import { isListening, writeFiles, type Application, type Files } from './recipes.testkit.ts'
+import { manual } from './pages.testkit.ts'
 
-const SOURCE = join(repository(), 'examples/helpdesk')
+const SOURCE = join(manual(), 'examples/helpdesk')
 const INSTALLED = new Set(['node_modules', 'package.json', 'package-lock.json'])
 const NEXT = 'node_modules/next/dist/bin/next'
 const STANDALONE = '.next/standalone'

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { repository } from '../architecture/sources.ts'
+import { manual } from './pages.testkit.ts'
 
 const BLOCK = /^```(\w*)\n([\s\S]*?)^```$/gm
 
@@ -18,7 +19,7 @@ const root = repository()
 const directory = mkdtempSync(join(tmpdir(), 'skein-guide-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
 
-const guide = readFileSync(join(root, 'docs/guides/simulation-testing.md'), 'utf8')
+const guide = readFileSync(join(manual(), 'docs/guides/simulation-testing.md'), 'utf8')
 const programs: Program[] = []
 for (const [, language, text = ''] of guide.matchAll(BLOCK)) {
   if (language === 'ts') programs.push({ code: text, prints: [] })

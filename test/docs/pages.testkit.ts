@@ -5,6 +5,9 @@ import { repository } from '../architecture/sources.ts'
 
 const PROJECT_PAGES = ['README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md']
 
+/** The directory whose README, guides and help desk the tests run. `previous-manual.ts` substitutes a release's. */
+export const manual = (): string => process.env['SKEIN_MANUAL'] ?? repository()
+
 /** Returns every page, with its path relative to the repository. */
 export function readPages(): readonly { readonly path: string; readonly text: string }[] {
   const root = repository()

@@ -12,6 +12,7 @@ import { transformSync } from 'esbuild'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { repository } from '../architecture/sources.ts'
+import { manual } from './pages.testkit.ts'
 
 /** The types of Node.js are left out, because an application need not have them. */
 const COMPILER = ['--strict', '--ignoreConfig', '--module', 'nodenext', '--target', 'es2022']
@@ -48,7 +49,7 @@ for (const [page, least, prints, language = 'ts'] of PAGES) {
   test(`${page}: its TypeScript runs as it stands`, async () => {
     const root = repository()
     const snippet = new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}$`, 'gm')
-    const snippets = [...readFileSync(join(root, page), 'utf8').matchAll(snippet)].map(([, code = '']) => code)
+    const snippets = [...readFileSync(join(manual(), page), 'utf8').matchAll(snippet)].map(([, code = '']) => code)
     assert.ok(snippets.length >= least, 'the snippets were found')
     if (language === 'js') assertRunsUncompiled(snippets.join('\n'))
     const cluster = await startCluster(3)

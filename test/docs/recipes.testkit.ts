@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { repository } from '../architecture/sources.ts'
+import { manual } from './pages.testkit.ts'
 
 const PATIENCE_MS = 120_000
 
@@ -16,7 +17,7 @@ export type Files = Readonly<Record<string, string>>
 
 /** The files of a section, each named by its first line. */
 export function recipeOf(heading: string): Files {
-  const page = readFileSync(join(repository(), 'docs/guides/frameworks.md'), 'utf8')
+  const page = readFileSync(join(manual(), 'docs/guides/frameworks.md'), 'utf8')
   const section = page.split(/^## /m).find((one) => one.startsWith(`${heading}\n`)) ?? assert.fail(heading)
   const blocks = [...section.matchAll(/^```[jt]s\n\/\/ (\S+)\n([^]*?)^```$/gm)]
   return Object.fromEntries(blocks.map(([, name = '', code = '']) => [name, code]))

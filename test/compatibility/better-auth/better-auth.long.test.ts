@@ -7,6 +7,7 @@ import { freePorts } from '../../../src/platform/world/node/index.ts'
 import { repository } from '../../architecture/sources.ts'
 import { emptyDirectory, install, runNode } from '../../docs/frameworks-stage.testkit.ts'
 import { writeFiles } from '../../docs/recipes.testkit.ts'
+import { manual } from '../../docs/pages.testkit.ts'
 
 const PACKAGES = { '@better-auth/test-utils': '1.7.25', 'better-auth': '1.7.30', vitest: '4.1.12' }
 
@@ -44,7 +45,7 @@ const visit = (origin: string): string => `
   await skein.stop()`
 
 test('the guide’s code has better-auth’s types, and serves a session', async (t) => {
-  const guide = readFileSync(join(repository(), 'docs/guides/log-in.md'), 'utf8')
+  const guide = readFileSync(join(manual(), 'docs/guides/log-in.md'), 'utf8')
   const snippets = Array.from(guide.matchAll(/^`{3}ts\n([^]*?)^`{3}$/gm), ([, code]) => code).join('\n')
   const [, server = ''] = /^`{3}js\n([^]*?)^`{3}$/m.exec(guide) ?? []
   const [port, httpPort] = await freePorts(2)
