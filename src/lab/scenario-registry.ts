@@ -81,8 +81,6 @@ export const SCENARIOS: readonly Scenario[] = [
     hasWorkers(stage.seed)
       ? withWorkers(stage, hooks, {
           kind: hooks.state.kind,
-          hasJobOrder: hooks.state.kind !== 'ordinary',
-          hasJobPacking: () => hooks.state.kind !== 'ordinary',
         })
       : hooks,
   ),

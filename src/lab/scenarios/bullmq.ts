@@ -189,7 +189,6 @@ async function checkJobs({ backend }: Worker, state: State): Promise<void> {
 export const BULLMQ: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'bullmq',
   summary: 'BullMQ’s back end: no job is lost or completes twice, and parents run after their children',
-  needsFeatureLevel: () => true,
   begin: (stage) => ({
     stage,
     workers: new Map(),

@@ -36,7 +36,6 @@ const quick = (name: string): Errand => ({ name, waitMs: 0, hasChild: false })
 export const QUEUE_INSTANCES: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'queue-instances',
   summary: 'instances push and work on jobs, and are redeployed: each job ends once, and none stays claimed',
-  needsFeatureLevel: () => true,
   begin: (stage) => ({ stage, instances: new Map(), jobs: new Map(), lastStarts: new Map(), problems: [] }),
   act,
   settle,

@@ -24,10 +24,6 @@ type WorkedQueue = {
   readonly kind: 'ordinary' | 'batched' | 'switched' | 'limited'
   /** Whether jobs must be small, because the store has a small quota. */
   readonly isSmall?: boolean
-  /** Whether the cluster has the feature level of wide priorities, `front` and `keepDead`. */
-  readonly hasJobOrder: boolean
-  /** Whether it has that of automatic packing by now. */
-  readonly hasJobPacking: () => boolean
 }
 
 type WorkRun = WorkedQueue & {
@@ -95,9 +91,9 @@ export function withWorkers(stage: Stage, hooks: ScenarioHooks, queue: WorkedQue
 const phaseOf = (hang: WorkPhase['hang']): WorkPhase => ({ jobs: new Map(), excusedAttempts: 0, hang })
 
 async function configure(client: Client, run: WorkRun): Promise<void> {
-  const { kind, configurations, stage, isSmall, hasJobOrder } = run
+  const { kind, configurations, stage, isSmall } = run
   await tasksOf(client).configure({
-    ...(hasJobOrder && { keepDead: '3650d' }),
+    keepDead: '3650d',
     ...(stage.seed % 5 === 0 && isSmall !== true && { keepDone: '1h' }),
     ...(kind === 'limited' && { concurrency: CONCURRENCY + 1, groups: { concurrency: 1 } }),
     ...(kind === 'batched' && { batched: true }),
@@ -107,7 +103,7 @@ async function configure(client: Client, run: WorkRun): Promise<void> {
 }
 
 async function produce({ client, id, fraction, integer }: OperationContext, run: WorkRun): Promise<void> {
-  const { kind, underFaults, isSmall, hasJobOrder } = run
+  const { kind, underFaults, isSmall } = run
   if (run.configurations === 0 || (kind === 'switched' && fraction(0) < 0.05)) return configure(client, run)
   if (fraction(10) < 0.05) return promoteSaved(client, underFaults)
   if (fraction(1) > 0.2 || underFaults.jobs.size > MAX_JOBS_UNDER_FAULTS) return undefined
@@ -119,9 +115,9 @@ async function produce({ client, id, fraction, integer }: OperationContext, run:
     ...(fraction(4) < 0.5 && RETRIES),
     ...(fraction(5) < 0.2 && { keepResult: '1h' }),
     ...(isGrouped && { group: `group-${integer(7, 3)}` }),
-    ...(hasJobOrder && fraction(13) < 0.3 && { priority: integer(14, 2_001) - 1_000 }),
+    ...(fraction(13) < 0.3 && { priority: integer(14, 2_001) - 1_000 }),
     // Jobs at the front of a group would run in reverse.
-    ...(hasJobOrder && !isGrouped && fraction(15) < 0.2 && { front: true }),
+    ...(!isGrouped && fraction(15) < 0.2 && { front: true }),
   }
   const sizeBytes = isSmall === true || fraction(8) > 0.2 ? 0 : (SIZES_BYTES[integer(9, SIZES_BYTES.length)] ?? 0)
   const count = behaviour === 'hang' ? 1 : CONTESTANTS
@@ -157,19 +153,19 @@ async function settle(client: Client, run: WorkRun): Promise<void> {
   const { stage, underFaults } = run
   await drain(client, run, underFaults)
 
-  const isPacked = run.hasJobPacking() && run.kind !== 'switched'
+  const isPacked = run.kind !== 'switched'
   // After an upgrade, the first take may only tell the client that it may ask for packing.
   if (isPacked) for (let takes = 0; takes < 2; takes++) await (await tasksOf(client).tryTake())?.requeue()
   const calm = phaseOf(async () => undefined)
-  if (run.hasJobOrder) stage.problems.push(...(await checkPlaces(client, calm)))
-  if (run.hasJobOrder && run.kind === 'limited') stage.problems.push(...(await checkPlaces(client, calm, 'ranked')))
+  stage.problems.push(...(await checkPlaces(client, calm)))
+  if (run.kind === 'limited') stage.problems.push(...(await checkPlaces(client, calm, 'ranked')))
   await debounce(client, calm, 'debounced', false)
   await push(client, calm, { id: 'backlog', behaviour: 'compete', count: BACKLOG })
   await push(client, calm, { id: 'with-options', behaviour: 'compete', count: 2 * CONTESTANTS, options: RETRIES })
   if (isPacked) stage.problems.push(...(await checkPacked(client)))
   for (const behaviour of BEHAVIOURS) await push(client, calm, { id: behaviour, behaviour, count: 1, options: RETRIES })
   await drain(client, run, calm)
-  if (run.hasJobOrder) await expireDeadJobs(client, run, calm)
+  await expireDeadJobs(client, run, calm)
 
   // The hung job has an attempt for each of the worker's slots, and the healthy ones come after all of them.
   const hung = phaseOf(async () => new Promise(() => undefined))

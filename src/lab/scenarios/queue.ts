@@ -159,7 +159,6 @@ async function readOutcomes(client: Client, { results, dead }: State): Promise<v
 export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
   name: 'queue',
   summary: 'clients push jobs and idle workers take them: each acknowledged job is completed exactly once',
-  needsFeatureLevel: (seed) => kindOf(seed) !== 'ordinary',
   begin: (stage) => ({
     kind: kindOf(stage?.seed ?? 1),
     flow: beginFlow(Math.floor((stage?.seed ?? 1) / KINDS.length)),

@@ -8,7 +8,6 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { SimServer } from '../cluster.ts'
 import { drawTopology, TOPOLOGIES } from '../topologies.ts'
-import { FAR_MS, withQuietStart } from './space-plan.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { originalScenarioName } from '../original-names.ts'
@@ -55,8 +54,6 @@ export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly 
    * retryable error, and must be idempotent.
    */
   prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
-  /** Whether this seed needs a feature level, which a cluster reaches only once it has heard every member. */
-  needsFeatureLevel?(seed: number): boolean
   /** Performs one client operation. On failure it must record the possible outcomes and rethrow the client's error. */
   act(turn: OperationContext, state: State): Promise<void>
   /**
@@ -100,11 +97,8 @@ export function scenarioFrom<State>(
     summary,
     draw(seed, changes) {
       const servers = SIZES[seed % SIZES.length] as number
-      const drawn = drawTopology(seed)
-      const needsLevel = template.needsFeatureLevel?.(seed) === true
-      const planet = needsLevel && drawn === 'mars' ? 'lan' : drawn
-      const given = drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
-      return needsLevel && given.workload.planet !== 'lan' ? withQuietStart(given, FAR_MS) : given
+      const planet = drawTopology(seed)
+      return drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
     },
     run: async (given, runOptions) => {
       const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']

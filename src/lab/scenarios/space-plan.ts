@@ -7,7 +7,7 @@ import type { Case, Scenario, Workload } from '../scenario.ts'
 import { drawSpaceFaults } from './space-faults.ts'
 
 /** Extra fault-free time on non-LAN topologies, where raising the feature level and creating spaces is slow. */
-export const FAR_MS: number = 5_000
+const FAR_MS: number = 5_000
 
 const later = (fault: Fault, byMs: number): Fault => ({
   ...fault,

@@ -58,8 +58,6 @@ export const JOBS: MixedWorkload = {
     const worked = withWorkers(stage, hooks, {
       kind: hooks.state.kind,
       isSmall: mix.operators.includes('quota'),
-      hasJobOrder: true,
-      hasJobPacking: () => true,
     })
     const scheduled = withSchedules(stage, withDeadlines(stage, worked), {
       kind: hooks.state.kind,
