@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { MAX_SUPPORTED_LEVEL, RELEASED, VERSION } from '../../src/platform/base/index.ts'
+import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, RELEASED, VERSION } from '../../src/platform/base/index.ts'
 import { RELEASES } from '../compatibility/releases/older.testkit.ts'
 import { repository } from './sources.ts'
 
@@ -33,6 +33,7 @@ test('every release is in the changelog, buildable for tests, and identified by 
     RELEASES.map(({ version }) => version),
     older,
   )
+  assert.equal(FLOOR_LEVEL, RELEASED.at(-1)?.level, 'the floor is the previous release’s level')
   const levels = [...RELEASED.map(({ level }) => level), MAX_SUPPORTED_LEVEL]
   assert.deepEqual(
     levels,

@@ -1,7 +1,6 @@
 /**
- * Cluster feature levels. Servers of different versions can share a cluster, so a new log command, peer frame or
- * on-disk record may be used only once every member supports it. Each such feature has a level here, and `Levels.need`
- * (cluster/member/members/feature-levels.ts) requests it.
+ * Cluster feature levels. Servers of two releases can share a cluster, so a new log command, peer frame or on-disk record
+ * may be used only once every member supports it. CONTRIBUTING.md, "Feature levels", has the steps.
  *
  * A new feature gets the next number. Numbers are never changed or reused.
  */
@@ -9,167 +8,20 @@ import { failure, type Failure } from './failure.ts'
 import { firstVersionWith, versionAtLevel } from './releases.ts'
 import { VERSION } from './version.ts'
 
-const FEATURES = {
-  spaces: 1,
-  /** Available spaces: their catalogue entries and replication frames. */
-  available: 2,
-  auth: 3,
-  /** Per-user permissions on available spaces, in the catalogue. */
-  spacePermissions: 4,
-  /** Servers exchange their versions after connecting, whatever the cluster's feature level. */
-  versions: 5,
-  /**
-   * `do` commands, which assign queue jobs to workers, and clock exchange between members. Ordinary calls never raise
-   * the cluster to this feature level: new clusters start with it, others need `skein upgrade finish`.
-   */
-  commands: 6,
-  /** Preferred leader zones of spaces, in the catalogue. */
-  zones: 7,
-  /** The object metadata space, whose name older versions reject in the catalogue. */
-  objects: 8,
-  /** `clock` log commands, which timestamp revisions, and client names on leases. New clusters start at this level. */
-  revisionTimes: 9,
-  /** Sharded spaces: shards in the catalogue, and the command that sets a shard's key range. */
-  sharding: 10,
-  /** Blob placement records, and the calls that transfer blobs. */
-  blobs: 11,
-  /** Shard splits: their log entries, and child shards in the catalogue. */
-  shardSplits: 12,
-  /** User ids in the catalogue, referenced by access keys and bucket permissions. */
-  grants: 13,
-  /**
-   * Checksums on plaintext traffic between servers' client ports. No call requires this feature level; servers use it
-   * once the cluster has it.
-   */
-  checksums: 14,
-  /**
-   * Marks a replaced member in its record, so that its successor can itself be replaced before it has left. No call
-   * requires this feature level; servers use it once the cluster has it.
-   */
+/** The levels below the floor at which the applier changed. A replay must give the result that it gave then. */
+const REPLAYED = {
+  /** A replaced member is marked in its record, so that its successor can itself be replaced before it has left. */
   replacedMembers: 15,
-  /**
-   * Snapshots in etcd's format for etcd clients (older servers send Skein's). Gated so that all servers switch together
-   * when the upgrade is finished.
-   */
-  snapshots: 16,
-  /**
-   * Backup pins, which keep the blobs of objects deleted during a backup; an older leader would free them. No call
-   * raises the cluster to this feature level, or a nightly backup would rule out a downgrade.
-   */
-  backupPins: 17,
-  /** Log entries for replicating from an etcd. Only used by a cluster created from an etcd snapshot. */
-  follow: 18,
-  /**
-   * Frames for exchanging event history. Sent to members whose handshake supports them; no call requires this level.
-   */
-  events: 19,
-  /**
-   * Versioned buckets. Older servers would not find them: their records have other keys and their data lies elsewhere.
-   */
-  bucketVersioning: 20,
-  /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
-  leaderLeases: 21,
-  /**
-   * Log entries that restore a strong space with its revisions, or a whole cluster, and spaces reserved for a restore.
-   * A restore raises only an empty cluster to this feature level: below it, only keys and values are restored.
-   */
-  restores: 22,
-  /** Batched queues: `doBatched` commands. No call raises the cluster to this feature level. */
-  batches: 23,
-  /**
-   * Data servers: their member records and changes, and the metadata feed. Joining never raises the cluster to this
-   * feature level: below it, every new member is a home server.
-   */
+  /** Data servers: their member records and changes, and the metadata feed. */
   dataServers: 24,
-  /** Rebalancing by load: load reports, and preferred leaders in the catalogue. No call requires this level. */
-  loads: 25,
-  /** The scaling policy and the leader's advice, in the catalogue. No call raises the cluster to this level. */
-  scaling: 26,
-  /** The file `member`, which keeps etcd out of the data directory of `skein etcd`. No call requires this level. */
-  etcdGuard: 27,
-  /** The cluster's random identity, in the catalogue. No call raises the cluster to this level. */
-  identity: 28,
-  /**
-   * A data server that an operator replaces leaves only once its replacement has started, so that the command can be
-   * undone. No call requires this level.
-   */
+  /** A replaced data server leaves only once its replacement has started. */
   replacements: 29,
-  /** `autoCompact` commands, which yield to a history pin at apply time. No call requires this level. */
-  historyPins: 30,
-  /**
-   * Bucket policy records, and POST uploads. Making a prefix public raises the cluster to this level. A form does not,
-   * because a web site's visitor must not rule out a rollback.
-   */
-  publicAccess: 31,
-  /** Default options, groups and limits of queues: `doControlled` commands. No call raises the cluster to this level. */
-  flowControl: 32,
-  /** Claims that a `take` exempts from a queue's concurrency in a full store. No call raises the cluster to this level. */
-  parkedClaims: 33,
-  /**
-   * Wide priorities, pushes to the front, `keepDead` and the listing of jobs: `doOrdered` commands. No call raises the
-   * cluster to this level.
-   */
-  jobOrder: 34,
-  /** Snapshots and transactions across shards: `crossShard` commands. No call raises the cluster to this level. */
-  crossShard: 35,
-  /** Intents that lock whole partition keys on a transaction's secondary shards. No call requires this level. */
-  partitionLocks: 36,
-  /** Auth tokens that name the cluster's identity. No call requires this level. */
-  boundTokens: 37,
-  /**
-   * Packs of small objects: an older server would take a pointer for damaged content. No call raises the cluster to this
-   * level.
-   */
-  packs: 38,
-  /**
-   * Automatic packing of jobs, their options in segments, and counts from the queue index: `doPacked` commands. No call
-   * raises the cluster to this level.
-   */
-  jobPacking: 39,
-  /**
-   * Whether a leaving replica of a placement group was ever complete, which an older server would drop from the record.
-   * No call requires this level.
-   */
-  leavingReplicas: 40,
-  /** The stored uptime that maintenance counts: `uptime` commands. No call raises the cluster to this level. */
-  uptime: 41,
-  /**
-   * Lineage marks in the handshake, and the frames that announce marks and addresses. Sent to members whose handshake
-   * supports them; no call requires this level.
-   */
-  lineage: 42,
-  /** The target utilisation of a scaling policy. No call raises the cluster to this level. */
-  scalingTarget: 43,
-  /** Tombstones of deleted spaces, in the catalogue. No call requires this level. */
+  /** Tombstones of deleted spaces, in the catalogue. */
   tombstones: 44,
-  /**
-   * A joining member copies its replicas first, and then requests its vote. Used unless a member reports a lower level; no
-   * call requires this one.
-   */
-  newcomers: 45,
-  /** Removal of finished queues and old responses: `dropQueue` and `dropResponses`. No call raises the cluster to this level. */
-  sweeps: 46,
-  /** Secondary indexes, and compares of a range's count: `index` and `doCounted`. No call raises the cluster to this level. */
-  indexes: 47,
-  /** The `skip` command, with which a restore from an archive continues. No call raises the cluster to this level. */
-  archive: 48,
-  /**
-   * Writes that NOSPACE spares, `partialExpiry`, and the reason of a compaction. No call raises the cluster to this
-   * level.
-   */
-  fullStores: 49,
-  /**
-   * Indexes that accept every record, `lower` and defaults in their definitions, and guards of large counts. No call
-   * raises the cluster to this level.
-   */
-  totalIndexes: 50,
-  /** Transactions beyond etcd's limit of 128 operations. No call raises the cluster to this level. */
-  largeTransactions: 51,
-  /**
-   * Text search, indexes with `perPartition`, `under` or `indexNestedKeys`, indexes in sharded spaces, and `doNonces`. No call
-   * raises the cluster to this level.
-   */
-  search: 52,
+} as const
+
+/** The levels above the floor. */
+const FEATURES = {
   /** The frame `upgradeNotice`. Sent to members whose handshake supports it; no call requires this level. */
   upgradeNotices: 53,
 } as const
@@ -181,13 +33,13 @@ const FEATURES = {
 export const FLOOR_LEVEL: number = 52
 
 export type GatedFeature = keyof typeof FEATURES
-export const LEVELS: Readonly<Record<GatedFeature, number>> = FEATURES
+export const LEVELS: Readonly<Record<GatedFeature | keyof typeof REPLAYED, number>> = { ...REPLAYED, ...FEATURES }
 
-/** The highest feature level that this version supports. Every version supports level 0. */
+/** The highest feature level that this version supports. */
 export const MAX_SUPPORTED_LEVEL: number = Math.max(...Object.values(LEVELS))
 
 /** The feature with the highest level. New clusters start with it; `skein upgrade finish` raises others to it. */
-export const NEWEST_FEATURE: GatedFeature = (Object.keys(LEVELS) as GatedFeature[]).reduce((newest, name) =>
+export const NEWEST_FEATURE: GatedFeature = (Object.keys(FEATURES) as GatedFeature[]).reduce((newest, name) =>
   LEVELS[name] > LEVELS[newest] ? name : newest,
 )
 
@@ -198,9 +50,9 @@ const FIRST_PROTOCOL = 2
 export const protocolOf = (level: number): number => FIRST_PROTOCOL + level
 export const levelOf = (protocol: number): number => protocol - FIRST_PROTOCOL
 
-/** Formats a feature level, as in `level 1 (spaces)`. */
+/** Formats a feature level, as in `level 53 (upgradeNotices)`. */
 export function describeLevel(level: number): string {
-  const names = Object.entries(LEVELS).flatMap(([name, at]) => (at === level ? [name] : []))
+  const names = Object.entries(FEATURES).flatMap(([name, at]) => (at === level ? [name] : []))
   return names.length === 0 ? `level ${level}` : `level ${level} (${names.join(', ')})`
 }
 

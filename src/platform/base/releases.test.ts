@@ -22,7 +22,7 @@ test('the error for an unsupported feature names the servers to upgrade, their v
   const silent = { name: 'S4', level: undefined }
   assert.equal(
     needsUpgrade(1, [old, told, silent]).message,
-    'not every server of this cluster knows level 1 (spaces) yet: install 0.2.0 or newer on S2 (0.1.0), S3 (0.3.1); start or remove S4, which has not reported its feature level',
+    'not every server of this cluster knows level 1 yet: install 0.2.0 or newer on S2 (0.1.0), S3 (0.3.1); start or remove S4, which has not reported its feature level',
   )
   assert.match(
     unsupportedLevel(99, 'identity.json').message,

@@ -1,6 +1,6 @@
 /** Server-side job dispatch with a full quota, with auth, and after a snapshot or restore. */
 import assert from 'node:assert/strict'
-import { concatBytes, LEVELS, SkeinError, type Result } from '../../../platform/base/index.ts'
+import { concatBytes, FLOOR_LEVEL, SkeinError, type Result } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { codecs, connectClient, type Client, type ClientOptions } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
@@ -24,7 +24,7 @@ function open(it: ClusterTest, endpoints: readonly string[], auth?: ClientOption
 async function ready(it: ClusterTest): Promise<void> {
   await it.leader()
   await it.until('the level is reached', () =>
-    it.cluster.servers.every((server) => (server.running?.status().level ?? 0) >= LEVELS.commands),
+    it.cluster.servers.every((server) => (server.running?.status().level ?? 0) >= FLOOR_LEVEL),
   )
   await it.simulation.sleep(2_000)
 }
