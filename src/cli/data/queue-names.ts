@@ -1,6 +1,6 @@
 /** Tells a queue from a mistyped name, although an empty queue may have no keys. */
-import { codecs, listQueuesIn, prefixEnd, type Client } from '../../client/index.ts'
-import { SkeinError, utf8 } from '../../platform/base/index.ts'
+import { codecs, type Client } from '../../client/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
 import { commandLine } from '../command-name.ts'
 import { refuse } from '../exit.ts'
 import type { Output } from '../output.ts'

@@ -54,15 +54,7 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
   const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialOptions(context) })
   const transport = createTransport(world, links, () => directory.peers)
   const home = (): Metadata | undefined => metadataOf(member)
-  const nowMs = (): number => world.clock.monotonicMs()
-  const peers = { self, links, identity, directory, electionTimeoutMs }
-  const levels = createLevels({
-    ...peers,
-    home,
-    floorLevel: options.floorLevel ?? FLOOR_LEVEL,
-    requestTimeoutMs,
-    nowMs,
-  })
+  const levels = createLevels({ self, links, identity, directory, home, ...levelOptions(context) })
   const clocks = createMemberClocks({ world, tasks, self, home, directory, transport })
   const histories = openHistory(context, initialIdentity, { tasks, links, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
@@ -184,6 +176,13 @@ function contactOf({ world, options, settings }: MemberContext): MemberState['co
 }
 
 /** The configured options for dialling peers. */
+const levelOptions = ({ world, options, settings: { electionTimeoutMs, requestTimeoutMs } }: MemberContext) => ({
+  floorLevel: options.floorLevel ?? FLOOR_LEVEL,
+  electionTimeoutMs,
+  requestTimeoutMs,
+  nowMs: () => world.clock.monotonicMs(),
+})
+
 const dialOptions = ({ options, settings }: MemberContext) => ({
   scheme: schemeOf(settings.peerTls),
   hasPeerPort: options.listeners?.peers !== undefined,

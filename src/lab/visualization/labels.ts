@@ -139,6 +139,8 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
     case 'mark':
     case 'markRequest':
     case 'addresses':
+    case 'report':
+    case 'upgradeNotice':
       return { topic: 'other', text: frame.type }
     case 'level':
       return { topic: 'other', text: `announces feature level ${frame.level}` }
@@ -158,14 +160,10 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: `has the metadata at ${frame.position?.index ?? 0}` }
     case 'clocks':
       return { topic: 'other', text: 'clocks of the voters' }
-    case 'report':
-      return { topic: 'other', text: 'report' }
     case 'backfill':
       return { topic: 'other', text: frame.isRunning ? 'is still copying' : 'has finished copying' }
     case 'reports':
       return { topic: 'other', text: `reports on ${frame.reports.length} servers` }
-    case 'upgradeNotice':
-      return { topic: 'other', text: frame.mayFinish ? 'may finish the upgrade' : 'upgrade notice' }
     case 'stopping':
       return { topic: 'other', text: 'is about to stop' }
     default:

@@ -61,7 +61,7 @@ import type { MemberChange, MemberRecord } from './member-change.ts'
 import { decodeShardBounds, encodeShardBounds, type ShardBounds } from './shard-bounds.ts'
 import { decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
 import type { PeerFrame } from './peer-types.ts'
-import { exampleFrames, exampleMessages } from './peer.testkit.ts'
+import { exampleFrames, exampleMessages } from './peer-examples.testkit.ts'
 import {
   decodeRestoreEntry,
   decodeRestoreProgress,

@@ -13,15 +13,8 @@ import {
   encodeLeaseCheckpoints,
   encodeLeaseExpiry,
 } from './lease-command.ts'
-import {
-  arbitraryCheckpoints,
-  arbitraryCommand,
-  arbitraryExpiry,
-  arbitraryFrame,
-  exampleCommand,
-  exampleFrames,
-  exampleMessages,
-} from './peer.testkit.ts'
+import { arbitraryCheckpoints, arbitraryCommand, arbitraryExpiry, arbitraryFrame } from './peer.testkit.ts'
+import { exampleCommand, exampleFrames, exampleMessages } from './peer-examples.testkit.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 300)

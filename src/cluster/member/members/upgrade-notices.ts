@@ -2,9 +2,17 @@
 import { LEVELS, type MemberId } from '../../../platform/base/index.ts'
 import type { UpgradeNotice } from '../../../protocol/wire/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
-import type { MemberState } from '../member.ts'
+import type { ServerTransport } from '../groups/transport.ts'
+import type { Directory } from './directory.ts'
+import type { Levels } from './feature-levels.ts'
+import type { IdentityStore } from './identity-store.ts'
 
-type NoticesContext = Pick<MemberState, 'transport' | 'directory' | 'levels' | 'identity'>
+type NoticesContext = {
+  readonly transport: Pick<ServerTransport, 'send'>
+  readonly directory: Pick<Directory, 'peers' | 'perMember'>
+  readonly levels: Pick<Levels, 'ofGroup'>
+  readonly identity: Pick<IdentityStore, 'current'>
+}
 
 const NO_NOTICE: UpgradeNotice = { handsOverUnlisted: false, mayFinish: false }
 

@@ -198,13 +198,9 @@ export function createProposals(
     nextDeadline: () => (pending.size === 0 ? Number.POSITIVE_INFINITY : nextDeadline),
     expire(nowMs) {
       if (nowMs < nextDeadline) return
-      nextDeadline = Number.POSITIVE_INFINITY
-      const overdue: Pending[] = []
-      for (const entry of pending.values()) {
-        if (entry.deadlineMs <= nowMs) overdue.push(entry)
-        else if (entry.deadlineMs < nextDeadline) nextDeadline = entry.deadlineMs
-      }
+      const overdue = [...pending.values()].filter(({ deadlineMs }) => deadlineMs <= nowMs)
       for (const entry of overdue) remove(entry)
+      nextDeadline = earliestDeadline(pending.values())
       failed += overdue.length
       const lastOverloaded = window.isAdvancing() ? lastThrottled : 0
       for (const entry of overdue) {
@@ -228,6 +224,12 @@ export function createProposals(
       for (const entry of all) entry.done(err(aborted(entry, error)))
     },
   }
+}
+
+function earliestDeadline(entries: Iterable<Pending>): number {
+  let earliestMs = Number.POSITIVE_INFINITY
+  for (const { deadlineMs } of entries) earliestMs = Math.min(earliestMs, deadlineMs)
+  return earliestMs
 }
 
 const overLimit = (what: string, limit: number): Failure =>
