@@ -32,7 +32,7 @@ const directory = mkdtempSync(join(tmpdir(), 'notary-'))
 const skein = fileURLToPath(new URL('dist/src/cli/main.js', import.meta.resolve('skein/package.json')))
 const about = ['--dir', directory, '--space', space, '--endpoints', endpoints.join(','), '--json']
 const revisions = await write(entries)
-const auditor = spawn(process.execPath, [skein, 'notary', '--listen', '127.0.0.1:0', ...about])
+const auditor = spawn(process.execPath, [skein, 'notary', 'run', '--listen', '127.0.0.1:0', ...about])
 const [ready] = (await once(createInterface(auditor.stdout), 'line')) as [string]
 const { url, key } = JSON.parse(ready) as { url: string; key: string }
 
@@ -48,7 +48,7 @@ console.log(`administrator: the trail says "${new TextDecoder().decode((await tr
 
 await verifyProof(proof, change, [key])
 console.log('customer: the proof still holds')
-const check = spawnSync(process.execPath, [skein, 'notary', 'check', ...about], { encoding: 'utf8' })
+const check = spawnSync(process.execPath, [skein, 'notary', 'audit', ...about], { encoding: 'utf8' })
 const { differences } = JSON.parse(check.stdout) as { differences: { key: string }[] }
 console.log(`auditor: ${differences.map((one) => one.key).join(', ')} is not as it was signed`)
 
