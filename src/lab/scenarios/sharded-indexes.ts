@@ -9,7 +9,6 @@
  *   index-search       a search equals a filter over the records at its revision (SEARCH-1)
  *   index-partition    a transaction's query equals a filter over its partition key's records (SHARD-INDEX-8)
  *   index-phantom      a count in a transaction keeps a limit (SHARD-INDEX-8)
- *   index-level        below its feature level, a sharded space has no index (SHARD-INDEX-7)
  */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient, words, type Client, type Entry, type Query, type ShardedView } from '../../client/index.ts'

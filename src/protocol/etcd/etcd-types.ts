@@ -381,7 +381,7 @@ export type StatusResponse = {
   readonly dbSizeInUse: number
   /** Whether it is a learner. */
   readonly isLearner: boolean
-  /** The cluster's feature level, and the highest this server supports. Absent in etcd and older versions. */
+  /** The cluster's feature level. etcd leaves it out. */
   readonly level?: number
   /** The highest feature level that it supports. */
   readonly knownLevel?: number

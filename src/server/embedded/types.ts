@@ -103,8 +103,8 @@ export interface EmbeddedServer extends ServerHandle {
 /** The options of `server.ready`. */
 export type ReadyOptions = WaitOptions & {
   /**
-   * Also waits until a new cluster has its feature level, which needs every server to have started once. Queue settings,
-   * spaces, users and buckets need it. An unfinished upgrade is not waited for. Default: false.
+   * Also waits until an old store has risen to the floor, and a new cluster to its highest feature level, which needs
+   * every server to have started once. An unfinished upgrade is not waited for. Default: false.
    */
   readonly featureLevel?: boolean
 }
