@@ -300,6 +300,8 @@ clusterTest('malformed records, gaps and other backups are rejected without effe
   await shop.put('a', '1')
   await shop.put('a', '2', { lease })
   await shop.users.add('ann')
+  // Until the writes have a timestamp, the original and a restored space date them differently.
+  await it.simulation.sleep(3_000)
   const file = await backUp(it, shop)
   const records: BackupPair[] = []
   await readPairs(worldOf(it), file.path, (pairs) => {
