@@ -43,7 +43,6 @@ test('an option of another mode is a warning, and keeps the exit code', async ()
     ['restore none --space a', '--region r', 'without an s3:// backup'],
     ['restore --whole-cluster --abandon --data none', '--at monday', 'with --abandon'],
     ['get a --endpoints 127.0.0.1:1 --tls-ca none', '--data d', 'with --endpoints'],
-    ['scale --data none', '--service-account d', 'without --kubernetes'],
     ['scale run none --data none', '--service-account d', 'without --kubernetes'],
     ['doctor docs', '--all', 'for the directory of one server, without --endpoints'],
     ['up --breakable --max-servers 3', '--auto-compaction-mode revision', 'without --auto-compaction-retention'],

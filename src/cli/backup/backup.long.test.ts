@@ -179,7 +179,7 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
     assert.match(full.stderr, /the disk is full/)
   }
   assert.match(
-    (await skein(['backup', 'create', join(directory.path, 'none', 'b'), ...asked.slice(2), '--serializable'])).stderr,
+    (await skein(['backup', 'create', join(directory.path, 'none', 'b'), ...asked.slice(3), '--serializable'])).stderr,
     /no such directory/,
   )
   const saved = await skein([...asked, '--serializable'])
@@ -193,7 +193,7 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
   assert.match(kept.stderr, /exists already\n.*--force\.\n.*already-exists/)
   assert.equal((await skein([...asked, '--serializable', '--force'])).code, 0)
   assert.equal((await skein(['backup', 'verify', file])).code, 0)
-  const inTheWay = await skein(['backup', 'create', directory.path, ...asked.slice(2), '--serializable', '--force'])
+  const inTheWay = await skein(['backup', 'create', directory.path, ...asked.slice(3), '--serializable', '--force'])
   assert.match(inTheWay.stderr, /cannot be written: .*directory/)
   cluster.child.kill('SIGTERM')
   await cluster.ended()

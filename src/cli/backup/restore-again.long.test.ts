@@ -53,22 +53,13 @@ test('a resumed restore keeps newer writes and restores the rest', async (t) => 
   await withCluster(t, async ({ client, all, run, digestOf }) => {
     await client.spaces.create('orders')
     await client.spaces.createSharded('users', { replicas: 1 })
-    await client.spaces.create('carts', { kind: 'available', replicas: 1 })
     const orders = client.space('orders')
     const users = client.space('users', { kind: 'sharded' })
-    const carts = client.space('carts', { kind: 'available' })
     const largeCluster = 'x'.repeat(1_500_000)
     for (const space of [orders, users]) {
       for (const key of ['a/changed', 'a/lost', 'b/same']) await space.put(key, 'saved')
       await space.put('c/large', largeCluster)
     }
-    for (const name of ['changed', 'lost']) {
-      await carts.register(name).put('saved')
-      await carts.counter(name).add(5)
-      await carts.map('m').set(name).add('saved')
-    }
-    await client.users.add('ann', 'pa55')
-    await client.spaces.allow('carts', 'ann', 'readwrite')
     await run(`backup create ${all} --all-spaces`)
 
     for (const space of [orders, users]) {
@@ -79,29 +70,15 @@ test('a resumed restore keeps newer writes and restores the rest', async (t) => 
     }
     await orders.put('skein/restoring', await digestOf('orders'))
     await users.put('skein/restoring', await digestOf('users'))
-    await carts.register('changed').put('newer')
-    await carts.counter('changed').add(2)
-    await carts.register('lost').delete()
-    await carts.counter('lost').delete()
-    await carts.map('m').set('lost').delete('saved')
-    await client.spaces.allow('carts', 'ann', 'read')
-    await carts.register('skein/restoring').put(await digestOf('carts'))
 
     const told = await run(`restore ${all} --all-spaces`)
-    assert.equal(told.match(/what was deleted since then comes back/g)?.length, 3, told)
+    assert.equal(told.match(/what was deleted since then comes back/g)?.length, 2, told)
     for (const space of [orders, users]) {
       const found: unknown[] = []
       for (const key of ['a/changed', 'a/lost', 'b/same', 'c/large', 'd/new', 'skein/restoring'])
         found.push((await space.get(key))?.value)
       assert.deepEqual(found.map(shown), ['newer', 'saved', 'saved', largeCluster, 'newer', ''])
     }
-    assert.deepEqual(await carts.register('changed').all(), ['newer'])
-    assert.equal(await carts.counter('changed').get(), 7)
-    assert.deepEqual(await carts.register('lost').all(), ['saved'])
-    assert.equal(await carts.counter('lost').get(), 5)
-    assert.deepEqual(await carts.map('m').set('lost').values(), ['saved'])
-    assert.deepEqual(await client.spaces.users('carts'), [{ name: 'ann', right: 'read' }])
-    assert.equal(await carts.register('skein/restoring').get(), undefined)
   })
 })
 
