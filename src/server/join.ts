@@ -159,8 +159,6 @@ function joinVia(
         fallbackToken = undefined
         return call(path, message, isWrite, onResponse)
       }
-      // A cluster that is too old for a scaling policy has none.
-      if (error.code === 'unimplemented' && path === SCALING_PATHS.status) return onResponse(EMPTY)
       // A server of an older version does not replace a member that has never started.
       if (error.code === 'peer-url-exists') memory.predecessors?.clear()
       // Retry the join even if MemberAdd may have succeeded: the next attempt finds this server in the member list.

@@ -12,7 +12,7 @@ import {
 import { createSessionCheck, type MemberState, type Metadata } from '../member/index.ts'
 
 export interface Scaling {
-  /** The status by this server's metadata, which may be stale. Fails below the feature level `scaling`. */
+  /** The status by this server's metadata, which may be stale. */
   current(): Result<ScalingStatus>
   /** The status after a linearizable read. */
   status(deadlineMs: number, done: Done<ScalingStatus>): void

@@ -262,8 +262,6 @@ export async function checkRestoredIndexes(root: Client, name: string, state: St
 /** Each extra index is built at most once, so no late request of a failed call can undo an acknowledged one. */
 async function buildOrDrop({ client, integer }: OperationContext, { extras, tally }: State): Promise<void> {
   const desk = deskOf(client)
-  // Below the feature level this rejects, and no index is used up.
-  await desk.indexes()
   const number = Math.min(integer(1, MAX_EXTRA_INDEXES), extras.length)
   const known = extras[number]
   if (known === 'unknown' || known === 'dropped') return

@@ -3,8 +3,8 @@
  * period for reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of
  * objects deleted after a backup pin was created are kept.
  *
- * The grace period counts the space's uptime. Below the feature level that stores it, a restart resets the period, so
- * followers free what is overdue. A follower reads only the first page, unless that has an overdue entry.
+ * The grace period counts the space's uptime. Followers free what the leader has left overdue. A follower reads only the
+ * first page, unless that has an overdue entry.
  */
 import { fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'

@@ -19,7 +19,7 @@ const RECORD = format('the identity of the cluster', 1, record<ClusterIdentity>(
 export const encodeClusterIdentity = (identity: ClusterIdentity): Uint8Array => RECORD.encode(identity)
 export const decodeClusterIdentity = (bytes: Uint8Array): Result<ClusterIdentity> => RECORD.decode(bytes)
 
-/** Returns the cluster's identity, in any strong space. `unimplemented` below the feature level `identity`. */
+/** Returns the cluster's identity, in any strong space. */
 export const IDENTIFY_PATH = '/skein.v1.Server/Identify'
 
 type IdentifyResponse = { readonly identity: bigint }

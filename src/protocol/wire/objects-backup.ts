@@ -138,8 +138,7 @@ export const BATCH_LIMITS = {
 
 export type RestoreBatch = Pick<RestoreObjectRequest, 'hold' | 'replaces'> & {
   /**
-   * Whether content was outside the metadata in the backup, and so may not fit its quota. The server then writes a pack,
-   * or answers `unimplemented` below the feature level for that.
+   * Whether content was outside the metadata in the backup, and so may not fit its quota. The server then writes a pack.
    */
   readonly needsPack: boolean
 }

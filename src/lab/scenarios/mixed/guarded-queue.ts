@@ -23,7 +23,7 @@ function giveUp(error: unknown): undefined {
   if (!(error instanceof SkeinError)) throw error
 }
 
-/** Resolves with undefined below the feature level of limits, or after a fault. */
+/** Resolves with undefined after a fault. */
 export async function createGuardedQueue(
   { pick }: OperatorStage,
   space: Client,

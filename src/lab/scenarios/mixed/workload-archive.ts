@@ -97,8 +97,6 @@ async function checkMembers(client: Client, state: State, members: readonly SimS
   const { simulation, cluster } = stage
   const options = { ...cluster.access, endpoints: members.map(({ address }) => address), timeoutMs: CATCH_UP_MS }
   const root = connectClient(simulation.process('archive-operator').world, options)
-  // Nothing is archived below the feature level of `skip`.
-  await insist(stage, async () => root.maintenance.finishUpgrade())
   const before = await Promise.all(members.map(async (server) => holdingsOf(stage, server)))
   const endRecording = cluster.states.record()
   // The first round may end in an image, and only a replica that replays an entry shows its state.

@@ -107,7 +107,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
       if (choice < 0.6) await claim(turn, state)
       else await (choice < 0.8 ? swap(turn, state) : checkPage(turn.client, state))
     } catch (error) {
-      // Below the level of indexes, or after a build without room.
+      // After a build without room.
       if (!hasCode(error, 'index-unavailable')) throw error
       state.tally.refusals++
     }

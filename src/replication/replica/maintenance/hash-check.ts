@@ -16,7 +16,7 @@ import { isComparable, type DefinitionsHash, type DefinitionsSample } from './in
 /** How long the leader waits for members' hashes; hashing a large store is slow. */
 const RESPONSE_TIMEOUT_MS = 60_000
 const POLL_MS = 10_000
-/** Below the feature level of the stored uptime, servers may restart more often than the check's interval. */
+/** Servers may restart more often than the check's interval. */
 const MAX_FIRST_DELAY_MS = 300_000
 
 /** One skip is routine: the member lagged, or a compaction came in between. */
@@ -29,7 +29,7 @@ export type HashCheckHost = {
   readonly uptime: Uptime
   readonly others: () => readonly MemberId[]
   readonly hash: (revision: number, done: (result: Result<KeysHash>) => void) => void
-  /** Undefined below the feature level of indexes, and while a write or a restore is incomplete. */
+  /** Undefined while a write or a restore is incomplete. */
   readonly definitions: () => DefinitionsSample | undefined
   readonly send: (to: MemberId, frame: PeerFrame) => void
   readonly raise: (member: MemberId) => void

@@ -263,7 +263,7 @@ function checkPredecessorLeft(
   const predecessor = records.get(successor)?.replaces
   if (predecessor === undefined || !config.voters.includes(successor) || !isInConfig(config, predecessor))
     return undefined
-  const text = `member ${hex(predecessor)} has to leave first, because ${hex(successor)} has replaced it; after \`skein upgrade finish\` that is not necessary`
+  const text = `member ${hex(predecessor)} has to leave first, because ${hex(successor)} has replaced it`
   return err(failure('config-change-refused', text))
 }
 
