@@ -55,7 +55,10 @@ test('a second Skein.start names this process and Skein.open, also in a race', a
     library.Skein.start({ dataDirectory: directory.path, listen: '127.0.0.1:0', thread })
   const expected = { code: 'data-in-use', message: /this process/, hint: /`Skein.open`/ }
   const starts = [start(false), start(false)]
-  t.after(async () => (await Promise.any(starts)).stop().then(directory.remove))
+  t.after(async () => {
+    await (await Promise.any(starts)).stop()
+    await directory.remove()
+  })
   await Promise.allSettled(starts)
   await assert.rejects(Promise.all(starts), expected)
   await assert.rejects(start(true), expected)
