@@ -2,6 +2,7 @@
 import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { ADVICE_MUTANTS } from './mutants/advice.ts'
 import { AGEING_MUTANTS } from './mutants/ageing.ts'
+import { FLOOR_REVIEW_MUTANTS } from './mutants/floor-review.ts'
 import { FLOOR_MUTANTS } from './mutants/floor.ts'
 import { FULL_STORE_MUTANTS } from './mutants/full-stores.ts'
 import { ARCHIVE_UPKEEP_MUTANTS } from './mutants/archive-upkeep.ts'
@@ -151,6 +152,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MAINTENANCE_MUTANTS,
   ...AGEING_MUTANTS,
   ...FLOOR_MUTANTS,
+  ...FLOOR_REVIEW_MUTANTS,
   ...FULL_STORE_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...ARCHIVE_UPKEEP_MUTANTS,

@@ -9,6 +9,7 @@ import {
   memberId,
   NEWEST_FEATURE,
   ok,
+  protocolOf,
   type Done,
 } from '../../../platform/base/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
@@ -63,4 +64,16 @@ test('a feature is refused for good only after a read barrier, and with the reme
   assert.match(confirm({ applied, afterBarrier: applied, isJoining: true }), /^too-many-requests/)
   assert.match(confirm({ applied, afterBarrier: applied }), /^unimplemented: .*skein upgrade finish/)
   assert.match(confirm({ applied, afterBarrier: applied, peer: FLOOR_LEVEL }), /^unimplemented: .*install .* on S2/)
+})
+
+test('the level of an old store never lowers the handshake’s limit below the floor', () => {
+  const required: number[] = []
+  const levels = createLevels({
+    directory: { perMember: (collection: unknown) => collection },
+    links: { requireProtocol: (lowest: number) => required.push(lowest) },
+    identity: { current: { level: 0 }, change() {} },
+    nowMs: () => 0,
+  } as unknown as LevelsContext)
+  for (const level of [0, FLOOR_LEVEL - 1, MAX_SUPPORTED_LEVEL]) levels.ofGroup(HOME_GROUP).inForce(level)
+  assert.deepEqual(required, [FLOOR_LEVEL, FLOOR_LEVEL, MAX_SUPPORTED_LEVEL].map(protocolOf))
 })

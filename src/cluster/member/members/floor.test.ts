@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { EMPTY, FLOOR_LEVEL, protocolOf, text } from '../../../platform/base/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
+import { DEVICE_PUSH } from '../../../protocol/wire/index.ts'
 import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
 import { cartsAt, clientOf } from '../../spaces/available-replicas.testkit.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
@@ -38,12 +39,14 @@ clusterTest('a killed cluster rises to the floor with two of its three servers, 
 clusterTest('until the rise, spaces that have a quorum serve reads, and refuse writes', OLD, async (it) => {
   await it.leader()
   const operator = clientOf(it)
-  await operator.spaces.create('carts', { kind: 'available' })
+  const { clusterId: life } = await operator.spaces.create('carts', { kind: 'available' })
   await operator.spaces.create('orders', { replicas: 1 })
   await operator.space('orders').put('a', 'before')
   const { leader } = (await operator.spaces.list()).find(({ name }) => name === 'orders') ?? {}
   const alone = it.cluster.servers.find(({ running }) => running?.memberId === leader) ?? assert.fail()
-  const views = cartsAt(it, alone.name).counter('views')
+  const carts = cartsAt(it, alone.name)
+  const token = await carts.deviceToken({ person: 'ann', write: ['ann/'] })
+  const views = carts.counter('views')
   await views.add(1)
   // A checkpoint stores the catalogue.
   await it.simulation.sleep(2_000)
@@ -56,6 +59,17 @@ clusterTest('until the rise, spaces that have a quorum serve reads, and refuse w
   const refusal = { code: 'no-leader', message: /before a quorum of servers has raised the cluster to level 52/ }
   await assert.rejects(orders.put('a', 'refused'), refusal)
   await assert.rejects(views.add(10), refusal)
+  const batch = {
+    life,
+    server: 0n,
+    door: 0n,
+    attempt: 1,
+    device: new Uint8Array(16),
+    number: 1,
+    writes: [],
+    person: '',
+  }
+  await assert.rejects(carts.devices.push(token, DEVICE_PUSH.encode(batch), new AbortController().signal), refusal)
 
   const held = ['first', 'second'].map(async (value) => orders.put('b', value, { timeoutMs: 20_000 }))
   await it.simulation.sleep(500)

@@ -1,7 +1,7 @@
 /** Server identity: persistence, mismatched directories, and lost disks. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MAX_SUPPORTED_LEVEL, type Result, text, utf8 } from '../../../platform/base/index.ts'
+import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, type Result, text, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation, type SimServer } from '../../../lab/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { BootstrapInfo, Identity, ExpectedIdentity } from './identity.ts'
@@ -106,6 +106,21 @@ test('pre-feature-level versions reject the directory only once the level is rai
   assert.equal(second.value.level, MAX_SUPPORTED_LEVEL)
   save({ ...first.value, level: MAX_SUPPORTED_LEVEL + 1 })
   assert.equal(codeOf(open()), 'data-newer')
+})
+
+test('unconfirmed founders and a due handover are remembered after the rise to the floor', () => {
+  const { open, save } = rig()
+  const reopen = (identity?: Identity): Identity => {
+    if (identity !== undefined) save(identity)
+    const opened = open()
+    return opened.ok ? opened.value : assert.fail(opened.error.message)
+  }
+  const founder = reopen()
+  assert.equal(reopen({ ...founder, level: FLOOR_LEVEL }).awaitsFounders, true)
+  // 0.6.0, at level 32, is the last release whose unlisted replicas can have unreplicated writes.
+  const stores = [0, 1, 32, 33].map((level) => reopen({ ...founder, level }))
+  const risen = stores.map((identity) => reopen({ ...identity, level: FLOOR_LEVEL }).handsOverUnlisted)
+  assert.deepEqual(risen, [false, true, true, false])
 })
 
 test('a truncated or modified identity file is detected and not replaced', () => {

@@ -47,6 +47,14 @@ test('a proposal is sent once per leader and answered once', () => {
   assert.deepEqual(seen, ['1 ok'])
 })
 
+test('no proposal overtakes those that were held below the floor', () => {
+  const { proposals, add } = start()
+  const held = add()
+  assert.deepEqual(proposals.waiting(failure('no-leader', 'below the floor')), [])
+  const later = add()
+  assert.deepEqual(send(proposals), [held, later])
+})
+
 test('a rejection is returned only if no other attempt can take effect', () => {
   const { proposals, seen, add } = start()
   const first = add()
