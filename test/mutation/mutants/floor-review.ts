@@ -111,4 +111,19 @@ export const FLOOR_REVIEW_MUTANTS: readonly Mutant[] = [
       name: 'an etcd snapshot has no packed jobs, and on etcd only queues are refused',
     },
   },
+  {
+    name: 'added-member-is-founder',
+    bug: 'a joined server awaits a member that was added and never started, and so archives nothing',
+    edits: [
+      {
+        file: 'src/cluster/member/members/lost-disk.ts',
+        text: "joined ? role === 'voter' : bootstrap",
+        replacement: "joined && role === 'voter' ? true : bootstrap",
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/floor.test.ts',
+      name: 'a server that joins does not take an added member that has never started for a founder',
+    },
+  },
 ]

@@ -1,6 +1,6 @@
 /** A cluster below the floor rises with a quorum, and accepts no writes until then. `floorLevel` plays an early release. */
 import assert from 'node:assert/strict'
-import { EMPTY, FLOOR_LEVEL, protocolOf, text } from '../../../platform/base/index.ts'
+import { EMPTY, FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, protocolOf, text } from '../../../platform/base/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { DEVICE_PUSH } from '../../../protocol/wire/index.ts'
 import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
@@ -115,4 +115,32 @@ clusterTest('founders at the floor stay unconfirmed until the last one has start
   await it.until('all are confirmed', () =>
     [first, second, late].every((server) => server.running && storedIdentity(server).awaitsFounders === undefined),
   )
+})
+
+clusterTest(
+  'a server that joins does not take an added member that has never started for a founder',
+  {},
+  async (it) => {
+    const leader = await it.leader()
+    await it.until('all founders have started', () => levelOf(leader) === MAX_SUPPORTED_LEVEL)
+    await clientOf(it).memberAdd({ peerUrls: ['http://N1:2379'], isLearner: true })
+    const joiner = it.cluster.join('S4')
+    await it.until('it has joined', () => levelOf(joiner) === MAX_SUPPORTED_LEVEL)
+    await it.simulation.sleep(5_000)
+    // Its continuous backup waits for the same record.
+    assert.equal(storedIdentity(joiner).awaitsFounders, undefined)
+    assert.equal(joiner.running?.condition()?.levelAwaits, undefined)
+  },
+)
+
+clusterTest('a server that joins waits for a founder that has never started', { servers: 5 }, async (it) => {
+  const late = it.cluster.servers.at(-1) ?? assert.fail()
+  late.crash({ keepWrites: true, silent: false })
+  await it.leader()
+  const joiner = it.cluster.join('S6')
+  await it.until('it has joined', () => levelOf(joiner) === FLOOR_LEVEL)
+  await it.simulation.sleep(5_000)
+  assert.deepEqual(joiner.running?.condition()?.levelAwaits, [late.name])
+  late.start()
+  await it.until('it is confirmed', () => storedIdentity(joiner).awaitsFounders === undefined)
 })

@@ -13,10 +13,14 @@ const PROBATION_MS = 30_000
 
 /** Call with each applied membership. A member can publish its instance id only through a leader that has accepted it. */
 export function confirmFounders({ identity, self }: MemberState, { members }: Membership): void {
-  const { awaitsFounders, bootstrap } = identity.current
+  const { awaitsFounders, bootstrap, joined } = identity.current
   if (awaitsFounders !== true || members.length === 0) return
   const unstarted = members.filter(({ id, instance }) => id !== self && instance === undefined)
-  if (unstarted.some(({ id }) => bootstrap.some((founder) => founder.id === id))) return
+  // A joined server's `bootstrap` also lists added members. Only a founder votes before it has started.
+  const hasFounder = unstarted.some(({ id, role }) =>
+    joined ? role === 'voter' : bootstrap.some((founder) => founder.id === id),
+  )
+  if (hasFounder) return
   identity.change({ awaitsFounders: false }, () => undefined)
 }
 
