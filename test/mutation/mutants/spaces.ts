@@ -267,7 +267,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/members/feature-levels.long.test.ts',
-      name: 'a member that is down blocks no feature, even after all others have restarted',
+      name: 'a member that is down blocks no raise, even after all others have restarted',
     },
   },
   {
