@@ -75,10 +75,12 @@ async function sharesSchedule(today: Client, older: Client): Promise<void> {
   for (const client of [today, older, today]) {
     await client.queue('reports', codecs.text).schedules.set('report', { cron: '* * * * * *' }, '')
     const enough = done.length + 2
-    await until(async () => {
-      await drain(client === today ? older : today, 'reports', done)
-      return done.length >= enough
-    })
+    // Workers fire the ticks.
+    const workers = [today, older].map((one) =>
+      one.queue('reports', codecs.text).work(async ({ id }) => void done.push(id)),
+    )
+    await until(async () => done.length >= enough)
+    await Promise.all(workers.map(async (worker) => worker.stop()))
   }
   assert.equal(new Set(done).size, done.length, `a tick came twice: ${done.join(' ')}`)
 }
