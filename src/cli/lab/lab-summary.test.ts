@@ -21,7 +21,14 @@ test('the summary has a table of overlaps, and says why a pair cannot occur', ()
 })
 
 test('a failed run counts once, by its gravest problem, and an unknown check as safety', () => {
-  const runs = [['outage-spurious'], ['reports', 'alive'], ['ends'], ['alive', 'lost'], ['invariant log-gap'], ['new']]
+  const runs = [
+    ['outage-spurious'],
+    ['reports', 'alive'],
+    ['terminates'],
+    ['alive', 'lost'],
+    ['invariant log-gap'],
+    ['new'],
+  ]
   const failures = runs.map((checks) => ({ problems: checks.map((check) => `${check}: details`) }))
   assert.deepEqual(countByClass(failures), { safety: 3, liveness: 2, reporting: 1 })
 })

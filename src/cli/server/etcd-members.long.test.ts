@@ -9,7 +9,7 @@ import { createTestCa, textsOf, type Pair } from '../../../test/support/certific
 import { Skein } from '../../index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import { GET_KEY_REQUEST, GET_KEY_PATH } from '../../protocol/wire/index.ts'
-import { freePortRange, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const skip = missing('openssl')
 const temporary = temporaryDirectory()
@@ -144,6 +144,10 @@ test('members without peer certificates need a key file, and no port is opened b
   const members = [0, 1].map((at) => startSkein([...flags(at), `--cluster-key-file=${keyFile}`]))
   await Promise.all(members.map(async (member) => member.line(/^serving/)))
   await using client = Skein.connect({ endpoints: [`127.0.0.1:${port + 1}`], timeoutMs: CLIENT_MS })
+  await untilTrue(
+    'it has a leader',
+    async () => (await client.maintenance.status(`127.0.0.1:${port + 1}`)).leader !== 0n,
+  )
   await client.put('a', 'one')
   if (existsSync('/proc/net/tcp')) assert.deepEqual(portsOf(members[0]?.pid ?? 0), [port, port + 2])
 })

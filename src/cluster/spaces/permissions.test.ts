@@ -13,10 +13,9 @@ const SPACES = [
 ]
 const [READ, WRITE] = [permissionToNumber('read'), permissionToNumber('write')]
 const NO_LEADER = failure('no-leader', 'no leader')
-const OLD = failure('unimplemented', 'a server is too old')
 
 /** A fake home group that applies permission changes at once, unless `fails` says otherwise. */
-function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } = {}) {
+function open(fails: { reading?: boolean; changing?: boolean } = {}) {
   const permissions = new Map<number, Map<string, SpacePermission>>()
   const asked: string[] = []
   const { allow, users } = createSpacePermissions({
@@ -27,10 +26,6 @@ function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } 
         asked.push('newest')
         done(fails.reading === true ? err(NO_LEADER) : ok())
       },
-    },
-    levels: {
-      need: (_what: string, _deadlineMs: number, done: (allowed: Result<void>) => void) =>
-        done(fails.level === true ? err(OLD) : ok()),
     },
     limit: (deadlineMs: number) => deadlineMs,
     change(
@@ -91,8 +86,6 @@ test('only serializable listings may be stale, and failed calls change nothing',
   const reading = open({ reading: true })
   assert.deepEqual([reading.users('carts', true), reading.asked], ['', []])
   assert.deepEqual([reading.users('carts'), reading.allow('carts', 'ann', READ)], ['no-leader', 'no-leader'])
-  const level = open({ level: true })
-  assert.deepEqual([level.allow('carts', 'ann', READ), level.asked], ['unimplemented', ['newest']])
   const changing = open({ changing: true })
   assert.deepEqual([changing.allow('carts', 'ann', READ), changing.users('carts')], ['no-leader', ''])
 })

@@ -9,7 +9,7 @@ import { awaitStablePlacement } from './stable-placement.ts'
 /** Checks a space that wants three replicas and has two, on three servers and a fourth that has never started. */
 async function problemsWith(replaces: bigint | undefined): Promise<readonly string[]> {
   const members = [...[1n, 2n, 3n].map((id) => ({ id, name: `S${id}` })), { id: 4n, name: '', replaces }]
-  const space = { name: 'likes', wanted: 3, copies: [{ name: 'S1' }, { name: 'S2' }] }
+  const space = { name: 'likes', wanted: 3, replicas: [{ name: 'S1' }, { name: 'S2' }] }
   const client = {
     spaces: { drain: async () => ({ spaces: [{ name: 'default' }, space], drained: [] }) },
     memberList: async () => ({ members }),
@@ -26,7 +26,7 @@ test('a space counts as fully replicated without a server that is being replaced
 /** Checks the object metadata space on four servers that all store blobs, of which `servers` have a replica. */
 async function problemsWithMetadataOn(servers: readonly bigint[]): Promise<string> {
   const members = [1n, 2n, 3n, 4n].map((id) => ({ id, memberId: id, name: `S${id}` }))
-  const space = { name: OBJECT_METADATA_SPACE, wanted: 3, copies: members }
+  const space = { name: OBJECT_METADATA_SPACE, wanted: 3, replicas: members }
   const client = {
     spaces: { drain: async () => ({ spaces: [{ name: 'default' }, space], drained: [] }) },
     memberList: async () => ({ members }),

@@ -19,7 +19,7 @@ function drawCluster(dice: Dice) {
     name,
     kind: name === 'crdts' ? 'available' : 'strong',
     leader: PEERS[0],
-    copies: dice.subset(holders, 0.8).map((memberId) => {
+    replicas: dice.subset(holders, 0.8).map((memberId) => {
       const isLost = memberId === FORMER || memberId === SUCCESSOR
       const isJoining = memberId !== FORMER && dice.chance(memberId === SUCCESSOR ? 0.8 : 0.15)
       return { memberId, state: isJoining ? 'joining' : 'active', isAway: isLost ? dice.chance(0.5) : dice.chance(0.2) }
@@ -69,9 +69,9 @@ function clientOf({ former, successor, spaces, running, files }: Cluster, change
 function expectedOf({ former, successor, spaces, running, files }: Cluster): readonly string[] {
   const isAnnounced = successor === 'announced'
   if (former !== 'listed') return isAnnounced ? [] : ['member-removed']
-  const hostedBy = (id: bigint) => spaces.filter(({ copies }) => copies.some(({ memberId }) => memberId === id))
+  const hostedBy = (id: bigint) => spaces.filter(({ replicas }) => replicas.some(({ memberId }) => memberId === id))
   const othersOf = (id: bigint) =>
-    hostedBy(id).map(({ copies }) => copies.filter(({ memberId, state }) => memberId !== id && state === 'active'))
+    hostedBy(id).map(({ replicas }) => replicas.filter(({ memberId, state }) => memberId !== id && state === 'active'))
   const isIndispensable = (id: bigint): boolean => othersOf(id).some((others) => others.every(({ isAway }) => isAway))
   const changes: string[] = []
   if (successor === 'discarded' && running.includes(SUCCESSOR)) return ['config-change-refused']

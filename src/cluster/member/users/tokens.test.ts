@@ -11,11 +11,11 @@ const UNKNOWN = 0n
 const ANN = { name: 'ann', passwordRevision: 3 }
 
 /** One space's tokens at one server. `skewsMs` are the offsets of the clocks that may be right. */
-function server({ identity = 11n, isBinding = true, generation = 1n, skewsMs = [0], key = KEY } = {}) {
+function server({ identity = 11n, generation = 1n, skewsMs = [0], key = KEY } = {}) {
   const time = manualClock()
   const clock = { ...time, readings: () => skewsMs.map((skewMs) => time.wallMs() + skewMs) }
   const known = { identity: identity || undefined }
-  const issuer = { identity: () => known.identity, isBinding: () => isBinding }
+  const issuer = { identity: () => known.identity }
   const tokens = createTokens(clock, createKeyring({ clusterKey: key }), clusterId(generation), TTL_MS, issuer)
   const issue = (holder = ANN): string => {
     const token = tokens.issue({ ...holder, revision: 9 })
@@ -72,7 +72,7 @@ test('a token must be recent by one of the clocks that may be right', () => {
 test('a token is valid only in the cluster that issued it, or at a server that cannot tell yet', () => {
   const accepted = (token: string) => [11n, 13n, UNKNOWN].map((identity) => server({ identity }).holderOf(token))
   assert.deepEqual(accepted(server().issue()), [ANN, undefined, ANN])
-  assert.deepEqual(accepted(server({ isBinding: false }).issue()), [ANN, ANN, ANN])
+  assert.deepEqual(accepted(server({ identity: UNKNOWN }).issue()), [ANN, ANN, ANN])
 
   const [token, starting] = [server().issue(), server({ identity: UNKNOWN })]
   assert.deepEqual(starting.holderOf(token), ANN)

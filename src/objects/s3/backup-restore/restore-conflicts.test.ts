@@ -1,7 +1,7 @@
 /** Tests restoring objects and buckets into a cluster that has changed since the backup. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, err, failure, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
+import { EMPTY, utf8, type Result } from '../../../platform/base/index.ts'
 import {
   bucketKey,
   contentKey,
@@ -16,15 +16,12 @@ import {
   putOp,
   versionKey,
 } from '../../metadata/index.ts'
-import type { RestoreResponse } from '../../../protocol/wire/index.ts'
-import { MemorySpace, NO_USERS } from '../memory-space.testkit.ts'
-import { restoreBucket } from './restore-bucket.ts'
+import { MemorySpace } from '../memory-space.testkit.ts'
 import { restoreObject } from './restore-object.ts'
 import type { RestoreOutcome } from './restore-version.ts'
 
 const HOLD = '0'.repeat(32)
 const FILE = '1'.repeat(32)
-const CLOCK = { wallMs: () => 9, monotonicMs: () => 0 }
 const headOf = (etag: string, modifiedMs: number): Uint8Array =>
   encodeObjectHead({ sizeBytes: 3, etag, modifiedMs, fields: [], invocation: '' })
 
@@ -76,28 +73,3 @@ test('a restored noncurrent version never replaces another, and is reported as l
   assert.equal(restoreOld(plain, { isOld: true, replaces: true }), 'left-out')
 })
 const NAMED = { etag: 'newest', modifiedMs: 3, fields: [], invocation: '', version: 'fffffffe'.padEnd(24, '0') }
-
-test('restoring a versioned bucket requires the feature level, even without grants', () => {
-  const restore = (versions: number): Result<RestoreResponse> | undefined => {
-    const space = new MemorySpace()
-    const context = {
-      world: { clock: CLOCK },
-      store: space.store,
-      users: NO_USERS,
-      needVersions: (_untilMs: number, done: (known: Result<void>) => void) => done(OLDER),
-    } as unknown as Parameters<typeof restoreBucket>[0]
-    const record = encodeBucket({ createdMs: 1, versions })
-    let told: Result<RestoreResponse> | undefined
-    const request = { bucket: 'photos', record, readers: [], writers: [], opens: false }
-    restoreBucket(context, request, 0, (done) => void (told = done))
-    space.settle()
-    assert.equal(space.under('').length, told?.ok === true ? 1 : 0, latin1(record))
-    return told
-  }
-  assert.deepEqual(restore(VERSIONING.off), OLDER)
-  assert.deepEqual(
-    restore(VERSIONING.never),
-    ok({ isNew: true, missingUsers: [], wasClosed: false, hasSameRules: true, hasSamePolicy: false }),
-  )
-})
-const OLDER = err(failure('unimplemented', 'a server is older'))

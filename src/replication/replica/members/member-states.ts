@@ -73,7 +73,7 @@ export const TRANSITIONS: readonly Transition[] = [
     event: 'takeVote',
     from: ['joining'],
     to: 'taking-over',
-    when: 'its predecessor holds data, at an old feature level',
+    when: 'its predecessor holds data; only in old logs',
   },
   { event: 'enlist', from: ['data'], to: 'standby', when: 'the home group needs a voter' },
   { event: 'seat', from: ['standby'], to: 'voter', when: 'it has caught up, and its vote is needed' },
