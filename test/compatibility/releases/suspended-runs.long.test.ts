@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
 import type { Client, connectClient, Tx } from '../../../src/client/index.ts'
-import { recordsOf } from '../../../src/client/queue/key-layout.ts'
 import { stepsTest, type Handler, type StepsScene } from '../../../src/client/queue/steps/steps.testkit.ts'
 import { asyncContext } from '../../../src/platform/world/node/index.ts'
 import { missing, olderModule, PREVIOUS } from './older.testkit.ts'
@@ -71,7 +70,8 @@ function resumeLate(library: Library): void {
     await first.stop()
     await send(7)
     await simulation.sleep(100_000)
-    const { run } = (await recordsOf(scene.client, 'q').about.get('a'))?.value ?? assert.fail()
+    // The prefix of the key that the older worker has used.
+    const [[run]] = ran as [[string]]
     await queue.configure({ keepDone: '1h' })
     work(handlerOn(scene.clients[0]))
     await result()
