@@ -1,14 +1,8 @@
 /** Packed objects in a simulated cluster, from the packer to backup, verification, prune and restore. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ObjectBackupCalls } from '../../client/index.ts'
-import { openSnapshot } from '../../client/maintenance.ts'
-import { createCalls } from '../../client/rpc/index.ts'
-import { maintenanceHost } from '../../client/server-calls.ts'
-import { encodePointer } from '../../objects/metadata/index.ts'
 import { contentOf } from '../../objects/placement-groups/sim-cluster.testkit.ts'
 import { utf8, type Result } from '../../platform/base/index.ts'
-import { OBJECT_BACKUP_PATHS } from '../../protocol/wire/index.ts'
 import { withCluster, type Stage } from './cluster.testkit.ts'
 import { checkTarget, prune, readManifest, type SaveReport } from './index.ts'
 import { mergeObjects, type SavedObject } from './saved-objects.ts'
@@ -50,13 +44,6 @@ async function objectsOf({ context }: Stage, { manifest }: SaveReport): Promise<
 
 const chunksIn = ({ store }: Stage): readonly string[] =>
   Array.from(store.files.keys()).filter((name) => name.startsWith('chunks/'))
-
-/** Asks for snapshots as commands before 0.8.0 do. */
-function olderCalls({ simulation, cluster, calls }: Stage): ObjectBackupCalls {
-  const host = maintenanceHost(createCalls(simulation.process('older').world, { endpoints: cluster.endpoints }))
-  const open = (server?: string) => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein')
-  return { ...calls, snapshot: (server) => ({ [Symbol.asyncIterator]: () => open(server) }) }
-}
 
 /** Removes a pack from all servers, and resolves with the names of its objects. */
 async function losePack(stage: Stage, objects: readonly SavedObject[]): Promise<readonly string[]> {
@@ -225,36 +212,6 @@ test(
     await corrupt(stage, 10)
     assert.deepEqual([...lost, (await stage.save()).lostChunks, await damageIn(stage)], [1, 1, 0, []])
   }, TWO_BLOCKS),
-)
-
-test(
-  'an older backup command gets content in place of pointers, and learns of a lost pack',
-  withCluster(async (stage) => {
-    const { client, context, cluster, s3, save, restore } = stage
-    await fill(stage)
-    const packed = await objectsOf(stage, await save())
-    const { content } = packed[0] ?? assert.fail()
-    const lookalike = encodePointer(content && 'packed' in content ? content.packed : assert.fail())
-    // The lab's invariant would take it for a pointer.
-    const problems = cluster.problems as string[]
-    await s3('PUT', '/photos/lookalike', lookalike)
-    problems.length = 0
-    const saved = await save(undefined, olderCalls(stage))
-    assert.deepEqual([saved.chunks, (await readManifest(context, saved.name)).format], [0, 1])
-    await client.buckets.create('again')
-    assert.deepEqual((await restore(saved, { start: 'photos/k', to: 'again' })).damaged, [])
-    await assertHas(stage, 'again')
-    assert.deepEqual((await objectsOf(stage, saved)).at(-1)?.content, { value: lookalike })
-
-    const lost = await losePack(stage, packed)
-    assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 1, 'although the target has the pack')
-    stage.store.files.clear()
-    assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 1)
-    assert.deepEqual((await checkTarget(context)).damage.map(({ what }) => what).toSorted(), lost)
-    const others = packed.filter(({ name }) => !lost.includes(name))
-    await losePack(stage, others)
-    assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 2, 'a prune can tell the losses apart')
-  }, PACKING),
 )
 
 test(
