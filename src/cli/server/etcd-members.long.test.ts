@@ -144,10 +144,7 @@ test('members without peer certificates need a key file, and no port is opened b
   const members = [0, 1].map((at) => startSkein([...flags(at), `--cluster-key-file=${keyFile}`]))
   await Promise.all(members.map(async (member) => member.line(/^serving/)))
   await using client = Skein.connect({ endpoints: [`127.0.0.1:${port + 1}`], timeoutMs: CLIENT_MS })
-  await untilTrue(
-    'it has a leader',
-    async () => (await client.maintenance.status(`127.0.0.1:${port + 1}`)).leader !== 0n,
-  )
+  await untilTrue('it has a leader', async () => (await client.status(`127.0.0.1:${port + 1}`)).leader !== 0n)
   await client.put('a', 'one')
   if (existsSync('/proc/net/tcp')) assert.deepEqual(portsOf(members[0]?.pid ?? 0), [port, port + 2])
 })
