@@ -1,10 +1,11 @@
 /**
  * Reports a server's condition to the other processes that have opened its directory: one line of JSON for each byte
- * received. The connection closes with the server's World, after the directory lock is released, which starts the
- * takeover. Other versions read it, so fields are only added, and none may grant a permission.
+ * received. That byte is the highest feature level that the process supports; 0.11.0 sends 10. The connection closes
+ * with the server's World, after the directory lock is released, which starts the takeover. Other versions read it, so
+ * fields are only added, and none may grant a permission.
  */
 import type { RunningServer, ServerCondition, ServerOptions } from '../cluster/member/index.ts'
-import { utf8, type Result } from '../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, utf8, type Result } from '../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../platform/world/index.ts'
 
 /** What waits and probes need of a `ServerCondition`. */
@@ -31,14 +32,18 @@ export function withStatusSocket(
 ): void {
   if (sharing === undefined || !started.ok) return done(started)
   const server = started.value
-  const accept = (connection: Connection): ConnectionHandlers => ({
-    onData(requests) {
-      const line = `${JSON.stringify(reportOf(server, sharing.awaitsRestore))}\n`
-      if (!connection.write(utf8(line.repeat(requests.length)))) connection.pause()
-    },
-    onDrain: () => connection.resume(),
-    onClose() {},
-  })
+  const accept = (connection: Connection): ConnectionHandlers => {
+    let onOlderLeft: (() => void) | undefined
+    return {
+      onData(requests) {
+        if (requests.some((level) => level < MAX_SUPPORTED_LEVEL)) onOlderLeft ??= server.onOlderCaller()
+        const line = `${JSON.stringify(reportOf(server, sharing.awaitsRestore))}\n`
+        if (!connection.write(utf8(line.repeat(requests.length)))) connection.pause()
+      },
+      onDrain: () => connection.resume(),
+      onClose: () => onOlderLeft?.(),
+    }
+  }
   return world.network.listen(sharing.status, {}, accept, (listening) =>
     listening.ok ? done(started) : server.stop(() => done(listening)),
   )

@@ -133,6 +133,7 @@ type InitialState = Pick<
   | 'disconnectedPeers'
   | 'isLeaving'
   | 'isGuest'
+  | 'onOlderCaller'
   | 'isClosed'
 >
 
@@ -150,6 +151,7 @@ const initialState = (
   disconnectedPeers: perMember(new Set()),
   isLeaving: false,
   isGuest: options.isGuest === true,
+  onOlderCaller: () => () => undefined,
   isClosed: false,
 })
 

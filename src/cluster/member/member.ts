@@ -103,6 +103,8 @@ export type MemberState = MemberContext & {
   isLeaving: boolean
   /** Under `Skein.open`: whether this server's process has yet to call `start`. */
   isGuest: boolean
+  /** Call when a process of the previous release connects to share the directory, and call the result when it leaves. */
+  onOlderCaller: () => () => void
   /** Set once the data directory must no longer be written. */
   isClosed: boolean
 }

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { readdirSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { Skein } from '../../../src/index.ts'
+import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL } from '../../../src/platform/base/index.ts'
 import { missing, olderModule, PREVIOUS } from '../../compatibility/releases/older.testkit.ts'
 import { Application, isListening } from '../../docs/recipes.testkit.ts'
 import { createSite, linesOf } from './processes.testkit.ts'
@@ -223,6 +224,35 @@ test(
     await assert.rejects(skein.client.get('key'), { code: 'data-in-use' })
     await older.kill()
     await untilTrue('the start resumes', async () => (await skein.readiness()).isReady)
+  },
+)
+
+test(
+  'an upgrade finishes by itself only once no process of the previous release shares the directory',
+  { skip: missing(PREVIOUS.commit) },
+  async (t) => {
+    const site = await createSite(t)
+    const upgraded = { beginsAsOlder: true, tuning: { finishAfterMs: 2_000 } }
+    // A guest does not count, so the older process connects in time however slowly it starts.
+    const skein = site.open(upgraded)
+    await skein.client.put('key', 'x')
+    const code = `const { Skein } = await import('${olderModule(PREVIOUS.commit)}')
+    const { client } = Skein.open(${JSON.stringify({ ...site.options, thread: false })})
+    console.log('version', (await client.get('key')).version)
+    setInterval(() => {}, 60_000)`
+    const older = new Application(site.root, ['--input-type=module', '-e', code])
+    t.after(async () => older.kill())
+    await older.prints('version 1')
+    await skein.start()
+    const level = (): number =>
+      (JSON.parse(readFileSync(join(site.options.dataDirectory, 'identity.json'), 'utf8')) as { level: number }).level
+    // The file is rewritten at each step of the count.
+    const count = join(site.options.dataDirectory, 'upgrade')
+    const notBeforeMs = Date.now() + 2 * upgraded.tuning.finishAfterMs
+    await untilTrue('the count has had its time', () => statSync(count).mtimeMs > notBeforeMs)
+    assert.equal(level(), FLOOR_LEVEL)
+    await older.kill()
+    await untilTrue('the upgrade is finished', () => level() === MAX_SUPPORTED_LEVEL)
   },
 )
 

@@ -110,7 +110,7 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
   {
     name: 'finish-by-guest',
     bug: 'a script that opens the store finishes its upgrade',
-    edits: [{ file: FINISH, text: 'const isGuest = member.isGuest', replacement: 'const isGuest = false' }],
+    edits: [{ file: FINISH, text: '!member.isGuest && olderCallers', replacement: 'olderCallers' }],
     test: {
       file: FINISH_TEST,
       name: 'a guest keeps the count, adds nothing to it, and counts once it has called `start`',
@@ -121,6 +121,12 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
     bug: 'the consent of a stopped member counts, although it may be starting the previous release',
     edits: [{ file: FINISH, text: "links.isUp(id, 'control') && ", replacement: 'links !== undefined && ' }],
     test: { file: FINISH_TEST, name: 'a member’s consent ends when it is stopped, or rolled back' },
+  },
+  {
+    name: 'finish-locks-out-older-process',
+    bug: 'the upgrade finishes while a process of the previous release shares the directory',
+    edits: [{ file: FINISH, text: 'olderCallers === 0', replacement: 'olderCallers >= 0' }],
+    test: { file: FINISH_TEST, name: 'the count restarts when the last process of the previous release has left' },
   },
   {
     name: 'raise-without-image',

@@ -7,7 +7,7 @@ import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
-/** In place of the day. A process saves its count at doubling intervals, so it may take twice as long. */
+/** In place of the day. A process saves its count at doubling intervals, so a crash loses up to half. */
 const FINISH_MS = MINUTE_MS
 const UPGRADED = { beginsAsOlder: true, isEmbedded: true, tuning: { finishAfterMs: FINISH_MS } } as const
 const ALONE = { servers: 1, server: UPGRADED, limitMs: HOUR_MS } as const
@@ -68,6 +68,28 @@ clusterTest('a guest keeps the count, adds nothing to it, and counts once it has
   await run(it, server, 1_000, { isGuest: true })
   server.running?.onStarted()
   await it.until('it has finished', () => server.running?.status().level === MAX_SUPPORTED_LEVEL, 0.9 * FINISH_MS)
+})
+
+clusterTest('the count restarts when the last process of the previous release has left', ALONE, async (it) => {
+  const server = await it.leader()
+  await run(it, server, 0.9 * FINISH_MS)
+  const level = () => server.running?.status().level
+  for (const leave of [1, 2].map(() => server.running?.onOlderCaller())) {
+    await it.simulation.sleep(5 * FINISH_MS)
+    assert.equal(level(), FLOOR_LEVEL)
+    leave?.()
+  }
+  await it.simulation.sleep(100)
+  assert.equal(await run(it, server, 0.9 * FINISH_MS), FLOOR_LEVEL)
+  await it.until('it has finished', () => level() === MAX_SUPPORTED_LEVEL, 2 * FINISH_MS)
+})
+
+clusterTest('a member withdraws its consent when such a process connects', { ...ALONE, servers: 3 }, async (it) => {
+  const [early, late] = (await it.followers()) as [SimServer, SimServer]
+  await run(it, late, 2.5 * FINISH_MS, ROLLED_BACK)
+  assert.ok(it.count('upgrade-awaits', { members: late.name }) > 0)
+  early.running?.onOlderCaller()
+  assert.equal(await run(it, late, 4 * FINISH_MS), FLOOR_LEVEL)
 })
 
 clusterTest('a cluster waits for its last member, also while that is down', { ...ALONE, servers: 3 }, async (it) => {

@@ -4,8 +4,10 @@
  * Each member counts its own uptime in the file `upgrade`, and then consents in an `UpgradeNotice`. The file names the
  * process that wrote it, so the count restarts after any process that did not: that was a rollback. It is not part of
  * `identity.json`, because tools such as nodemon restart an application whenever a JSON file changes.
+ *
+ * The count also restarts while a process of the previous release shares the directory, which could not open it afterwards.
  */
-import { MAX_SUPPORTED_LEVEL, ok, text, utf8, type Done } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, ok, text, utf8, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { FIRST_POLL_MS, type StepDone } from '../../../platform/tasks/index.ts'
 import type { MemberState } from '../member.ts'
 
@@ -34,11 +36,10 @@ function saveUptime(member: MemberState, uptimeMs: number, done: Done<void>): vo
 }
 
 /** A peer's consent counts only while it is connected: an absent one may be starting the previous release. */
-function doPeersConsent({ metadata, self, links, upgradeNotices }: MemberState): boolean {
-  const peers = metadata()
-    ?.status()
-    .membership.members.filter(({ id }) => id !== self)
-  return peers?.every(({ id }) => links.isUp(id, 'control') && upgradeNotices.of(id).mayFinish) === true
+function peersWithoutConsent({ metadata, self, links, upgradeNotices }: MemberState): readonly string[] {
+  const members = metadata()?.status().membership.members ?? []
+  const consents = (id: MemberId): boolean => links.isUp(id, 'control') && upgradeNotices.of(id).mayFinish
+  return members.filter(({ id }) => id !== self && !consents(id)).map(({ id, name }) => name || id.toString(16))
 }
 
 export function startAutomaticFinish(member: MemberState): void {
@@ -47,33 +48,57 @@ export function startAutomaticFinish(member: MemberState): void {
   if (levels.current >= MAX_SUPPORTED_LEVEL || levels.isClusterNew()) return
   let uptimeMs: number | undefined
   let countedAtMs = world.clock.monotonicMs()
+  let olderCallers = 0
+  let reported = ''
+
+  const remainingMs = (): number => (options.tuning?.finishAfterMs ?? FINISH_AFTER_MS) - (uptimeMs ?? 0)
+  const isDue = (): boolean => !member.isGuest && !member.isClosed && remainingMs() <= 0
+
+  const finish = (ended: StepDone, delayMs: number): void => {
+    upgradeNotices.announce({ mayFinish: true })
+    const awaited = peersWithoutConsent(member)
+    if (awaited.length > 0) {
+      if (awaited.join() !== reported) world.diagnostics.log('info', 'upgrade-awaits', { members: awaited.join() })
+      reported = awaited.join()
+      return ended(ok(), delayMs)
+    }
+    return levels.raise(MAX_SUPPORTED_LEVEL, world.clock.monotonicMs() + settings.requestTimeoutMs, (raised) => {
+      if (raised.ok) world.diagnostics.log('info', 'upgrade-finished', { level: MAX_SUPPORTED_LEVEL })
+      ended(raised, 0)
+    })
+  }
 
   const step = (ended: StepDone): void => {
     if (levels.current >= MAX_SUPPORTED_LEVEL) return task.end()
     if (uptimeMs === undefined)
       return readUptime(member, (storedMs) => {
-        uptimeMs = storedMs
+        uptimeMs ??= storedMs
         if (!member.isClosed) step(ended)
       })
     // A guest is a script or a shell, which says nothing about the application's version. It only keeps the count.
-    const isGuest = member.isGuest
     const nowMs = world.clock.monotonicMs()
-    if (!isGuest) uptimeMs += Math.floor(nowMs - countedAtMs)
+    if (!member.isGuest && olderCallers === 0) uptimeMs += Math.floor(nowMs - countedAtMs)
     countedAtMs = nowMs
-    const mayFinish = !isGuest && uptimeMs >= (options.tuning?.finishAfterMs ?? FINISH_AFTER_MS)
     // Short at first, so that a process that runs for a minute counts at least half of it.
-    const delayMs = Math.min(Math.max(FIRST_POLL_MS, nowMs - member.startedMs), MAX_SAVE_EVERY_MS)
-    return saveUptime(member, uptimeMs, (saved) => {
-      if (!saved.ok || !mayFinish || member.isClosed) return ended(saved, delayMs)
-      upgradeNotices.announce({ mayFinish })
-      if (!doPeersConsent(member)) return ended(ok(), delayMs)
-      const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
-      return levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, (raised) => {
-        if (raised.ok) world.diagnostics.log('info', 'upgrade-finished', { level: MAX_SUPPORTED_LEVEL })
-        ended(raised, 0)
-      })
-    })
+    const saveInMs = Math.min(nowMs - member.startedMs, MAX_SAVE_EVERY_MS)
+    const delayMs = Math.max(FIRST_POLL_MS, remainingMs() > 0 ? Math.min(saveInMs, remainingMs()) : saveInMs)
+    return saveUptime(member, uptimeMs, (saved) =>
+      saved.ok && isDue() ? finish(ended, delayMs) : ended(saved, delayMs),
+    )
   }
   const task = tasks.begin({ name: 'finish-upgrade', everyMs: MAX_SAVE_EVERY_MS, step })
   task.wake()
+
+  const restartCount = (change: number): void => {
+    olderCallers += change
+    uptimeMs = 0
+    countedAtMs = world.clock.monotonicMs()
+    if (member.isClosed) return
+    upgradeNotices.announce({ mayFinish: false })
+    task.wake()
+  }
+  member.onOlderCaller = () => {
+    restartCount(1)
+    return () => restartCount(-1)
+  }
 }

@@ -198,7 +198,7 @@ class StatusConnection {
   }
 
   #send(): void {
-    if (typeof this.#state === 'object') this.#state.write(Uint8Array.of(NEWLINE))
+    if (typeof this.#state === 'object') this.#state.write(Uint8Array.of(MAX_SUPPORTED_LEVEL))
   }
 
   #receive(bytes: Uint8Array): void {
