@@ -105,6 +105,34 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     assert.equal(await read(ann), 'v')
   })
 
+  test('a revocation closes open connections, at the side that listens and at the side that dials', async (t) => {
+    const testCa = createTestCa(t)
+    const files = { ...testCa.issue('server'), ca: testCa.ca, crl: testCa.revoke() }
+    const members = await membersOf(1)
+    const { address } = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
+    const [kept, revoked] = [connectAs(t, testCa, address, 'ann'), connectAs(t, testCa, address, 'bob')]
+    const wary = Skein.connect({
+      endpoints: [address],
+      tls: { files: { ...files, ...testCa.issue('eve') } },
+      timeoutMs: 5_000,
+    })
+    t.after(() => wary.close())
+    for (const client of [kept, revoked, wary]) await client.put('k', 'v')
+    const untilRefused = async (client: Client, reason: RegExp): Promise<void> => {
+      const attempt = async (): Promise<string | undefined> => read(client).catch(({ message }: Error) => message)
+      let said = await attempt()
+      for (const endMs = Date.now() + 120_000; said === 'v' && Date.now() < endMs; said = await attempt());
+      assert.match(said ?? '', reason)
+    }
+
+    testCa.revoke('bob')
+    await untilRefused(revoked, /certificate "bob" .* was revoked/)
+    assert.equal(await read(wary), 'v')
+    testCa.revoke('server')
+    await untilRefused(wary, /certificate "server" .* was revoked/)
+    assert.equal(await read(kept), 'v')
+  })
+
   test('probes need no certificate but metrics do, and session resumption does not bypass the check', async (t) => {
     const testCa = createTestCa(t)
     const files = { ...testCa.issue('server'), ca: testCa.ca }

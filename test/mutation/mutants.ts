@@ -56,6 +56,7 @@ import { QUICK_MODEL_MUTANTS } from './mutants/quick-models.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
+import { RECOVERY_MUTANTS } from './mutants/recovery.ts'
 import { RUN_MUTANTS } from './mutants/runs.ts'
 import { LATE_RUN_MUTANTS } from './mutants/late-runs.ts'
 import { WORKFLOW_MUTANTS } from './mutants/workflows.ts'
@@ -118,6 +119,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMELINE_MUTANTS,
   ...EAGER_TAKE_MUTANTS,
   ...RUN_MUTANTS,
+  ...RECOVERY_MUTANTS,
   ...WORKFLOW_MUTANTS,
   ...LATE_RUN_MUTANTS,
   ...STEP_INVARIANT_MUTANTS,

@@ -140,6 +140,7 @@ export function createListen(
       }
       const server = makeTlsServer(tlsOptions, loaded, diagnostics)
       const { current, stop } = followFiles(server, loaded, credentials)
+      server.on('secureConnection', (socket) => credentials.closeWhenRevoked?.(socket, current().revocations))
       open(server, current, stop)
     })
   }

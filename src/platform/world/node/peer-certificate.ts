@@ -17,6 +17,14 @@ const REASONS: Readonly<Record<string, string>> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: 'is signed by itself, and no authority of this server',
 }
 
+const certificates = new WeakMap<TLSSocket, X509Certificate | undefined>()
+
+/** Cached, because some versions of Node.js return the issuers only from the first call. */
+export function peerCertificateOf(socket: TLSSocket): X509Certificate | undefined {
+  if (!certificates.has(socket)) certificates.set(socket, socket.getPeerX509Certificate())
+  return certificates.get(socket)
+}
+
 export function certificateProblem(
   socket: Socket,
   rules: CertificateRules,
@@ -28,7 +36,7 @@ export function certificateProblem(
   if (!isRequired && revocations.serials.size === 0) return undefined
   if (!('getPeerX509Certificate' in socket)) return WITHOUT_TLS
   const { authorized, authorizationError } = socket as TLSSocket
-  const certificate = (socket as TLSSocket).getPeerX509Certificate()
+  const certificate = peerCertificateOf(socket as TLSSocket)
   if (certificate === undefined) return isRequired ? 'shows no certificate' : undefined
   const description = `certificate ${JSON.stringify(commonNameOf(certificate))} (serial ${certificate.serialNumber})`
   // Despite its declared type Error, `authorizationError` is the name of an OpenSSL verification code.

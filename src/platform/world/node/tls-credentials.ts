@@ -9,6 +9,7 @@ import type { Diagnostics, TlsOptions, Validity } from '../index.ts'
 import { cipherList } from './ciphers.ts'
 import { pemOf, pemOfOption, pemProblem, readableCertificates, tidyPem } from './pem.ts'
 import { NO_REVOCATIONS, readRevocations, type Revocations } from './crl.ts'
+import { watchRevocations, type CloseWhenRevoked } from './revoked-connections.ts'
 import { PHRASE } from '../../base/index.ts'
 
 type Texts = { readonly [Part in 'cert' | 'key' | 'ca' | 'crl']?: string }
@@ -27,6 +28,8 @@ export interface Credentials {
    * files were ever loaded.
    */
   load(done: (result: Loaded | Error) => void): void
+  /** Present if the CRL is a file, and so can change. */
+  readonly closeWhenRevoked?: CloseWhenRevoked
 }
 
 export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): Credentials {
@@ -68,17 +71,19 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
     return loaded
   }
 
-  return {
-    load(done) {
-      if (waiting.push(done) > 1) return
-      readFiles(textsOf(given), files, (texts) => {
-        const result = loadOrKeepLast(texts)
-        const callbacks = waiting
-        waiting = []
-        for (const callback of callbacks) callback(result)
-      })
-    },
+  const load: Credentials['load'] = (done) => {
+    if (waiting.push(done) > 1) return
+    readFiles(textsOf(given), files, (texts) => {
+      const result = loadOrKeepLast(texts)
+      const callbacks = waiting
+      waiting = []
+      for (const callback of callbacks) callback(result)
+    })
   }
+  if (files.crl === undefined) return { load }
+  const reload = (done: (revocations: Revocations) => void): void =>
+    load((loaded) => (loaded instanceof Error ? undefined : done(loaded.revocations)))
+  return { load, closeWhenRevoked: watchRevocations(reload, diagnostics) }
 }
 
 /** The parts that the options hold themselves, not in files. */
