@@ -179,14 +179,14 @@ export interface SpaceCalls {
     /** Rejects if `drain` with `diskLost` would, and changes nothing. @internal */
     checkDiskLost(member: bigint, options?: CallOptions): Promise<void>
     /**
-     * Sets the permission on an available or sharded space for a user of the `default` space; it applies once authentication is
-     * enabled there. Rejects with `space-kind` for other spaces, which have their own users and roles.
+     * Sets the permission on a space for a user of `default`; it applies once authentication is enabled there, unless
+     * the space has enabled users of its own.
      */
     allow(name: string, user: string, permission: PermissionType, options?: CallOptions): Promise<void>
-    /** Revokes a user's permission on such a space. Rejects with `invalid-request` if there is none. */
+    /** Revokes a user's permission on a space. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /**
-     * Lists the users, besides root, with access to an available or sharded space. With `serializable`, one server answers
+     * Lists the users, besides root, with such a permission. With `serializable`, one server answers
      * locally.
      */
     users(name: string, options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceUser[]>

@@ -4,7 +4,7 @@
  */
 import { err, failure, fromBase64, ok, text, type Result } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
-import { authorizeRoot, unknownRole, unknownUser, type AuthView, type Requests } from '../../cluster/member/index.ts'
+import { unknownRole, unknownUser, type AuthView, type Requests } from '../../cluster/member/index.ts'
 import type { AuthChange } from '../../protocol/wire/index.ts'
 import type { NamesRequest, UserAddRequest } from '../../protocol/etcd/index.ts'
 import {
@@ -53,10 +53,7 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       })
     }
   const readingAsRoot = (find: (view: AuthView) => Uint8Array): UnaryHandler =>
-    reading((view) => {
-      const refusal = authorizeRoot(view.auth, view.caller)
-      return refusal === undefined ? ok(find(view)) : err(refusal)
-    })
+    reading((view) => (view.rootRefusal === undefined ? ok(find(view)) : err(view.rootRefusal)))
 
   const authenticate: UnaryHandler = (bytes, call) => {
     const request = AUTHENTICATE_REQUEST.decode(bytes)
@@ -119,16 +116,14 @@ function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly pa
 }
 
 /** Users may read their own record. An anonymous call has the empty name, which no user can have. */
-function userGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
-  const refusal = authorizeRoot(auth, caller)
+function userGet({ auth, caller, rootRefusal: refusal }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
   if (refusal !== undefined && (caller?.name ?? '') !== name) return err(refusal)
   const user = auth.user(name)
   return user === undefined ? unknownUser(name) : ok(NAME_LIST_RESPONSE.encode({ names: user.roles }))
 }
 
 /** Users may read the roles granted to them. */
-function roleGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
-  const refusal = authorizeRoot(auth, caller)
+function roleGet({ auth, caller, rootRefusal: refusal }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
   const callerRecord = caller === undefined ? undefined : auth.user(caller.name)
   if (refusal !== undefined && callerRecord?.roles.includes(name) !== true) return err(refusal)
   const role = auth.role(name)

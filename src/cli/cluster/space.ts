@@ -129,7 +129,7 @@ export const SPACE_COMMAND: Command = noun({
     {
       ...PERMISSIONS.allow,
       details: [
-        'For available and sharded spaces, which share the users of the default space. Other strong spaces have their own users.',
+        'USER is a user of the default space. A strong space that has enabled its own users ignores these permissions.',
       ],
     },
     PERMISSIONS.disallow,

@@ -1,9 +1,9 @@
 /** `skein auth`, `skein user` and `skein role`: role-based access control for a space. */
-import { SkeinError, text } from '../../platform/base/index.ts'
+import { text } from '../../platform/base/index.ts'
 import type { Client, PermissionType } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { followUp } from '../follow-up.ts'
-import { DATA_OPTIONS, withSpace, withSpaceAndCluster } from '../client-session.ts'
+import { DATA_OPTIONS, withSpace } from '../client-session.ts'
 import { flag, type Parsed } from '../options.ts'
 import type { Command } from '../command.ts'
 import { noun, type Verb } from '../noun.ts'
@@ -26,7 +26,7 @@ export const AUTH_COMMAND: Command = noun({
   group: 'security',
   summary: 'show, enable or disable authentication',
   details: [
-    'Each strong space has its own users. If authentication is enabled in the default space, new spaces start with its user root.',
+    'The users of the default space cover every space: see skein space allow. With --space, a strong space gets users and roles of its own instead.',
   ],
   options: DATA_OPTIONS,
   examples: ['user add root', 'user grant root root', 'auth enable', 'auth status --user root'],
@@ -45,56 +45,22 @@ export const AUTH_COMMAND: Command = noun({
       summary: 'require a user for every request',
       usage: '',
       details: ['First add the user root and grant it the role root, which has all permissions.'],
-      run: async (_words, parsed, output) =>
-        withSpaceAndCluster(parsed, async (client, space) => enable(client, space, parsed, output)),
+      run: connected(async (users, _words, output) => {
+        await users.enable()
+        report(output, { enabled: true }, 'Authentication is enabled. Every request needs a user: --user NAME')
+      }),
     },
     {
       name: 'disable',
-      summary: 'let any client read and write everything',
+      summary: 'stop requiring these users',
       usage: '',
       run: connected(async (users, _words, output) => {
         await users.disable()
-        report(output, { enabled: false }, 'Authentication is disabled: any client may read and write everything.')
+        report(output, { enabled: false }, 'Authentication is disabled.')
       }),
     },
   ],
 })
-
-/** `client` is connected to the space `default`, and `space` to the one selected with `--space`. */
-async function enable(client: Client, space: Client, parsed: Parsed, output: Output): Promise<number> {
-  // List the unprotected spaces before enabling authentication, which would lock out this client.
-  const unprotected = client === space ? await spacesWithoutAuth(client) : []
-  await space.users.enable()
-  if (output.json) output.object({ enabled: true, openSpaces: unprotected })
-  else {
-    output.print('Authentication is enabled. Every request needs a user: --user NAME')
-    if (unprotected.length > 0)
-      output.print(
-        `Any client can still use ${unprotected.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: unprotected[0] as string })}`,
-      )
-  }
-  return EXIT.ok
-}
-
-/** Lists the strong spaces besides `default` that have authentication off. Other kinds use the users of `default`. */
-async function spacesWithoutAuth(client: Client): Promise<readonly string[]> {
-  const unprotected: string[] = []
-  for (const { name, kind } of await client.spaces.list()) {
-    if (name === 'default' || kind !== 'strong') continue
-    const status = await client
-      .space(name)
-      .users.status()
-      .catch((error: unknown) => {
-        // If the status request is denied, the space has authentication enabled.
-        if (error instanceof SkeinError && REFUSED.has(error.code)) return { enabled: true }
-        throw error
-      })
-    if (!status.enabled) unprotected.push(name)
-  }
-  return unprotected
-}
-
-const REFUSED: ReadonlySet<string> = new Set(['authentication-failed', 'permission-denied', 'invalid-request'])
 
 const PROMPTS = 'Prompts for the new password. If standard input is not a terminal, its first line is the password.'
 

@@ -47,7 +47,7 @@ export function hintFor(
   if (code === 'authentication-failed' || code === 'permission-denied')
     return AUTH_HINTS.find(([pattern]) => pattern.test(message))?.[1]
   if (code === 'space-kind' && message.includes(PHRASE.hasOwnUsers))
-    return 'Give its users roles: skein user and skein role, with --space.'
+    return 'Give its users roles: skein user and skein role.'
   if (code === 'unimplemented' && message.includes(PHRASE.newCluster))
     return 'Start the other servers. An embedding application waits for them with `server.ready({ featureLevel: true })`.'
   if (code !== 'invalid-request') return undefined

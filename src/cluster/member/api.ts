@@ -1,5 +1,5 @@
 /** Assembles one space's `Requests` interface, which the client APIs call, from the modules in `requests/`. */
-import { EMPTY, err, failure, latin1, type ClusterId, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, latin1, type Failure } from '../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import {
@@ -13,7 +13,6 @@ import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { Compactor } from './storage/compactor.ts'
 import { compactorHostOf, keepsAll } from './storage/compactor-host.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
-import { createJwtTokens } from './users/jwt.ts'
 import { startIndexBuilder } from './requests/index-builder.ts'
 import { startJobUnpacker } from './requests/job-unpacker.ts'
 import { createKeyRequests, type KeyRequests } from './requests/key-requests.ts'
@@ -39,9 +38,8 @@ import type { ServedSpace } from './served-space.ts'
 import { type SpaceSize, trackSpaceSize } from './storage/space-size.ts'
 import { startSweeper } from './storage/sweeper.ts'
 import { countStored, withoutInterval } from './storage/stored-bytes.ts'
-import { createTokens, TOKEN_TTL_MS } from './users/tokens.ts'
 import type { ServerStatus } from './types.ts'
-import { createUsers, type Users, type UsersContext } from './users/users.ts'
+import { openSpaceUsers } from './users/open-users.ts'
 import { watchAs } from './users/user-watches.ts'
 
 export type Api = { readonly requests: Requests; close(): void }
@@ -53,11 +51,11 @@ export type SpaceApi = Api & {
 
 /** Creates the API of a space with a local replica. Membership requests go to the home group. */
 export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Metadata): SpaceApi {
-  const { world, settings, self, identity, storage } = member
+  const { world, settings, self, storage } = member
   const { electionTimeoutMs, heartbeatIntervalMs, requestTimeoutMs } = settings
   const { clusterId, replica, leaderless, isJoining } = copy
   const readiness = createReadiness(world, settings, isJoining, replica)
-  const users = openUsers(member, replica, clusterId)
+  const { users, clusterUsers, onAuth } = openSpaceUsers(member, copy, home)
   const traffic = new Traffic(world.cpu)
   member.traffic.groups.set(replica.group, traffic)
   const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
@@ -86,16 +84,20 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     memberId: self,
     contact: member.contact,
     write: (write, done) =>
-      checkSession(write.session, write.deadlineMs, (stale) =>
-        stale === undefined ? admitWrite(admission, write, done) : done(err(stale)),
-      ),
+      checkSession(write.session, write.deadlineMs, (stale) => {
+        if (stale !== undefined) return done(err(stale))
+        if (users.authorizeWrite === undefined) return admitWrite(admission, write, done)
+        return users.authorizeWrite(write, (refusal) =>
+          refusal === undefined ? admitWrite(admission, write, done) : done(err(refusal)),
+        )
+      }),
     sizeOfEntries: (key, value) => replica.store.sizeOfEntries(key, value),
     compactionReason: () => readCompactionReason(storage.engine, copy.space, replica.store.compactedRevision),
     forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),
     users,
-    clusterUsers: replica === home ? users : openUsers(member, home, identity.current.cluster),
-    watch: (by, sink) => watchAs(users, replica, by, sink, keys.watch(sink)),
+    clusterUsers,
+    watch: (by, sink) => watchAs(users, onAuth, by, sink, keys.watch(sink)),
     leases,
     queueWithPackedOptions: (keys, revision) => replica.store.queues.packing.queueWithOptions(keys, revision),
     awaitJob: (queue, wake, spare) => jobs.wait(queue, wake, spare),
@@ -159,22 +161,6 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
     },
     home,
   )
-}
-
-export function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
-  const { world, options, settings, passwords, jwt, identity, clocks } = member
-  const clock = { ...clocks.agreed.clock, readings: clocks.readings }
-  const issuer = {
-    identity: () => member.metadata()?.clusterIdentity()?.id,
-  }
-  const ownSize = createTokens(clock, member.keys, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS, issuer)
-  const space = generation === identity.current.cluster ? undefined : generation
-  return createUsers({
-    replica,
-    passwords,
-    tokens: jwt === undefined ? ownSize : createJwtTokens(clock, jwt, space, ownSize, issuer),
-    limit: (deadlineMs) => Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs),
-  })
 }
 
 function statusOf({ settings, self, levels }: MemberState, { replica, serverOf }: ServedSpace): ServerStatus {

@@ -134,6 +134,7 @@ type InitialState = Pick<
   | 'isLeaving'
   | 'isGuest'
   | 'onOlderCaller'
+  | 'permissionListeners'
   | 'isClosed'
 >
 
@@ -152,6 +153,7 @@ const initialState = (
   isLeaving: false,
   isGuest: options.isGuest === true,
   onOlderCaller: () => () => undefined,
+  permissionListeners: new Set(),
   isClosed: false,
 })
 

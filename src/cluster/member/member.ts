@@ -105,6 +105,8 @@ export type MemberState = MemberContext & {
   isGuest: boolean
   /** Call when a process of the previous release connects to share the directory, and call the result when it leaves. */
   onOlderCaller: () => () => void
+  /** Called after the catalogue or the users of `default` may have changed. */
+  readonly permissionListeners: Set<() => void>
   /** Set once the data directory must no longer be written. */
   isClosed: boolean
 }

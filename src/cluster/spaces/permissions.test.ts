@@ -69,10 +69,9 @@ test('a permission applies to the named space, and responses list users sorted b
   assert.deepEqual([users('carts'), users('users')], [`ann ${WRITE}`, `eve ${READ}`])
 })
 
-test('permission calls reject strong and unknown spaces', () => {
+test('permission calls reject default and unknown spaces', () => {
   const { asked, allow, users } = open()
   for (const [name, code] of [
-    ['plain', 'space-kind'],
     ['default', 'space-kind'],
     ['other', 'space-unknown'],
     ['users.5', 'space-unknown'],

@@ -1,14 +1,20 @@
-/** Grants and lists user permissions on available and sharded spaces. The catalogue stores them. */
+/** Grants and lists user permissions on the spaces that share the users of `default`. The catalogue stores them. */
 import { err, failure, ok, type Done, type GroupId, type Result, PHRASE } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
-import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
-import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
-import type { Metadata } from '../member/index.ts'
+import type {
+  AllowRequest,
+  ClientSession,
+  SpaceRecord,
+  SpaceUsersRequest,
+  SpaceUserView,
+} from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
+import type { MemberState, Metadata } from '../member/index.ts'
 import type { ChangeCatalogue } from './placement-requests.ts'
 
 export interface SpacePermissionCalls {
   /**
-   * Grants or revokes a user's permission on an available or sharded space, and returns that space's users. Errors:
+   * Grants or revokes a user's permission on a space, and returns that space's users. Errors:
    * space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
    */
   allow(
@@ -26,18 +32,22 @@ export interface SpacePermissionCalls {
 
 export type SpacePermissionsContext = {
   readonly home: Pick<Metadata, 'spaces' | 'permissionsIn' | 'linearizable'>
+  readonly levels: Pick<MemberState['levels'], 'confirm'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
 }
 
-export function createSpacePermissions({ home, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
-  const find = (name: string): Result<GroupId> => {
-    const space = home.spaces().find((space) => spaceNameOf(space) === name)
-    if (space?.kind === 'available' || space?.part !== undefined) return ok(space.part?.first ?? space.number)
-    if (space === undefined && name !== 'default')
-      return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
-    return err(failure('space-kind', `the space ${name} ${PHRASE.hasOwnUsers} and roles of its own`))
+/** The permissions of a sharded space are stored under its first shard. */
+const numberOf = ({ part, number }: SpaceRecord): GroupId => part?.first ?? number
+
+export function createSpacePermissions({ home, levels, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
+  const find = (name: string): Result<SpaceRecord> => {
+    if (name === 'default')
+      return err(failure('space-kind', `the space ${name} ${PHRASE.hasOwnUsers} and roles of its own`))
+    const space =
+      name === OBJECT_METADATA_SPACE ? undefined : home.spaces().find((space) => spaceNameOf(space) === name)
+    return space === undefined ? err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`)) : ok(space)
   }
   const usersOf = (space: GroupId): readonly SpaceUserView[] =>
     Array.from(home.permissionsIn(space), ([name, right]) => ({ name, right: permissionToNumber(right) })).sort(
@@ -59,16 +69,21 @@ export function createSpacePermissions({ home, limit, change }: SpacePermissions
       return home.linearizable(limit(deadlineMs), (barrier) => {
         const space = barrier.ok ? find(name) : barrier
         if (!space.ok) return done(space)
-        const { value: number } = space
-        return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
-          done(changed.ok ? ok(usersOf(number)) : changed),
-        )
+        const number = numberOf(space.value)
+        const propose: Done<void> = (confirmed) => {
+          if (!confirmed.ok) return done(confirmed)
+          return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
+            done(changed.ok ? ok(usersOf(number)) : changed),
+          )
+        }
+        const isStrong = space.value.kind !== 'available' && space.value.part === undefined
+        return isStrong ? levels.confirm('sharedUsers', deadlineMs, propose) : propose(ok())
       })
     },
     users({ name, serializable }, deadlineMs, done) {
       const respond = (): void => {
         const space = find(name)
-        done(space.ok ? ok(usersOf(space.value)) : space)
+        done(space.ok ? ok(usersOf(numberOf(space.value))) : space)
       }
       if (serializable) return respond()
       return home.linearizable(limit(deadlineMs), (barrier) => (barrier.ok ? respond() : done(barrier)))

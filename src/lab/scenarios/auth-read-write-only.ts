@@ -80,24 +80,26 @@ const AVAILABLE: readonly TriedCall<AvailableSpace>[] = [
 
 const CARTS = 'carts'
 const PEOPLE = 'people'
+const BILLING = 'billing'
 const KINDS: readonly Kind[] = [
   { space: TEAM, attempts: of((client) => client.space(TEAM), STRONG) },
+  { space: BILLING, attempts: of((client) => client.space(BILLING), STRONG) },
   { space: PEOPLE, attempts: of((client) => client.space(PEOPLE, { kind: 'sharded' }), SHARDED_CALLS) },
   { space: CARTS, attempts: of((client) => client.space(CARTS, { kind: 'available' }), AVAILABLE) },
 ]
 
 /**
- * Creates the spaces and one user per permission. The strong space has its own users; the others use those of
- * `default`.
+ * Creates the spaces and one user per permission. `TEAM` has its own users; the others use those of `default`.
  */
 export async function createRestrictedUsers(client: Client, sleep: (ms: number) => Promise<void>): Promise<void> {
   await createSpaceWithRetries(client, CARTS, { kind: 'available', replicas: 2 }, sleep)
   await client.spaces.createSharded(PEOPLE, { replicas: 2 })
+  await createSpaceWithRetries(client, BILLING, { replicas: 2 }, sleep)
   const team = client.space(TEAM)
   for (const may of USERS) {
     const name = nameOf(may)
     await client.users.add(name, PASSWORD)
-    for (const space of [CARTS, PEOPLE]) await client.spaces.allow(space, name, may)
+    for (const space of [BILLING, CARTS, PEOPLE]) await client.spaces.allow(space, name, may)
     await team.users.add(name, PASSWORD)
     await team.users.roles.add(name)
     await team.users.roles.allow(name, may, { prefix: 'narrow/' })

@@ -57,7 +57,9 @@ const TEMPLATE: ScenarioTemplate<AuthState & { readonly anonymous: PublicAccessC
     await openKeepers(client)
     await createSpaceWithRetries(client, TEAM, { replicas: REPLICAS }, sleep)
     const team = client.space(TEAM)
-    await team.users.changePassword('root', SPACE_ROOT.password)
+    await team.users.add('root', SPACE_ROOT.password)
+    await team.users.grant('root', 'root')
+    await team.users.enable()
     // A trap: if a forwarded call ran under the forwarding server's certificate, it would get root permissions.
     await team.users.add(MACHINES)
     await team.users.grant(MACHINES, 'root')

@@ -24,6 +24,8 @@ const REPLAYED = {
 const FEATURES = {
   /** The frame `upgradeNotice`. Sent to members whose handshake supports it; no call requires this level. */
   upgradeNotices: 53,
+  /** The catalogue grants permissions on strong spaces too, and gives a new one no root user of its own. */
+  sharedUsers: 53,
 } as const
 
 /**

@@ -156,7 +156,7 @@ function firstEntry({ space, bootstrap = [] }: ReplicaOptions): Entry {
   }
 }
 
-/** Bootstrap entry that enables authentication, for a space created while the `default` space has it enabled. */
+/** Bootstrap entry that enables authentication, for a space created below the level `sharedUsers` while `default` had it. */
 function rootEntries({ space, bootstrap = [], rootPasswordHash }: ReplicaOptions): readonly Entry[] {
   if (rootPasswordHash === undefined) return []
   const body = encodeAuthChange({ type: 'begin', passwordHash: rootPasswordHash })

@@ -3,7 +3,8 @@
  * the space's keys are forwarded before they get here. Once the server has a home replica, that replica's API takes over.
  */
 import { err, failure, InvariantViolation, type Done, type Result } from '../../../platform/base/index.ts'
-import { createApi, openUsers, type SpaceApi } from '../api.ts'
+import { createApi, type SpaceApi } from '../api.ts'
+import { openUsers } from '../users/open-users.ts'
 import type { MemberState } from '../member.ts'
 import { createMemberRequests } from '../members/member-requests.ts'
 import { createReadiness } from '../members/readiness.ts'

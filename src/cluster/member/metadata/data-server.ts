@@ -14,7 +14,7 @@ import { UNTIL_WOKEN, type StepDone } from '../../../platform/tasks/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import { createFeed, type Feed } from './feed.ts'
-import { homeEventsOf, openHomeReplica, type HomeEvents } from './home-events.ts'
+import { homeEventsOf, recheckPermissions, openHomeReplica, type HomeEvents } from './home-events.ts'
 import { createMetadataStore, type MetadataStore } from './metadata-store.ts'
 import type { DataServer, Metadata, MetadataStatus } from './metadata.ts'
 
@@ -42,6 +42,7 @@ export function createDataServer(member: MemberState): DataServer {
     const { membership, catalogue } = viewOf(state)
     if (membership !== before?.membership) events.onMembers(membership)
     if (catalogue !== before?.catalogue) events.onSpaces()
+    else recheckPermissions(member)
     if (isOpen) enlisting.wake()
   })
   const feed = createFeed({ ...member, store, onLeader: () => events.onChange({ role: 'follower', ...feed.status }) })

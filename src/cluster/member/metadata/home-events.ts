@@ -11,6 +11,10 @@ import { forgetFormerPeers, pinPublishedInstances } from '../members/known-peers
 
 export type HomeEvents = Required<Pick<GroupEnvironment, 'onChange' | 'onSpaces' | 'onMembers'>>
 
+export function recheckPermissions({ permissionListeners }: MemberState): void {
+  for (const recheck of permissionListeners) recheck()
+}
+
 export function homeEventsOf(member: MemberState): HomeEvents {
   const { world, directory, leaderless, publishing, self, listener } = member
   const isServing = (): boolean => member.metadata() !== undefined
@@ -24,7 +28,10 @@ export function homeEventsOf(member: MemberState): HomeEvents {
       world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
       member.onEvent({ type: 'leader', leader, name, term })
     },
-    onSpaces: () => listener().onSpaces(),
+    onSpaces() {
+      listener().onSpaces()
+      recheckPermissions(member)
+    },
     onMembers(membership) {
       member.levelAnnouncements.onMembers(membership)
       confirmFounders(member, membership)
@@ -69,6 +76,7 @@ export function openHomeReplica(
   groups.open(replicaOptions(member, group), environment, (opened) => {
     if (!opened.ok) return done(opened)
     const home = opened.value
+    home.onAuth(() => (isIgnored() ? undefined : recheckPermissions(member)))
     const serve: Done<void> = (saved) => {
       if (!saved.ok) return done(saved)
       groups.serve(home)

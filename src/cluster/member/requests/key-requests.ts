@@ -47,7 +47,8 @@ export function createKeyRequests(
         const caller = users.callerOf(by)
         if (!caller.ok) return done(caller)
         const user = caller.value
-        if (user === undefined) return replica.propose({ kind, bytes, decoded, session, isExempt, deadlineMs }, done)
+        if (user === undefined || user.isShared)
+          return replica.propose({ kind, bytes, decoded, session, isExempt, deadlineMs }, done)
         return replica.propose({ kind, bytes, decoded, session, user, isExempt, deadlineMs }, (result) => {
           // Users or roles changed after the proposal, so the write had no effect. Retry with the new auth revision.
           const isAuthOutdated = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'

@@ -9,14 +9,14 @@ import type { Caller, Credentials, Users } from './users.ts'
 
 export function watchAs(
   users: Users,
-  replica: Pick<Replica, 'onAuth'>,
+  onAuth: Replica['onAuth'],
   credentials: Credentials,
   sink: WatchCallbacks,
   stream: WatchStream,
 ): WatchStream {
   /** The user who owns this watch stream, resolved when a watch is created. */
   let caller: Caller | undefined
-  const stopListening = replica.onAuth(() => sink.onPermissions((keys) => users.refusalToContinue(caller, keys)))
+  const stopListening = onAuth(() => sink.onPermissions((keys) => users.refusalToContinue(caller, keys)))
   return {
     create(spec) {
       const refusal = users.refusalOfRead(credentials, spec)

@@ -184,38 +184,6 @@ clusterTest('users survive a full cluster crash, and are included in snapshots a
 })
 
 clusterTest(
-  'a space created while default has auth enabled requires auth from the start',
-  { servers: 6 },
-  async (it) => {
-    await it.leader()
-    const client = open(it)
-    await client.spaces.create('before')
-    const root = await enable(it, client)
-    await root.spaces.create('after')
-    for (const server of it.cluster.servers) {
-      const [nobody, ann, master] = [undefined, ANN, ROOT].map((auth) => open(it, auth, [server])) as [
-        Client,
-        Client,
-        Client,
-      ]
-      assert.equal(await codeOf(nobody.space('before').put('a', '1')), 'ok')
-      assert.equal(await codeOf(nobody.space('after').put('a', '1')), 'authentication-failed')
-      assert.equal(await codeOf(nobody.space('after').get('a', { serializable: true })), 'authentication-failed')
-      // The space has its own users.
-      assert.equal(await codeOf(ann.space('after').put('a', '1')), 'authentication-failed')
-      assert.equal(await codeOf(master.space('after').put('a', '1')), 'ok')
-    }
-    const orders = root.space('after').users
-    await orders.add('ann', 'other')
-    await orders.changePassword('root', 'its own')
-    assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).space('after').get('a')), 'ok')
-    // Credentials of one space are invalid in another.
-    assert.equal(await codeOf(open(it, { username: 'root', password: 'its own' }).get('a')), 'authentication-failed')
-    await root.users.disable()
-  },
-)
-
-clusterTest(
   'server-wide maintenance needs root of default, or root of the space if default has no users',
   {},
   async (it) => {

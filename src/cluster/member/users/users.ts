@@ -22,7 +22,11 @@ export type Credentials = {
 export type Access = 'user' | 'root'
 
 /** An authenticated user, with the auth revision at which it was resolved. */
-export type Caller = Holder & CommandUser
+export type Caller = Holder &
+  CommandUser & {
+    /** A user of `default` in another space, whose log must not name it. */
+    readonly isShared?: true
+  }
 
 export type UserChange = {
   readonly change: AuthChange
@@ -32,7 +36,12 @@ export type UserChange = {
   readonly session: ClientSession | undefined
 }
 
-export type AuthView = { readonly auth: Auth; readonly caller: Caller | undefined }
+export type AuthView = {
+  readonly auth: Auth
+  readonly caller: Caller | undefined
+  /** Why the caller may not read all users and roles, if so. */
+  readonly rootRefusal: Failure | undefined
+}
 
 type Keys = Pick<RangeRequest, 'key' | 'rangeEnd'>
 
@@ -75,7 +84,7 @@ export type UsersContext = {
 }
 
 const ANONYMOUS: Result<undefined> = { ok: true, value: undefined }
-const INVALID_TOKEN = failure('authentication-failed', 'the token has expired: log in again', {
+export const INVALID_TOKEN: Failure = failure('authentication-failed', 'the token has expired: log in again', {
   etcd: 'ErrInvalidAuthToken',
 })
 const OLD_TOKEN = failure('authentication-failed', 'the password has changed since the login: log in again', {
@@ -96,6 +105,10 @@ const PASSWORD_TOO_LONG = failure('invalid-request', `a password has at most ${M
 const tokenIn = (metadata: Credentials['metadata']): string | undefined =>
   metadata.get('token') ?? metadata.get('authorization')
 
+/** Whether a server has vouched for this user, which has not logged in. */
+export const isAsserted = ({ passwordRevision, revision }: Holder): boolean =>
+  passwordRevision === undefined && revision === undefined
+
 export function createUsers({ replica, tokens, passwords, limit }: UsersContext): Users {
   const isCurrent = ({ name, passwordRevision }: Holder): boolean =>
     passwordRevision === undefined || replica.auth.user(name)?.passwordRevision === passwordRevision
@@ -111,8 +124,7 @@ export function createUsers({ replica, tokens, passwords, limit }: UsersContext)
 
   const holderOf = (metadata: Credentials['metadata'], token: string): Holder | undefined => {
     const holder = forwardedUsers.get(metadata) ?? tokens.holderOf(token.replace(/^bearer /i, ''))
-    const isAssertedByServer = holder?.passwordRevision === undefined && holder?.revision === undefined
-    if (holder !== undefined && isAssertedByServer && metadata.has(FORWARDED_METADATA))
+    if (holder !== undefined && isAsserted(holder) && metadata.has(FORWARDED_METADATA))
       forwardedUsers.set(metadata, holder)
     return holder
   }
@@ -231,7 +243,9 @@ export function createUsers({ replica, tokens, passwords, limit }: UsersContext)
       replica.linearizable(limit(deadlineMs), (confirmed) => {
         if (!confirmed.ok) return done(confirmed)
         const caller = callerOf(credentials)
-        return done(caller.ok ? ok({ auth: replica.auth, caller: caller.value }) : caller)
+        if (!caller.ok) return done(caller)
+        const { auth } = replica
+        return done(ok({ auth, caller: caller.value, rootRefusal: authorizeRoot(auth, caller.value) }))
       })
     },
   }

@@ -114,14 +114,15 @@ export function openCatalogue(
   let identity = loadIdentity(engine, space)
   const tombstones = openTombstones(engine, space)
 
-  const create = (change: Creation, writer: EngineWriter, users: HomeUsers): Result<Uint8Array> => {
+  const create = (change: Creation, writer: EngineWriter, users: HomeUsers, level = 0): Result<Uint8Array> => {
     const { name, wanted, copies } = change
     const rejection = tombstones.checkFree(name) ?? checkNewSpace(spaces, name, last + 1)
     if (rejection !== undefined) return err(rejection)
     const number = groupId(last + 1)
     const founders = copies.map(({ id }) => id)
     const bytes = add({ number, name, ...kindOf(change), wanted, version: 1, copies, founders }, writer)
-    writeCreationRecords(space, number, change, users.rootPasswordHash(), writer)
+    const rootPasswordHash = level < LEVELS.sharedUsers ? users.rootPasswordHash() : undefined
+    writeCreationRecords(space, number, change, rootPasswordHash, writer)
     return ok(bytes)
   }
 
@@ -157,8 +158,8 @@ export function openCatalogue(
     return bytes
   }
 
-  const allow = (change: ChangeOf<'allow'>, writer: EngineWriter, users: HomeUsers): Result<Uint8Array> => {
-    const found = spaceFor(spaces, change, { users, permissions: permissions.of(change.number) })
+  const allow = (change: ChangeOf<'allow'>, writer: EngineWriter, users: HomeUsers, level = 0): Result<Uint8Array> => {
+    const found = spaceFor(spaces, change, { users, level, permissions: permissions.of(change.number) })
     if (!found.ok) return found
     const set = permissions.set(change.number, change.user, change.right, writer)
     if (!set.ok) return set
@@ -210,7 +211,7 @@ export function openCatalogue(
       switch (change.type) {
         case 'create':
         case 'reserve':
-          return create(change, writer, users)
+          return create(change, writer, users, level)
         case 'delete':
           return remove(change, writer, level)
         case 'fenced':
@@ -237,7 +238,7 @@ export function openCatalogue(
         case 'advise':
           return scaling.apply(change, members?.membership.members ?? [], writer)
         case 'allow':
-          return allow(change, writer, users)
+          return allow(change, writer, users, level)
         case 'createWide':
           return createSharded({ spaces, last, level }, change, tombstones, (record) => add(record, writer))
         case 'numberUser':
@@ -343,11 +344,15 @@ function checkPlacementChange(
 function spaceFor(
   spaces: readonly SpaceRecord[],
   { number, user, right }: ChangeOf<'allow'>,
-  { users, permissions }: { readonly users: HomeUsers; readonly permissions: UserPermissions },
+  {
+    users,
+    level,
+    permissions,
+  }: { readonly users: HomeUsers; readonly level: number; readonly permissions: UserPermissions },
 ): Result<SpaceRecord> {
   const found = spaces.find((space) => space.number === number)
   if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
-  if (found.kind !== 'available' && found.part === undefined)
+  if (found.kind !== 'available' && found.part === undefined && level < LEVELS.sharedUsers)
     return err(failure('space-kind', `the space ${found.name} ${PHRASE.hasOwnUsers} and roles of its own`))
   if (right !== undefined && users.user(user) === undefined) return unknownUser(user)
   // Fail rather than no-op: after a mistyped user name, the caller must learn that nothing was revoked.

@@ -1,5 +1,5 @@
 /**
- * Per-user permissions on available spaces, part of the catalogue; the users are those of `default`. A permission is
+ * Per-user permissions on spaces, part of the catalogue; the users are those of `default`. A permission is
  * deleted with its space or its user, because a later user of the same name may be someone else.
  */
 import type { GroupId, Result, SpaceId } from '../../../platform/base/index.ts'
@@ -40,9 +40,7 @@ export function openSpacePermissions(engine: EngineReader, home: SpaceId): Space
       if (permission === undefined) return ok(revoke(number, user, writer))
       const users = permissions.get(number) ?? new Map<string, SpacePermission>()
       if (!users.has(user) && count() >= MAX_PERMISSIONS)
-        return err(
-          failure('invalid-request', `the available spaces of a cluster have at most ${MAX_PERMISSIONS} users`),
-        )
+        return err(failure('invalid-request', `the spaces of a cluster have at most ${MAX_PERMISSIONS} users`))
       permissions.set(number, users.set(user, permission))
       writer.put(keyOf(home, number, user), Uint8Array.of(permissionToNumber(permission)))
       return ok()
