@@ -17,6 +17,7 @@ import { createSpaceInvariants, type SpaceInvariants } from './invariants/space-
 import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
 import { createMarginInvariant } from './invariants/failure-margin.ts'
 import { trackBlobReferences, type BlobReferences } from './invariants/blob-references.ts'
+import { createUniqueInvariant } from './invariants/unique-values.ts'
 import { createPackInvariant, type PackCounts } from './invariants/packs.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
 import { trackDeletedSpaces, type DeletedSpaces } from './invariants/deleted-spaces.ts'
@@ -136,6 +137,7 @@ export function createSimCluster(
   const { engine = engineOf(simulation) } = options
   const { home, margins, deleted, homeFacts } = observeHome(report, servers)
   const objects = observeObjects(report, (space) => isObjectMetadata(home.current().spaces, space))
+  const uniqueValues = createUniqueInvariant(report)
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const [holders, states, bucket] = [createServingReplicas(), createAppliedStates(), new SimBucket(simulation)]
@@ -193,6 +195,7 @@ export function createSimCluster(
           home.observer(),
           holder,
           states.observer(HOME_GROUP),
+          uniqueValues(HOME_GROUP),
           feed?.observer,
           simulation.onlooker?.observer(name),
         ]),
@@ -202,6 +205,7 @@ export function createSimCluster(
             margins.observer(space),
             states.observer(space),
             ...objects.observers(space),
+            uniqueValues(space),
             moments.observer(name),
           ]),
         ...(witness && {

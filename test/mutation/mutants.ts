@@ -57,6 +57,7 @@ import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
 import { RECOVERY_MUTANTS } from './mutants/recovery.ts'
+import { SAFE_JOB_MUTANTS } from './mutants/safe-jobs.ts'
 import { RUN_MUTANTS } from './mutants/runs.ts'
 import { LATE_RUN_MUTANTS } from './mutants/late-runs.ts'
 import { WORKFLOW_MUTANTS } from './mutants/workflows.ts'
@@ -121,6 +122,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RUN_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...WORKFLOW_MUTANTS,
+  ...SAFE_JOB_MUTANTS,
   ...LATE_RUN_MUTANTS,
   ...STEP_INVARIANT_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,

@@ -5,7 +5,7 @@
 import { FULL_METADATA, parseFull, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import { encodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { ETCD_ERRORS } from '../../protocol/etcd/index.ts'
-import { MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
+import { DUPLICATE_METADATA, encodeDuplicate, MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
 
 type Text = { readonly code: number; readonly message: string }
 
@@ -58,6 +58,8 @@ const CODES: Partial<Readonly<Record<FailureCode, number>>> = {
   'invalid-request': GRPC_STATUS.invalidArgument,
   'space-unknown': GRPC_STATUS.notFound,
   'space-exists': GRPC_STATUS.alreadyExists,
+  'unique-violation': GRPC_STATUS.alreadyExists,
+  'index-unavailable': GRPC_STATUS.failedPrecondition,
   'space-elsewhere': GRPC_STATUS.unavailable,
   'space-kind': GRPC_STATUS.failedPrecondition,
   'too-many-spaces': GRPC_STATUS.resourceExhausted,
@@ -95,6 +97,7 @@ export function toStatus(failure: Failure): GrpcStatus {
   if (full !== undefined) metadata.set(FULL_METADATA, full)
   const maxKeys = failure.details?.['maxKeys']
   if (maxKeys !== undefined) metadata.set(MAX_KEYS_METADATA, String(maxKeys))
+  if (failure.code === 'unique-violation') metadata.set(DUPLICATE_METADATA, encodeDuplicate(failure))
   const named = failure.details?.['etcd']
   const text = (typeof named === 'string' ? ETCD_ERRORS[named] : undefined) ?? TEXTS[failure.code]
   if (text !== undefined) {

@@ -5,7 +5,7 @@
  */
 import { EMPTY, failure } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
-import type { Requests } from '../../cluster/member/index.ts'
+import { isUniqueIndex, type Requests } from '../../cluster/member/index.ts'
 import {
   decodeFollowEntry,
   PROVE_KEY_REQUEST,
@@ -122,12 +122,15 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
       )
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
-    return requests.write(
-      { kind: 'restore', caller: call, bytes, session: undefined, costBytes, deadlineMs },
-      (result) => {
+    const propose = (): void =>
+      requests.write({ kind: 'restore', caller: call, bytes, session: undefined, costBytes, deadlineMs }, (result) => {
         if (result.ok) call.respond([result.value.body])
         else rejectCall(call, result.error)
-      },
+      })
+    if (entry.value.type !== 'records' || !entry.value.records.some(isUniqueIndex)) return propose()
+    // A replica of 0.11.0 would skip that record, and diverge.
+    return requests.confirmFeature('uniqueIndexes', deadlineMs, (confirmed) =>
+      confirmed.ok ? propose() : rejectCall(call, confirmed.error),
     )
   }
   return new Map([

@@ -106,7 +106,7 @@ export const INDEX_COMMAND: Command = noun({
     },
     {
       name: 'drop',
-      summary: 'remove an index; its queries fail until it is built again',
+      summary: 'remove an index and its constraint; its queries fail until it is built again',
       usage: 'PREFIX FIELDS',
       run: connected(async (client, words, output) => {
         await (await existingIndex(client, words)).drop()
@@ -170,7 +170,12 @@ async function list(client: IndexedSpace, [prefix = '']: readonly string[], outp
   if (indexes.length === 0) return output.print('no indexes')
   const rows = indexes.flatMap((index) => {
     const numbers = [index.entries, index.sizeBytes, index.oddRecords, index.unreadableRecords]
-    const cells = [index.prefix, index.fields.join(), ...numbers.map((number) => `${number ?? '-'}`), stateOf(index)]
+    const cells = [
+      index.prefix,
+      index.fields.join(),
+      ...numbers.map((number) => `${number ?? '-'}`),
+      stateOf(index) + (index.isUnique === true ? ', unique' : ''),
+    ]
     const ofShards = (index.shards ?? []).map(({ name, entries, state }) => [
       '',
       `  ${name}`,

@@ -10,7 +10,7 @@ import {
   type FailureCode,
 } from '../../platform/base/index.ts'
 import { decodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
-import { MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
+import { decodeDuplicate, DUPLICATE_METADATA, MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
 import type { CallResult } from './connection.ts'
 import { classifyStatus, TOO_LARGE } from './error-status.ts'
 import { FEWER_KEYS, hintFor } from './error-hints.ts'
@@ -129,6 +129,8 @@ function rejectionError(
     const hint = 'Check the proxy or load balancer at this address, and the servers behind it.'
     return { ...failure(code, `${message}: the response is not from Skein or etcd`, { ...details, httpStatus }), hint }
   }
+  const duplicate = code === 'unique-violation' ? decodeDuplicate(status.metadata?.get(DUPLICATE_METADATA)) : undefined
+  if (duplicate !== undefined) return duplicate
   const detail = status.metadata?.get('skein-detail')
   const reported = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
   const error = code === 'certificate-refused' ? withTlsHint(reported) : reported

@@ -41,6 +41,7 @@ function combinedStatus(definition: IndexDefinition, listings: readonly ShardLis
     ...(worst.prefixBytes !== undefined && { prefixBytes: worst.prefixBytes }),
     fields: worst.fields,
     state,
+    ...(statuses.some(({ isUnique }) => isUnique) && { isUnique: true }),
     entries: sum(({ entries }) => entries),
     sizeBytes: sum(({ sizeBytes }) => sizeBytes),
     ...(isCounted && {

@@ -28,13 +28,14 @@ export type UndoneKey = {
   /** What reverting the key takes. */
   readonly action: 'create' | 'change' | 'delete'
   /**
-   * - `conflict`: the key, another key of its job, or the limits of its queue changed after `untilRevision`.
+   * - `conflict`: the key, another key of its job, or the limits of its queue changed after `untilRevision`, or
+   *   another record has one of its unique values.
    * - `leased`: skipped without `includeLeased`.
    * - `held`: skipped, because it is a lock, a claim or a job that a running process holds.
    * - `failed`: it could not be reverted, for `reason`.
    */
   readonly outcome: 'reverted' | 'conflict' | 'leased' | 'held' | 'failed'
-  /** Why the key could not be reverted, if it `failed`. */
+  /** Why the key could not be reverted, if it `failed` or would be a duplicate. */
   readonly reason?: string
   /** The value was reverted, but its old lease no longer exists. The key keeps its current one, or never expires. */
   readonly withoutLease?: boolean
@@ -60,7 +61,7 @@ export type UndoResult = {
   readonly isPinned: boolean
   /** The number of reverted keys. */
   readonly reverted: number
-  /** The keys that were left alone, because they changed after `untilRevision`. */
+  /** The keys that were left alone, because they changed after `untilRevision`, or would be duplicates. */
   readonly conflicts: readonly Uint8Array[]
   /** The number of keys that were skipped because of a lease. */
   readonly leased: number

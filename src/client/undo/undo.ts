@@ -158,7 +158,7 @@ async function revert(
       }
       await writer.add(unenforced === undefined ? step : conflictIfUnenforced(step, unenforced))
     }
-    await writer.flush()
+    await writer.finish()
     const revisions = { after: untilRevision, through: [...writer.revisions].at(-1) ?? target.revisionBefore }
     const pushes = {
       call,

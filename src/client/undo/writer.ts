@@ -5,6 +5,7 @@ import { codecs } from '../base/codec.ts'
 import { expected, when } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls/store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
+import { retryBlocked } from './blocked-steps.ts'
 import type { LiveDeletions } from './recreated-keys.ts'
 import { rebaseSettings } from './settings-steps.ts'
 import { differs, hasCode, hasLease, readOperation } from './snapshots.ts'
@@ -20,6 +21,15 @@ const MAX_CACHED_LEASES = 10_000
 const RETAINED = /\/(?:done|results)\//
 const RETAINED_VALUE = /^\{"(?:doneMs|result|problem)":/
 
+/** The errors with which one step can spoil its transaction. */
+const ERRORS_OF_STEP = [
+  'request-too-large',
+  'invalid-request',
+  'permission-denied',
+  'lease-not-found',
+  'unique-violation',
+] as const
+
 export type WriterHost = {
   readonly client: StoreCalls
   readonly options: CallOptions
@@ -33,6 +43,8 @@ export type WriterHost = {
 export interface Writer {
   add(step: UndoStep): Promise<void>
   flush(): Promise<void>
+  /** Flushes, and retries the steps that a unique index has rejected. */
+  finish(): Promise<void>
   /** The number of keys in the transaction that was sent and not answered. */
   inFlight(): number
   /** The revisions that it has written, in order. */
@@ -50,6 +62,7 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
   let batch: Write[] = []
   let [batchKeys, batchBytes, inFlight] = [0, 0, 0]
   let refusal: SkeinError | undefined
+  const blocked: Write[] = []
 
   const exists = async (lease: bigint): Promise<boolean> => {
     if (leases.size >= MAX_CACHED_LEASES) leases.clear()
@@ -111,8 +124,7 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
     try {
       await send(steps)
     } catch (error) {
-      const isOfStep = hasCode(error, 'request-too-large', 'invalid-request', 'permission-denied', 'lease-not-found')
-      if (!isOfStep || inFlight === 0) throw error
+      if (!hasCode(error, ...ERRORS_OF_STEP) || inFlight === 0) throw error
       inFlight = 0
       if (error.code === 'lease-not-found') leases.clear()
       if (steps.length > 1) {
@@ -120,9 +132,26 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
         return commit(steps.slice(steps.length >> 1))
       }
       if (error.code === 'lease-not-found' && !isRetry) return commit(steps, true)
-      refusal = error
-      for (const change of steps.flatMap(({ changes }) => changes))
-        report({ key: change.key, action: actionOf(change), outcome: 'failed', reason: error.message })
+      if (error.code === 'unique-violation') blocked.push(...steps)
+      else reject(steps, error)
+    }
+  }
+
+  const reject = (steps: readonly Write[], error: SkeinError): void => {
+    const outcome = error.code === 'unique-violation' ? 'conflict' : 'failed'
+    if (outcome === 'failed') refusal = error
+    for (const change of steps.flatMap(({ changes }) => changes))
+      report({ key: change.key, action: actionOf(change), outcome, reason: error.message })
+  }
+
+  const sendTogether = async (steps: readonly Write[]): Promise<SkeinError | undefined> => {
+    try {
+      await send(steps)
+      return undefined
+    } catch (error) {
+      if (!hasCode(error, ...ERRORS_OF_STEP) || inFlight === 0) throw error
+      inFlight = 0
+      return error
     }
   }
 
@@ -145,6 +174,10 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
       batchBytes += sizeBytes
     },
     flush,
+    async finish() {
+      await flush()
+      await retryBlocked(blocked.splice(0), sendTogether, reject)
+    },
     revisions,
     inFlight: () => inFlight,
     refusal: () => refusal,

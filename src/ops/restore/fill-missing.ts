@@ -114,15 +114,18 @@ async function fillGaps(restore: SpacesRestore, { name, gaps }: LostShards): Pro
     isShardedKey(pair) && gaps.some((gap) => covers(gap, pair.key.subarray(1), EMPTY))
   const fill = async ({ file, source }: SpaceRestore): Promise<boolean> => {
     let keys = 0
+    const duplicates: string[] = []
     const read = await restorePairs(world, file, onProgress, async (pairs) => {
       const lost = pairs.filter(isLost)
       keys += lost.length
-      await restoreShardedPairs(client, name, lost)
+      await restoreShardedPairs(client, name, lost, duplicates)
     })
     rejectIfReplaced(file, read)
+    for (const duplicate of duplicates) output.progress(duplicate)
+    keys -= duplicates.length
     if (output.json) output.object({ space: name, file: source.file, keys })
     else output.print(`${name} has ${count(keys, 'key')} of its lost shards from ${source.file}`)
-    return !file.isPartial && !file.gaps.some((own) => gaps.some((gap) => overlap(own, gap)))
+    return duplicates.length === 0 && !file.isPartial && !file.gaps.some((own) => gaps.some((gap) => overlap(own, gap)))
   }
   return withSpace(restore, name, fill).catch((error: unknown) => {
     if (!isDamage(error)) throw error

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { connectClient, words, type Client } from '../../client/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import { restoreShardedPairs } from '../backup/formats/index.ts'
 import { restoreOneSpace } from './index.ts'
 import { operatorTest } from './operator.testkit.ts'
 
@@ -35,4 +37,28 @@ operatorTest('a restored sharded space has its indexes, whatever the bytes of th
   await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, 'desk')
   assert.deepEqual(new Set(await listed(restored)), new Set(before))
   assert.deepEqual(before.at(-1), [[...BINARY], 'n 1'])
+})
+
+operatorTest('a restore keeps old duplicates and the constraint, and makes no new duplicate', async (operator) => {
+  const { it, client, save, open } = operator
+  await client.spaces.createSharded('desk', { splits: ['m/'] })
+  for (const key of ['a/t/1', 'a/t/2']) await deskOf(client).put(key, { text: '', n: 1 })
+  await deskOf(client)
+    .with({ prefix: 'a/t/', perPartition: true, unique: [['n']] })
+    .put('3', { text: '', n: 3 })
+  const opened = await open(await save())
+
+  const fresh = createSimCluster(it.simulation, 1, {}, [], 2)
+  await it.until('it has a leader', () => fresh.leader() !== undefined)
+  const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
+  await restored.maintenance.finishUpgrade()
+  await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, 'desk')
+  await assert.rejects(deskOf(restored).put('a/t/4', { text: '', n: 3 }), { code: 'unique-violation' })
+
+  const saved = [3, 5].map((n) => ({ key: utf8(`\x01a/t/lost${n}`), value: utf8(JSON.stringify({ n })) }))
+  const duplicates: string[] = []
+  await restoreShardedPairs(restored, 'desk', saved, duplicates)
+  assert.match(duplicates.join('|'), /^cannot write "a\/t\/lost3"[^|]*$/)
+  const keys = (await deskOf(restored).scan().all()).map(({ key }) => key)
+  assert.deepEqual(keys, ['a/t/1', 'a/t/2', 'a/t/3', 'a/t/lost5'])
 })

@@ -301,10 +301,17 @@ async function restoreAuthenticated(restore: SpaceRestore, given: Client, plan: 
 async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Promise<void> {
   const { world, client, output, source, file } = restore
   const missingUsers: string[] = []
+  const duplicates: string[] = []
   const read = await restorePairs(world, file, restore.onProgress, async (pairs) => {
-    missingUsers.push(...(await restoreShardedPairs(client, source.name, pairs)))
+    missingUsers.push(...(await restoreShardedPairs(client, source.name, pairs, duplicates)))
   })
   rejectIfReplaced(file, read)
+  for (const duplicate of duplicates) output.progress(duplicate)
+  if (duplicates.length > 0)
+    refuse(
+      'unique-violation',
+      `${source.name} lacks ${count(duplicates.length, 'key')}: free the values, and repeat this`,
+    )
   await marker.delete()
   const { keys } = file
   if (output.json) output.object({ space: source.name, file: source.file, keys, missingUsers })

@@ -70,7 +70,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'not-found': 'The file, object, bucket or job does not exist.',
   'already-exists': 'The file, directory or job already exists. A job that is active cannot be replaced.',
   'index-unavailable': 'An index was dropped, or has failed because its build had no room.',
-  'unique-violation': 'Two records would have the same value in a field that their view declares `unique`.',
+  'unique-violation': 'Two records would have the same value in a field that a view has declared `unique`.',
   'precondition-failed': 'An object does not meet `ifMatch` or `ifNoneMatch`, or was replaced during its download.',
   'permission-denied': 'The operating system denied access to a file, or the cluster denied access to keys.',
   'protocol-error': 'The peer violated the protocol.',

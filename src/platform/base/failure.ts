@@ -225,7 +225,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     'Choose another path or id. For an active job, push with `afterActive`, or wait until it ends.',
   ),
   'index-unavailable': kind(false, 'Correct what the message names, then call `index.build()` or `skein index build`.'),
-  'unique-violation': kind(false, 'Choose another value. `details.field` names the field, and nothing was written.'),
+  'unique-violation': kind(false, 'Choose another value for `details.field`, or run `skein index drop`.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
   'permission-denied': kind(
     false,

@@ -26,6 +26,8 @@ const FEATURES = {
   upgradeNotices: 53,
   /** The catalogue grants permissions on strong spaces too, and gives a new one no root user of its own. */
   sharedUsers: 53,
+  /** The index command `constrain`, and the records of unique indexes. */
+  uniqueIndexes: 53,
 } as const
 
 /**

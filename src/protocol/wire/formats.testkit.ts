@@ -9,9 +9,17 @@ import {
   INDEX_COMPARES,
   INDEX_COUNT_GUARDS,
   INDEX_RECORDS,
+  INDEX_UNIQUE_COMPARES,
   INDEX_SEARCH_COMPARES,
 } from './index-samples.testkit.ts'
-import { INDEX_COMMAND, INDEX_COMPARE, INDEX_COUNT_GUARD, INDEX_RECORD, INDEX_SEARCH_COMPARE } from './index-service.ts'
+import {
+  INDEX_COMMAND,
+  INDEX_COMPARE,
+  INDEX_COUNT_GUARD,
+  INDEX_RECORD,
+  INDEX_SEARCH_COMPARE,
+  INDEX_UNIQUE_COMPARE,
+} from './index-service.ts'
 import { SKIP_COMMAND } from './archive.ts'
 import { DROP_RESPONSES } from './sweep-command.ts'
 import {
@@ -447,6 +455,7 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('index compare', INDEX_COMPARE.encode, INDEX_COMPARE.decode, INDEX_COMPARES),
   ...samplesOf('count guard', INDEX_COUNT_GUARD.encode, INDEX_COUNT_GUARD.decode, INDEX_COUNT_GUARDS),
   ...samplesOf('search compare', INDEX_SEARCH_COMPARE.encode, INDEX_SEARCH_COMPARE.decode, INDEX_SEARCH_COMPARES),
+  ...samplesOf('index unique compare', INDEX_UNIQUE_COMPARE.encode, INDEX_UNIQUE_COMPARE.decode, INDEX_UNIQUE_COMPARES),
   ...samplesOf('index', INDEX_RECORD.encode, INDEX_RECORD.decode, INDEX_RECORDS),
   ...samplesOf('skip', SKIP_COMMAND.encode, SKIP_COMMAND.decode, { one: { revision: 1_000_000_007 } }),
   ...samplesOf('timer', TIMER_RECORD.encode, TIMER_RECORD.decode, {

@@ -13,6 +13,7 @@ export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand>> = {
   drop: { type: 'drop', definition: INDEX },
   step: { type: 'step', definition: INDEX, hasRoom: true },
   upgrade: { type: 'upgrade', definition: INDEX },
+  constrain: { type: 'constrain', definition: INDEX },
   withOptions: { type: 'create', definition: { ...INDEX, fields: ['[lower]email', 'plan[default="free"]'] } },
 }
 
@@ -36,12 +37,17 @@ export const INDEX_COMPARES: Readonly<Record<string, IndexCompare>> = {
   page: { definition: INDEX, from: '\x01', to: '\xff', count: 2, revision: 7 },
 }
 
+export const INDEX_UNIQUE_COMPARES: Readonly<Record<string, Pick<IndexRecord, 'definition'>>> = {
+  plain: { definition: INDEX },
+}
+
 export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
   building: { ...INDEX_SIZES, phase: { type: 'building', nextKey: 't/3', scannedKeys: 2 } },
   ready: { ...INDEX_SIZES, phase: { type: 'ready' } },
   failed: { ...INDEX_SIZES, phase: { type: 'failed', key: 't/3', reason: 'too long' } },
   dropped: { ...INDEX_SIZES, phase: { type: 'dropped' } },
   trimming: { ...INDEX_SIZES, phase: { type: 'ready' }, totals: undefined, trimFrom: '\x04a' },
+  unique: { ...INDEX_SIZES, phase: { type: 'ready' }, totals: undefined, trimFrom: undefined, isUnique: true },
   upgraded: {
     ...INDEX_SIZES,
     phase: { type: 'ready' },

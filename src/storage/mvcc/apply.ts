@@ -25,6 +25,7 @@ import { readCompaction, writeCompaction, type CompactionState } from './compact
 import { applyMirroredRevision } from './etcd-mirror.ts'
 import { oldestPin } from './history-pins.ts'
 import { applyIndexCommand } from './indexes/index-commands.ts'
+import { isConstrained } from './indexes/unique-values.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { beforeHistoryMs, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
@@ -49,7 +50,8 @@ import type { SupersededBytes } from './superseded-bytes.ts'
 export type MvccOperation =
   | { readonly type: 'put'; readonly request: PutRequest }
   | { readonly type: 'deleteRange'; readonly request: DeleteRangeRequest }
-  | { readonly type: 'txn'; readonly request: TxnRequest }
+  /** `isPrepared`: it is a part of a transaction across shards that has committed, so no constraint may reject it. */
+  | { readonly type: 'txn'; readonly request: TxnRequest; readonly isPrepared?: boolean }
   /**
    * A transaction that may contain Skein's queue operations. `timeMs` is the cluster time, or 0 if not yet known.
    * Without `withBatches`, as in the logs of older releases, packed jobs are ordinary keys. Only with
@@ -178,13 +180,11 @@ function advance(state: StoreState, operation: MvccOperation): Result<ApplyRespo
 function start(state: StoreState, operation: MvccOperation): Result<ApplyResponse> | Work<Result<ApplyResponse>> {
   switch (operation.type) {
     case 'put':
-      return put(state, operation.request)
+      return (isConstrained(state.indexes, operation.request.key) ? putConstrained : put)(state, operation.request)
     case 'deleteRange':
       return change(state, (write) => write.deleteRange(operation.request))
     case 'txn':
-      return change(state, (write) =>
-        runTransaction(write, operation.request, state, state.leases, etcdQueueOps(state.queues)),
-      )
+      return runEtcdTxn(state, operation)
     case 'do':
       return runQueueTxn(state, operation)
     case 'compact':
@@ -254,6 +254,23 @@ function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
   return ok({ body: body.value, revision: state.revision })
 }
 
+function putConstrained(state: StoreState, request: PutRequest): Work<Result<ApplyResponse>> {
+  return change(state, function* (write) {
+    const problem = checkLease(request, state.leases)
+    const body = problem === undefined ? write.put(request) : err(problem)
+    const violation = body.ok ? yield* write.checkUnique([request]) : undefined
+    return violation === undefined ? body : err(violation)
+  })
+}
+
+function runEtcdTxn(
+  state: StoreState,
+  { request, isPrepared = false }: Extract<MvccOperation, { type: 'txn' }>,
+): Work<Result<ApplyResponse>> {
+  const rules = { ...etcdQueueOps(state.queues), checksUnique: !isPrepared && state.indexes.unique.length > 0 }
+  return change(state, (write) => runTransaction(write, request, state, state.leases, rules))
+}
+
 function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Array>>): Work<Result<ApplyResponse>> {
   const write = begin(state)
   const body = yield* make(write)
@@ -301,9 +318,8 @@ function* runQueueTxn(
     ...command,
     beforeHistoryMs: (revision) => beforeHistoryMs(state.notes, state, revision),
   })
-  return yield* change(state, (write) =>
-    runTransaction(write, request, state, leases, withCounts ? { ...ops, withCounts } : ops),
-  )
+  const rules = { ...ops, withCounts, checksUnique: state.indexes.unique.length > 0 }
+  return yield* change(state, (write) => runTransaction(write, request, state, leases, rules))
 }
 
 function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Result<ApplyResponse> {

@@ -39,6 +39,8 @@ export type QueueOps = {
   holds(write: Write, compare: Compare): boolean | undefined
   /** Whether a logged compare's `count` decides. Older servers skip that field. */
   readonly withCounts?: boolean
+  /** Whether its puts are checked against unique indexes. */
+  readonly checksUnique?: boolean
 }
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
@@ -56,8 +58,17 @@ export function* runTransaction(
       if (op.type === 'put') return checkPut(write, op.put, leases)
       return op.type === 'take' ? checkLease(op.take, leases) : undefined
     }) ?? findProblem(decided.value, (op) => (op.type === 'range' ? checkRange(op.range, store) : undefined))
-  return problem === undefined ? yield* run(write, decided.value, queues) : err(problem)
+  if (problem !== undefined) return err(problem)
+  const body = yield* run(write, decided.value, queues)
+  if (!body.ok || queues?.checksUnique !== true) return body
+  const violation = yield* write.checkUnique(putsOf(decided.value))
+  return violation === undefined ? body : err(violation)
 }
+
+const putsOf = ({ ops, nested }: Decided): readonly PutRequest[] => [
+  ...ops.flatMap((op) => (op.type === 'put' ? op.put : [])),
+  ...nested.flatMap(putsOf),
+]
 
 function* decide(write: Write, request: TxnRequest, queues: QueueOps | undefined): Work<Result<Decided>> {
   let succeeded = true

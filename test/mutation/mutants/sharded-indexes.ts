@@ -216,7 +216,11 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
   mutant(
     'shard-drop-unconfirmed',
     'a drop with a stale shard map misses the child',
-    [FAN_OUT, 'await requests.queryIfReady({ ...definition, keys }, NO_READ, attempt.limits())', 'void keys'],
+    [
+      FAN_OUT,
+      'are visited.\n      await requests.queryIfReady({ ...definition, keys }, NO_READ, attempt.limits())',
+      'are visited.\n      void keys',
+    ],
     inCluster('a drop or build with a stale shard map reaches the new child'),
   ),
   mutant(

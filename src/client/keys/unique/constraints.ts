@@ -2,7 +2,7 @@
  * A view's unique constraints, and the values that a record claims under them. A put carries its view's constraints in a
  * symbol's property of its message, which survives nesting, write buffers and leases until `guarded-commit.ts` sends it.
  */
-import { excerpt, failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
+import { excerpt, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { PutRequest } from '../../../protocol/etcd/index.ts'
 import type { IndexLayout } from '../../../protocol/wire/index.ts'
 import {
@@ -12,6 +12,7 @@ import {
   layoutOfIndex,
   parseIndexedRecord,
   scopedKeyOf,
+  uniqueViolation,
   wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { codecs, type Codec } from '../../base/codec.ts'
@@ -123,9 +124,5 @@ export function isConstrainedKey({ definition, layout }: Constraint, key: Uint8A
 
 export const fieldNamesOf = ({ layout }: Constraint): string => layout.paths.map(({ name }) => name).join(', ')
 
-/** It names no value, which may be personal data. */
-export function violation(constraint: Constraint, key: Uint8Array, otherKey: Uint8Array): SkeinError {
-  const field = fieldNamesOf(constraint)
-  const message = `cannot write ${excerpt(text(key))}: its ${field} must be unique, and equals that of ${excerpt(text(otherKey))}`
-  return new SkeinError(failure('unique-violation', message, { field, key: text(key), otherKey: text(otherKey) }))
-}
+export const violation = (constraint: Constraint, key: Uint8Array, otherKey: Uint8Array): SkeinError =>
+  new SkeinError(uniqueViolation(fieldNamesOf(constraint), text(key), text(otherKey)))

@@ -1,4 +1,4 @@
-/** Finds the duplicates that other writers, an undo or a restore have left under a unique constraint. */
+/** Finds the duplicates that are older than their unique constraint. */
 import { excerpt, failure, latin1, SkeinError, text } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval } from '../../../protocol/wire/index.ts'

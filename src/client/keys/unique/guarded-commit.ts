@@ -1,22 +1,26 @@
 /**
  * Commits a transaction with puts of unique views. Every transaction of a client passes through here, however it was built.
  *
- * The first attempt assumes that no other record has the values, and reads nothing. If a guard aborts it, the client reads
- * who has them, which also builds a missing index, and the next attempt's guards decide on that.
+ * The servers check the values (storage/mvcc/indexes/unique-values.ts). Each put only compares that its index is unique,
+ * and if not, the client makes it so. That needs no cache, which a drop or a restore would outdate.
+ *
+ * Below the feature `uniqueIndexes`, or if the user may not change the index, the client checks them with guards. The first
+ * attempt assumes that no other record has the values, and reads nothing. If a guard aborts it, the client reads who has
+ * them, which also builds a missing index, and the next attempt's guards decide on that.
  *
  * Guarantees: (1) a constrained put never gives its record a value that another has after the commit; (2) a record may keep
  * the value that it has; (3) `unique-violation` means that nothing was written, and that the duplicate would have existed.
  */
-import { equalBytes, refuse } from '../../../platform/base/index.ts'
+import { equalBytes, refuse, SkeinError } from '../../../platform/base/index.ts'
 import type { RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../../protocol/etcd/index.ts'
 import { MAX_PAGE_RECORDS, type EntryInterval } from '../../../protocol/wire/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
-import type { IndexRequests, IndexResult } from '../indexes/index-requests.ts'
+import { NO_READ, type IndexRequests, type IndexResult } from '../indexes/index-requests.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
 import type { TxnCall } from '../transaction.ts'
-import { constraintsOf } from './constraints.ts'
+import { constraintsOf, type Constraint } from './constraints.ts'
 import { entriesWith, entryOfKey, GuardedTxn, type ClaimedValue, type Holders } from './guards.ts'
 import { hiddenHolderOf } from './schema-check.ts'
 import { branchOf, writesOf, type TxnWrites } from './txn-writes.ts'
@@ -24,11 +28,18 @@ import { branchOf, writesOf, type TxnWrites } from './txn-writes.ts'
 /** The key calls of a snapshot or a backup may have neither. */
 export type UniqueHost = {
   readonly transactions?: DeadlineHost
-  readonly indexes?: { readonly requests: Pick<IndexRequests, 'query'> }
+  readonly indexes?: { readonly requests: Pick<IndexRequests, 'query' | 'constrain'> }
 }
 
 /** Without a read, each claim takes two compares, and a guard has room for about a hundred. */
 const MAX_ASSUMED_CLAIMS_PER_PUT = 8
+
+/** How long a client keeps to its guards before it asks the servers again. */
+const GUARDING_MS = 60_000
+/** A server of 0.11.0 cannot decode the command. */
+const CANNOT_CONSTRAIN: ReadonlySet<string> = new Set(['unimplemented', 'protocol-error', 'permission-denied'])
+
+type Committer = UniqueHost & { readonly send: TxnCall; guardsUntilMs: number }
 
 export const isConstrained = (operation: RequestOp): boolean =>
   operation.type === 'put'
@@ -38,17 +49,33 @@ export const isConstrained = (operation: RequestOp): boolean =>
 const hasConstraints = (txn: TxnRequest): boolean =>
   branchOf(txn, true).some(isConstrained) || branchOf(txn, false).some(isConstrained)
 
-export const withUniqueGuards =
-  (host: UniqueHost, send: TxnCall): TxnCall =>
-  (request, options) =>
-    hasConstraints(request) ? commitGuarded(host, send, request, options) : send(request, options)
+export function withUniqueGuards(host: UniqueHost, send: TxnCall): TxnCall {
+  const committer = { ...host, send, guardsUntilMs: -Infinity }
+  return (request, options) =>
+    hasConstraints(request) ? commitGuarded(committer, request, options) : send(request, options)
+}
+
+/** Resolves with false if the servers cannot take the constraint yet, or not from this user. */
+export async function tryToConstrain(
+  requests: Pick<IndexRequests, 'constrain'>,
+  { definition }: Constraint,
+  options: CallOptions | undefined,
+): Promise<boolean> {
+  try {
+    await requests.constrain(definition, options)
+    return true
+  } catch (error) {
+    if (error instanceof SkeinError && CANNOT_CONSTRAIN.has(error.code)) return false
+    throw error
+  }
+}
 
 async function commitGuarded(
-  { transactions, indexes }: UniqueHost,
-  send: TxnCall,
+  committer: Committer,
   request: TxnRequest,
   options: CallOptions | undefined,
 ): Promise<TxnResponse> {
+  const { transactions, indexes, send } = committer
   if (transactions === undefined || indexes === undefined)
     refuse('space-kind', 'this client cannot commit the put of a view with unique')
   const writes = writesOf(request)
@@ -71,17 +98,32 @@ async function commitGuarded(
     if (known.get(claim)?.type !== 'own') throw hidden
   }
   let needsRead = txn.claims.some(({ by }, i) => txn.claims[i + MAX_ASSUMED_CLAIMS_PER_PUT]?.by === by)
+  let hasConstrained = false
+  const constrain = async (constraint: Constraint): Promise<void> => {
+    if (await tryToConstrain(indexes.requests, constraint, deadline.limits()))
+      await indexes.requests.query(constraint.definition, NO_READ, deadline.limit(options))
+    else committer.guardsUntilMs = deadline.nowMs() + GUARDING_MS
+  }
   return retryConflicts<TxnResponse>({ deadline, action: () => 'check the unique fields of a write' }, async () => {
-    if (needsRead) await forEachConcurrently(txn.claims, readHolders)
+    const isGuarding = deadline.nowMs() < committer.guardsUntilMs
+    if (isGuarding && needsRead) await forEachConcurrently(txn.claims, readHolders)
     try {
-      return withoutGuards(request, await send(txn.build(known), deadline.limit(options)))
+      const guarded = isGuarding ? txn.build(known) : txn.buildForServers()
+      return withoutGuards(request, await send(guarded, deadline.limit(options)))
     } catch (error) {
       const reason = txn.explain(error)
       if (reason !== 'outdated') throw reason ?? error
-      if (needsRead) return CONFLICT
-      needsRead = true
-      return RETRY_NOW
     }
+    const isRepeated = isGuarding ? needsRead : hasConstrained
+    if (isGuarding) needsRead = true
+    else {
+      await forEachConcurrently(
+        [...new Map(txn.claims.map(({ constraint }) => [constraint.name, constraint])).values()],
+        constrain,
+      )
+      hasConstrained = true
+    }
+    return isRepeated ? CONFLICT : RETRY_NOW
   })
 }
 

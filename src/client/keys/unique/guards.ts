@@ -8,7 +8,7 @@
 import { EMPTY, fromLatin1, latin1, PHRASE, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type Compare, type RequestOp, type TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
-import { INDEX_COMPARE, parseIndexedRecord, successor } from '../../../protocol/wire/index.ts'
+import { INDEX_COMPARE, INDEX_UNIQUE_COMPARE, parseIndexedRecord, successor } from '../../../protocol/wire/index.ts'
 import { contains, spanOf } from '../footprint.ts'
 import { keysOfView } from '../indexes/scopes.ts'
 import { neverHolds } from '../messages.ts'
@@ -85,11 +85,24 @@ export class GuardedTxn {
   /** The request to send. A claim without known holders is guarded as if no other record had its value. */
   build(known: ReadonlyMap<ClaimedValue, Holders>): TxnRequest {
     this.#duplicates = []
+    return this.#withGuards((claims) => claims.map((claim) => this.#guard(claim, known.get(claim))))
+  }
+
+  /** The request for servers that check the values themselves. It is outdated unless they have every constraint. */
+  buildForServers(): TxnRequest {
+    return this.#withGuards((claims) => {
+      const constraints = new Set(claims.map(({ constraint }) => constraint))
+      return [{ compares: Array.from(constraints, isEnforced), checks: [] }]
+    })
+  }
+
+  #withGuards(guardsOf: (claims: readonly ClaimedValue[]) => readonly Guard[]): TxnRequest {
     let next = 0
     const guarded = mapPuts(this.#request, (operation) => {
       const placed = this.#writes.puts[next++] as PlacedPut
-      const guards = this.#claimsByPut.get(placed)?.map((claim) => this.#guard(claim, known.get(claim)))
-      if (guards === undefined) return operation
+      const claims = this.#claimsByPut.get(placed)
+      if (claims === undefined) return operation
+      const guards = guardsOf(claims)
       const compare = guards.flatMap(({ compares }) => compares)
       const success = [operation, ...guards.flatMap(({ checks }) => checks)]
       return { type: 'txn', txn: { compare, success, failure: [abort(placed, OUTDATED)] } }
@@ -202,6 +215,11 @@ export class GuardedTxn {
 const abort = ({ put: { key } }: PlacedPut, revision: number): RequestOp => ({
   type: 'range',
   range: { ...RANGE_DEFAULTS, key, revision },
+})
+
+const isEnforced = ({ definition }: Constraint): Compare => ({
+  ...neverHolds(keysOfView(definition)),
+  index: INDEX_UNIQUE_COMPARE.encode({ definition }),
 })
 
 /** It fails too while the index is not ready. */

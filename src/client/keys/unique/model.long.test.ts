@@ -71,13 +71,20 @@ const valuesOf = ({ email, team, seat, aliases = [] }: User = {}): string[] => [
 ]
 
 /** `either` if the duplicate comes from an unguarded put beside a guarded one that keeps its value. */
-function predict(before: Users, writes: readonly Write[], reach: Reach): { after: Users; verdict: string } {
+function predict(
+  before: Users,
+  writes: readonly Write[],
+  reach: Reach,
+  checksAll: boolean,
+): { after: Users; verdict: string } {
   const after = new Map(before)
   for (const write of writes) if (write.type === 'put') after.set(write.key, write.user)
   for (const write of writes) if (write.type !== 'put') after.delete(write.key)
   const has = (users: Users, key: string, value: string): boolean => valuesOf(users.get(key)).includes(value)
   let verdict = 'commits'
-  for (const { key, user } of writes.filter((write) => write.type === 'put').filter(({ how }) => how !== 'raw')) {
+  for (const { key, user } of writes
+    .filter((write) => write.type === 'put')
+    .filter(({ how }) => checksAll || how !== 'raw')) {
     for (const value of valuesOf(user)) {
       const others = KEYS.filter((other) => other !== key && has(after, other, value))
       const isNew = !has(before, key, value)
@@ -106,32 +113,44 @@ function transactionOf(client: Client, txn: Txn): Transaction<unknown, unknown> 
     .else(...txn.otherwise.map(operationOf))
 }
 
-test('a commit is rejected exactly if a put that runs would make a new duplicate', async () => {
+async function checkModel(checksAll: boolean): Promise<void> {
   const cases = {
     word: 'unique/model',
     count: 3,
     reaches: ['rejects', 'commits', 'edit of a duplicate', 'released value'],
   }
   await checkCases(cases, async (dice, reach) =>
-    runScene(async ({ clients: [client] }) => {
-      let users: Users = new Map()
-      for (let round = 0; round < 250; round++) {
-        const txn = drawTxn(dice, KEYS, users, 2)
-        const { after, verdict } = predict(users, writesRun(txn, users), reach)
-        const story = JSON.stringify({ users: [...users], txn })
-        reach(verdict)
-        try {
-          const { succeeded, results } = await transactionOf(client, txn).commit()
-          assert.notEqual(verdict, 'rejects', story)
-          assert.deepEqual({ succeeded, results }, resultsOf(txn, users), story)
-          users = after
-        } catch (error) {
-          if (!(error instanceof SkeinError) || error.code !== 'unique-violation') throw error
-          assert.notEqual(verdict, 'commits', story)
+    runScene(
+      async ({ clients: [client] }) => {
+        // The servers get the constraints over two duplicates.
+        const twin = { email: 'x', team: 0, seat: 0, aliases: ['p'] }
+        let users: Users = new Map(checksAll ? KEYS.slice(0, 2).map((key) => [key, twin]) : [])
+        for (const key of users.keys()) await client.put(`u/${key}`, JSON.stringify(twin))
+        const edit = { type: 'put', key: 'a', user: twin, how: 'plain' } as const
+        if (checksAll) await transactionOf(client, { type: 'txn', exist: [], done: [edit], otherwise: [] }).commit()
+        if (checksAll) predict(users, [edit], reach, checksAll)
+        for (let round = 0; round < 250; round++) {
+          const txn = drawTxn(dice, KEYS, users, 2)
+          const { after, verdict } = predict(users, writesRun(txn, users), reach, checksAll)
+          const story = JSON.stringify({ users: [...users], txn })
+          reach(verdict)
+          try {
+            const { succeeded, results } = await transactionOf(client, txn).commit()
+            assert.notEqual(verdict, 'rejects', story)
+            assert.deepEqual({ succeeded, results }, resultsOf(txn, users), story)
+            users = after
+          } catch (error) {
+            if (!(error instanceof SkeinError) || error.code !== 'unique-violation') throw error
+            assert.notEqual(verdict, 'commits', story)
+          }
+          const stored = await client.with<User>({ prefix: 'u/' }).scan().all()
+          assert.deepEqual(new Map(stored.map(({ key, value }) => [key, value])), users, story)
         }
-        const stored = await client.with<User>({ prefix: 'u/' }).scan().all()
-        assert.deepEqual(new Map(stored.map(({ key, value }) => [key, value])), users, story)
-      }
-    }),
+      },
+      { beginsAsOlder: !checksAll },
+    ),
   )
-})
+}
+
+test('a commit is rejected exactly if a put that runs would make a new duplicate', async () => checkModel(false))
+test('the servers reject exactly the commits in which any put makes a new duplicate', async () => checkModel(true))

@@ -5,7 +5,7 @@ import { enableAuth } from '../../../lab/scenarios/mixed/users.ts'
 import type { SkeinError } from '../../../platform/base/index.ts'
 import { codecs, connectClient, lower, type Client, type View } from '../../index.ts'
 import { numbers, queueOf, workOff } from '../../queue/workers.testkit.ts'
-import { clusterTest } from '../../simulated.testkit.ts'
+import { clusterTest as newestTest, type Scene } from '../../simulated.testkit.ts'
 
 type User = { email?: string | null; visits?: number }
 
@@ -13,6 +13,16 @@ const TAKEN = { code: 'unique-violation' }
 const usersOf = (client: Client): View<User> => client.with<User>({ prefix: 'u/', unique: [[lower('email')]] })
 const emailsOf = async (client: Client): Promise<string> =>
   (await usersOf(client).scan().all()).map(({ key, value }) => `${key}=${value.email}`).join()
+
+/** Before an upgrade is finished, the client's guards do the servers' work. */
+function guardsTest(name: string, tell: (scene: Scene) => Promise<void>): void {
+  newestTest(name, tell, { beginsAsOlder: true })
+}
+
+function clusterTest(name: string, tell: (scene: Scene) => Promise<void>): void {
+  guardsTest(name, tell)
+  newestTest(`${name}, with the servers checking`, tell)
+}
 
 clusterTest('every write of a view refuses a duplicate, and writes nothing', async ({ clients: [ann], callsOf }) => {
   const users = usersOf(ann)
@@ -155,7 +165,7 @@ clusterTest('a duplicate fails only its own job or step', async ({ simulation, c
   assert.deepEqual([(await queue.counts()).dead, caught], [6, [TAKEN.code, TAKEN.code]])
 })
 
-clusterTest(
+guardsTest(
   'build names the duplicates of other writers and of an undo, which block no other edit',
   async ({ clients: [ann] }) => {
     const users = usersOf(ann)
@@ -194,7 +204,7 @@ clusterTest('without a ready index, a unique write waits or rejects', async ({ c
   assert.equal(await emailsOf(ann), 'old=x')
 })
 
-clusterTest('a schema cannot hide a duplicate', async ({ clients: [ann] }) => {
+guardsTest('a schema cannot hide a duplicate', async ({ clients: [ann] }) => {
   await ann.put('u/old', '{"email":"Ann@x"}')
   const codec = codecs.json(z.object({ email: z.string().toLowerCase() }))
   const users = ann.with({ prefix: 'u/', codec, unique: [['email']] })
@@ -212,20 +222,17 @@ clusterTest('a schema cannot hide a duplicate', async ({ clients: [ann] }) => {
   await assert.rejects(users.put('a', { email: 'ann@x' }), TAKEN)
 })
 
-clusterTest(
-  'a record that an older release writes without a field has its default',
-  async ({ clients: [ann, bob] }) => {
-    const codec = codecs.json(z.object({ tenant: z.string().default('public'), email: z.string() }))
-    const users = ann.with({ prefix: 'u/', codec, unique: [['tenant', 'email']] })
-    await users.put('a', { tenant: 'public', email: 'a' })
-    await bob.put('u/old', '{"email":"x"}')
-    await assert.rejects(users.put('b', { tenant: 'public', email: 'x' }), TAKEN)
-    await assert.rejects(users.with({ codec: codecs.json() }).put('b', { email: 'a' }), TAKEN)
-    await bob.put('u/twin', '{"email":"a"}')
-    await assert.rejects(users.index(['tenant', 'email']).build(), TAKEN)
-    assert.equal((await ann.indexes()).length, 1)
-  },
-)
+guardsTest('a record that an older release writes without a field has its default', async ({ clients: [ann, bob] }) => {
+  const codec = codecs.json(z.object({ tenant: z.string().default('public'), email: z.string() }))
+  const users = ann.with({ prefix: 'u/', codec, unique: [['tenant', 'email']] })
+  await users.put('a', { tenant: 'public', email: 'a' })
+  await bob.put('u/old', '{"email":"x"}')
+  await assert.rejects(users.put('b', { tenant: 'public', email: 'x' }), TAKEN)
+  await assert.rejects(users.with({ codec: codecs.json() }).put('b', { email: 'a' }), TAKEN)
+  await bob.put('u/twin', '{"email":"a"}')
+  await assert.rejects(users.index(['tenant', 'email']).build(), TAKEN)
+  assert.equal((await ann.indexes()).length, 1)
+})
 
 clusterTest('a handler sees the unique puts that prefetched jobs have returned', async (scene) => {
   const [ann] = scene.clients

@@ -103,6 +103,7 @@ function indexEffectOf(host: NetEffectHost, bytes: Uint8Array): NetEffect {
   const command = INDEX_COMMAND.decode(bytes)
   if (!command.ok) return 'unknown'
   const { type, definition } = command.value
+  if (type === 'constrain') return 'adds-nothing'
   const phase = host.findIndex(definition)?.phase.type
   const isDeclared = type === 'create' ? phase !== undefined : phase === 'ready' || phase === 'building'
   return isDeclared ? 'adds-nothing' : 'unknown'

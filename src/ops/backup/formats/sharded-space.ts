@@ -265,22 +265,34 @@ export function shardsIn({ key, value }: BackupPair): SavedShards | undefined {
   }
 }
 
-/** Restores the missing keys, the indexes and the permissions among these records. Returns saved users that this cluster lacks. */
+/**
+ * Restores the missing keys, the indexes and the permissions among these records. Returns saved users that this cluster lacks.
+ * It skips a key that a unique index rejects, and adds the reason to `duplicates`.
+ */
 export async function restoreShardedPairs(
   client: Client,
   name: string,
   pairs: readonly BackupPair[],
+  duplicates: string[],
 ): Promise<readonly string[]> {
   const space = bytesOf(client, name)
   const txns = groupIntoTxns(pairs.filter(isShardedKey).map(({ key, value }) => ({ key: key.subarray(1), value })))
-  const worker = async (): Promise<void> => {
-    for (let txn = txns.shift(); txn !== undefined; txn = txns.shift())
+  const write = async (txn: readonly BackupPair[]): Promise<void> => {
+    try {
       await putMissing(space, txn, async (operations) =>
         space
           .txn()
           .do(...operations)
           .commit(),
       )
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code !== 'unique-violation') throw error
+      if (txn.length === 1) duplicates.push(error.message)
+      else for (const pair of txn) await write([pair])
+    }
+  }
+  const worker = async (): Promise<void> => {
+    for (let txn = txns.shift(); txn !== undefined; txn = txns.shift()) await write(txn)
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_TXNS }, worker))
   const indexes = pairs.find(({ key }) => key[0] === RECORD.indexes)

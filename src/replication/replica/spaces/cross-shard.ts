@@ -62,6 +62,10 @@ export function applyShardStep(
   // Whatever could fail must fail now, and not after the commit.
   const valid = 'request' in step ? validateTxn(step.request) : ok()
   if (!valid.ok) return valid
+  for (const op of 'request' in step ? step.request.success : []) {
+    const problem = op.type === 'put' ? store.checkAddsNoValue(op.put) : undefined
+    if (problem !== undefined) return err(problem)
+  }
   const { outcome, effects } = transition(
     {
       locks,
@@ -91,7 +95,7 @@ const answer = ({ revision }: MvccStore, outcome: StepOutcome): Result<Answer> =
   ok({ body: STEP_RESPONSE.encode({ outcome, revision }), revision })
 
 function runTxn(store: MvccStore, request: TxnRequest, writer: EngineWriter): Uint8Array {
-  const result = store.apply({ type: 'txn', request }, writer)
+  const result = store.apply({ type: 'txn', request, isPrepared: true }, writer)
   invariant(result.ok, 'intent-cannot-fail', () => (result.ok ? '' : result.error.message))
   return result.value.body
 }

@@ -47,7 +47,6 @@ import {
   type RestoreProgress,
   type RestoreRecord,
   INDEX_RECORD,
-  featureOfIndex,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
 import { kindOfRecord, readU64, recordKey } from '../metadata-records.ts'
@@ -114,15 +113,13 @@ export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false
   return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
 }
 
-/** The feature that a result of `recordToRestore` needs, if it defines a secondary index. */
-export function indexFeatureOf({ key, value }: BackupPair): ReturnType<typeof featureOfIndex> | undefined {
+/** Whether a result of `recordToRestore` needs the feature `uniqueIndexes`. */
+export function isUniqueIndex({ key, value }: BackupPair): boolean {
   const anySpace = spaceId(0)
   const pair = { key: concatBytes([spaceInterval(anySpace).start, key]), value }
-  if (recordKindOf((laterRecord(anySpace, pair) ?? pair).key) !== 'index') return undefined
+  if (recordKindOf((laterRecord(anySpace, pair) ?? pair).key) !== 'index') return false
   const index = INDEX_RECORD.decode(value)
-  if (!index.ok) return 'indexes'
-  const feature = featureOfIndex(index.value.definition)
-  return feature === 'indexes' && index.value.totals !== undefined ? 'totalIndexes' : feature
+  return index.ok && index.value.isUnique === true
 }
 
 function isAuthKey(key: Uint8Array): boolean {

@@ -50,6 +50,7 @@ export function inherit(
   records: readonly Uint8Array[],
   hasKeys: boolean,
   declare: Declare,
+  writer: EngineWriter,
 ): void {
   const ofParent = records.map((stored) => {
     const record = INDEX_RECORD.decode(stored)
@@ -64,6 +65,11 @@ export function inherit(
     const isRestarted = own === 'dropped' || (own === 'failed' && phase.type !== 'failed')
     if (phase.type === 'dropped' || (own !== undefined && !isRestarted)) continue
     declare({ definition, phase: own === undefined && !hasKeys ? { type: 'ready' } : UNBUILT })
+  }
+  for (const { definition, isUnique } of ofParent) {
+    const own = indexes.find(definition)
+    // The parent may have dropped and rebuilt the index since the child last inherited it.
+    if (own !== undefined) indexes.setUnique(writer, own, isUnique === true)
   }
 }
 

@@ -43,12 +43,12 @@ function intervalsOf({ paths }: IndexLayout, partition: string): readonly EntryI
 }
 
 /** An index's record with nothing but its state: the progress of a build names a key, and its sizes count all records. */
-export function withStateOnly({ id, definition, phase }: IndexRecord): IndexRecord {
+export function withStateOnly({ id, definition, phase, isUnique }: IndexRecord): IndexRecord {
   const state =
     phase.type === 'building'
       ? { ...phase, nextKey: '', scannedKeys: 0 }
       : phase.type === 'failed'
         ? { ...phase, key: '' }
         : phase
-  return { id, definition, phase: state, hasGarbage: false, entryCount: 0, sizeBytes: 0 }
+  return { id, definition, phase: state, hasGarbage: false, entryCount: 0, sizeBytes: 0, isUnique }
 }
