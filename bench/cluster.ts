@@ -63,7 +63,8 @@ export async function startSkein(count: number, cli: string = SKEIN, more: reado
     directory,
     chosen.map((port) => `127.0.0.1:${port}`),
     start,
-    (endpoint, file) => run(process.execPath, [cli, 'backup', 'create', file, '--endpoints', endpoint]),
+    (endpoint, file) =>
+      run(process.execPath, [cli, 'backup', 'create', file, '--space', 'default', '--endpoints', endpoint]),
   )
 }
 

@@ -182,7 +182,7 @@ async function runSteps(run: Run, fraction: number): Promise<readonly Verdict[]>
   const backup = makeDirectory('skein-capacity-backup-')
   let second: ReturnType<typeof startProcess> | undefined
   try {
-    const words = ['backup', 'create', backup, '--all-spaces', '--files']
+    const words = ['backup', 'create', backup]
     const saved = await measure(meter, 'backup', async () => skein(cluster.endpoints, ...words))
     const replicated = await measure(meter, 'replica', async () => (second = await addReplica(run)))
     const [laterPageMs, ...swept] = await deleteAndSweep(run, meter, fraction >= GRACE_FROM_FRACTION)

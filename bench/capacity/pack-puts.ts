@@ -181,9 +181,7 @@ export async function runPuts(run: PutRun): Promise<readonly Verdict[]> {
   const packed = await withCluster(SKEIN, flags, async (cluster) => {
     const cost = printed('put', await loadSkein(cluster, run))
     const beforeMs = cpuMs(cluster)
-    const tookMs = await timed(async () =>
-      skein(cluster.endpoints, 'backup', 'create', backup, '--all-spaces', '--files'),
-    )
+    const tookMs = await timed(async () => skein(cluster.endpoints, 'backup', 'create', backup))
     printed('backup', { tookMs: tookMs / run.count, cpuMs: (cpuMs(cluster) - beforeMs) / run.count })
     return cost
   })

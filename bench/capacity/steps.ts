@@ -58,7 +58,7 @@ async function maintain(bench: Bench): Promise<readonly Step[]> {
   const steps = [
     await measure(bench, 'restart', async () => servers.restart(client), true),
     await measure(bench, 'replace', async () => servers.replace(client), true),
-    await measure(bench, 'backup', async () => skein(endpoints, 'backup', 'create', backup, '--all-spaces', '--files')),
+    await measure(bench, 'backup', async () => skein(endpoints, 'backup', 'create', backup)),
     await restoreElsewhere(bench, backup),
   ]
   removeDirectory(backup)

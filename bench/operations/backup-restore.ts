@@ -44,7 +44,7 @@ export const snapshots: Row = {
     const [file, again] = [join(directory, 'saved'), join(directory, 'again')]
     const isSkein = one.name.startsWith('skein')
     const saved = isSkein
-      ? await spend(process.execPath, [SKEIN, 'backup', 'create', file, '--endpoints', endpoint])
+      ? await spend(process.execPath, [SKEIN, 'backup', 'create', file, '--space', 'default', '--endpoints', endpoint])
       : await spend('etcdctl', ['snapshot', 'save', file, '--endpoints', endpoint])
     const restored = isSkein
       ? await spend(process.execPath, [SKEIN, 'restore', file, '--up-data', again, '--servers', '1'])

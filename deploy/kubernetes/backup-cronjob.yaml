@@ -41,8 +41,6 @@ spec:
                 - backup
                 - create
                 - &target s3://backups/skein
-                - --all-spaces
-                - --files
                 - --endpoints=db-skein.default.svc:7701
                 - --tls-ca=/etc/skein/tls/ca.crt
                 - --tls-cert=/etc/skein/tls/tls.crt

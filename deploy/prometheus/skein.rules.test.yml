@@ -288,8 +288,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: skein, space: default, queue: mails }
             exp_annotations:
-              summary: 'The queue mails has no worker, and a job or schedule has been due for 5m 0s.'
-              action: 'Start its workers. If it is meant to wait: `skein queue pause "mails" --space default`. What happened: `skein status --since 15m`.'
+              summary: 'The queue mails has no worker or was paused by a restore, and a job or schedule has been due for 5m 0s.'
+              action: 'Start its workers, or after a restore: `skein queue resume --restored`. If it is meant to wait: `skein queue pause "mails" --space default`. What happened: `skein status --since 15m`.'
   # One server has lost its disk, and another one has a bad sector. Uploads are refused while the disks are full.
   - interval: 1m
     input_series:
@@ -418,7 +418,7 @@ tests:
           - exp_labels: { severity: warning, job: never-saved }
             exp_annotations:
               summary: 'No backup of never-saved has ever succeeded.'
-              action: 'See why `skein backup create TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
+              action: 'See why `skein backup create TARGET` does not run, or fails. What happened: `skein status --since 15m`.'
   # The first backup had no common instant. One server was cut off, and does not know the second.
   - interval: 1h
     input_series:
@@ -452,4 +452,4 @@ tests:
           - exp_labels: { severity: warning, job: skein }
             exp_annotations:
               summary: 'The last backup of skein was made 2d 1h 0m 0s ago.'
-              action: 'See why `skein backup create TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
+              action: 'See why `skein backup create TARGET` no longer runs, or fails. What happened: `skein status --since 15m`.'

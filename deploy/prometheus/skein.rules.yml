@@ -77,8 +77,8 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: 'The queue {{ $labels.queue }} has no worker, and a job or schedule has been due for {{ $value | humanizeDuration }}.'
-          action: 'Start its workers. If it is meant to wait: `skein queue pause "{{ $labels.queue }}" --space {{ $labels.space }}`. What happened: `skein status --since 15m`.'
+          summary: 'The queue {{ $labels.queue }} has no worker or was paused by a restore, and a job or schedule has been due for {{ $value | humanizeDuration }}.'
+          action: 'Start its workers, or after a restore: `skein queue resume --restored`. If it is meant to wait: `skein queue pause "{{ $labels.queue }}" --space {{ $labels.space }}`. What happened: `skein status --since 15m`.'
       - alert: SkeinTickMissed
         expr: max by (namespace, job, space, queue, tick) (skein_queue_tick_late_seconds) > 120
         for: 3m
@@ -182,13 +182,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'No backup of {{ $labels.job }} has ever succeeded.'
-          action: 'See why `skein backup create TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
+          action: 'See why `skein backup create TARGET` does not run, or fails. What happened: `skein status --since 15m`.'
       - alert: SkeinBackupOld
         expr: time() - max by (namespace, job) (skein_backup_last_success_timestamp_seconds) > 2 * 86400 unless max by (namespace, job) (skein_archive_stopped) == 0
         labels: { severity: warning }
         annotations:
           summary: 'The last backup of {{ $labels.job }} was made {{ $value | humanizeDuration }} ago.'
-          action: 'See why `skein backup create TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
+          action: 'See why `skein backup create TARGET` no longer runs, or fails. What happened: `skein status --since 15m`.'
       - alert: SkeinBackupWithoutInstant
         expr: max by (namespace, job) (skein_backup_last_success_timestamp_seconds and skein_backup_last_without_instant == 1) == max by (namespace, job) (skein_backup_last_success_timestamp_seconds)
         labels: { severity: warning }

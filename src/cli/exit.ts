@@ -21,7 +21,7 @@ export const EXIT = {
   /** `skein server` exits with this code if the server has been removed from its cluster. */
   removed: EXIT_REMOVED as number,
   /**
-   * `skein backup create --files` skipped S3 objects because their metadata has no quorum, or a restored snapshot had no objects.
+   * `skein backup create` skipped S3 objects because their metadata has no quorum, or a restored snapshot had no objects.
    */
   withoutFiles: 7,
   /** A backup lacks object data that no server could provide, a space that has no quorum or is being restored, or unapplied log entries. */

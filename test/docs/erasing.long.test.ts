@@ -40,7 +40,7 @@ test('erased values are in no file of a server or of a later backup', { skip: mi
 
   const [remove, reclaim, reclaimAgain] = commandsOf('security', 'Erasing data')
   for (const words of [remove, reclaim]) await run(words)
-  await run(['backup', 'create', join(directory, 'backup'), '--all-spaces'])
+  await run(['backup', 'create', join(directory, 'backup')])
   assert.deepEqual(filesWith(directory, SECRET), [])
   assert.notDeepEqual(filesWith(join(directory, 'backup'), KEPT), [])
   await run(reclaimAgain)

@@ -196,7 +196,7 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   await listed(list, 'Scanner', 'review')
   for (const shown of [list, deployed]) assert.deepEqual(await accessibilityProblems(shown), [])
 
-  await complete('node_modules/.bin/skein', 'backup', 'create', 'backup', '--all-spaces', '--files')
+  await complete('node_modules/.bin/skein', 'backup', 'create', 'backup')
   await assertStops(next)
   const restored = launch(image, (target = port + 3), {
     DATA_DIRECTORY: emptyDirectory(),
@@ -205,7 +205,7 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
     REVIEW_SECONDS: '2',
   })
   await restored.until('its store listens', async () => isListening(storePort))
-  await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster', '--pause-queues')
+  await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster')
   await complete('node_modules/.bin/skein', 'queue', 'resume', '--restored')
   await untilReady(restored, target)
   const again = await visit('/tickets/1')

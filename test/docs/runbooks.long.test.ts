@@ -129,7 +129,7 @@ test('after default has lost its quorum, the survivor and the last backup restor
   const fresh = await start(3, { clusterToken: 'restored' })
   const [, restore = []] = RESTORE
   const restoreRescue = restore.map((word) => (word === '/mnt/backup' ? 'rescue' : word))
-  const printed = await fresh.run([...restoreRescue, '--bump-revision', '1000000000'], 1)
+  const printed = await fresh.run(restoreRescue, 1)
   assert.match(printed, /missing:\n {2}the space single\nRestore/)
   assertShown('restore', 'Missing parts', printed)
   await fresh.run(commandsOf('restore', 'Missing parts')[0])

@@ -127,9 +127,10 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
         if (result.ok) call.respond([result.value.body])
         else rejectCall(call, result.error)
       })
-    if (entry.value.type !== 'records' || !entry.value.records.some(isUniqueIndex)) return propose()
-    // A replica of 0.11.0 would skip that record, and diverge.
-    return requests.confirmFeature('uniqueIndexes', deadlineMs, (confirmed) =>
+    // A replica of 0.11.0 would skip the record of a unique index, and diverge.
+    const hasUniqueIndex = entry.value.type === 'records' && entry.value.records.some(isUniqueIndex)
+    if (!hasUniqueIndex && type !== 'skip') return propose()
+    return requests.confirmFeature(hasUniqueIndex ? 'uniqueIndexes' : 'revisionSkips', deadlineMs, (confirmed) =>
       confirmed.ok ? propose() : rejectCall(call, confirmed.error),
     )
   }

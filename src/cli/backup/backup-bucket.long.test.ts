@@ -41,11 +41,11 @@ async function saveAndRestore(
   const run = (...args: readonly string[]): ReturnType<typeof skein> => skein(args, { env })
   for (const name of ['cat', 'note'])
     assert.equal((await s3('PUT', `/photos/${name}`, { body: name === 'cat' ? LARGE : name })).status, 200)
-  const first = await run('backup', 'create', location, '--all-spaces', '--files', ...at)
+  const first = await run('backup', 'create', location, ...at)
   assert.equal(first.code, 0, first.stderr)
   assert.match(first.stdout, /default, and 2 objects with 8\.6 MiB\n {2}sent 2 of 2 chunks/)
   assert.equal((await s3('DELETE', '/photos/cat')).status, 204)
-  assert.match((await run('backup', 'create', location, '--all-spaces', '--files', ...at)).stdout, /sent 0 of 0 chunks/)
+  assert.match((await run('backup', 'create', location, ...at)).stdout, /sent 0 of 0 chunks/)
   const listed = await run('backup', 'list', location)
   assert.equal(listed.stdout.trim().split('\n').length, 3, listed.stderr)
   const [, moment = ''] = /\n(\S+)/.exec(listed.stdout) ?? []
@@ -67,7 +67,7 @@ test('a cluster is backed up to a bucket, and S3 errors are reported', async (t)
   const location = 's3://backups/every night/größe+1%20'
   assert.doesNotMatch(await saveAndRestore(own, location, env), /If-None-Match/)
 
-  const save = ['--all-spaces', '--files', '--endpoints', own.address]
+  const save = ['--endpoints', own.address]
   const wrong = await skein(['backup', 'create', location, ...save], {
     env: { ...env, AWS_SECRET_ACCESS_KEY: 'wrong' },
   })
@@ -81,7 +81,7 @@ test('a cluster is backed up to a bucket, and S3 errors are reported', async (t)
   })
   assert.equal(nowhere.code, 3)
   assert.match(nowhere.stderr, /the bucket’s endpoint is unknown/)
-  const alone = await skein(['backup', 'create', location, '--endpoints', own.address], { env })
+  const alone = await skein(['backup', 'create', location, '--space', 'default', '--endpoints', own.address], { env })
   assert.equal(alone.code, 3)
 
   const file = join(directory.path, 'keys')

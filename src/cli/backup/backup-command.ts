@@ -8,14 +8,16 @@ import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { isArchive, refuseArchive } from './known-target.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
+const DEFAULT = { ...flag('the default: back up everything'), hidden: true } as const
 const CREATE_OPTIONS: OptionSpecs = {
-  all: flag('back up everything into TARGET, incrementally; short for --all-spaces --files'),
-  'all-spaces': flag('back up every space into DIR, one file each'),
-  files: flag('with --all-spaces: also back up objects, buckets, permissions and access keys, incrementally'),
-  as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
+  all: DEFAULT,
+  'all-spaces': DEFAULT,
+  files: DEFAULT,
+  as: option('etcd', 'write one space as an etcd snapshot, with all that etcd can represent (default: Skein’s format)'),
   force: flag('replace an existing file once the new backup is complete'),
   serializable: flag('back up what the given servers hold, which may lack the latest writes; works without a quorum'),
   ...DATA_OPTIONS,
+  space: option('NAME', 'back up only this space, into one file (default: everything)'),
 }
 const SINGLE_WRITER_OPTION: OptionSpecs = {
   'single-writer': flag('promise that no two servers use the archive at once, so that it needs no conditional writes'),
@@ -30,12 +32,12 @@ export const BACKUP_COMMAND: Command = noun({
     'TARGET is a directory or s3://BUCKET/PREFIX. It has incremental snapshots, or the archive of continuous backup.',
   ],
   options: { ...ENCRYPTION_OPTION, ...S3_OPTIONS },
-  examples: ['backup create monday.skein', 'backup create /mnt/backup --all', 'backup prune /mnt/backup --keep 14d'],
+  examples: ['backup create /mnt/backup', 'backup verify /mnt/backup', 'backup prune /mnt/backup --keep 14d'],
   verbs: [
     {
       name: 'create',
-      summary: 'back up a space, all spaces, or the whole cluster with its objects',
-      usage: 'TARGET --all | FILE | DIR --all-spaces',
+      summary: 'back up the whole cluster with its objects, or one space',
+      usage: 'TARGET | FILE --space NAME | FILE --as etcd',
       options: {
         ...CREATE_OPTIONS,
         'from-directory': option(
@@ -44,16 +46,16 @@ export const BACKUP_COMMAND: Command = noun({
         ),
       },
       details: [
-        'Takes a consistent online snapshot from one server, with history, leases and every write acknowledged before. Without --space, --all-spaces or --all, it backs up the default space. It names what it leaves out.',
+        'Takes a consistent online snapshot of all spaces, users, buckets, objects and access keys, with every write acknowledged before.',
         'FILE appears only when it is complete, verified and durable.',
-        'With --all, TARGET holds many incremental snapshots of one cluster, and may be s3://BUCKET/PREFIX.',
+        'TARGET holds many incremental snapshots of one cluster, and may be s3://BUCKET/PREFIX.',
         '--encryption-key-file encrypts and authenticates the backup. Every command that reads it then needs that key.',
       ],
       examples: [
-        'create monday.skein',
-        'create monday --all-spaces',
-        'create /mnt/backup --all --encryption-key-file backup-key',
-        'create s3://backups/skein --all --endpoint-url https://minio:9000',
+        'create /mnt/backup',
+        'create orders.skein --space orders',
+        'create /mnt/backup --encryption-key-file backup-key',
+        'create s3://backups/skein --endpoint-url https://minio:9000',
       ],
       run: async ([location = ''], parsed, output) => createBackup(location, parsed, output),
     },

@@ -6,7 +6,8 @@ import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { runHere } from '../cli.testkit.ts'
 import { LARGE, withClient } from './backup-files.testkit.ts'
-import { EVERYTHING, startSource } from './targets.testkit.ts'
+import { saveSpaceFiles } from './space-files.testkit.ts'
+import { startSource } from './targets.testkit.ts'
 
 const filesIn = (directory: string): readonly string[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' })
@@ -55,8 +56,8 @@ test('encrypted backups', async (t) => {
     .concat([Buffer.from(LARGE.subarray(1_000, 1_032))])
   const found = (location: string): number => secrets.filter((one) => contentOf(location).includes(one)).length
   const [plain, target] = [path('plain'), path('target')]
-  await succeeds('backup', 'create', plain, ...EVERYTHING, ...at)
-  await succeeds('backup', 'create', target, ...EVERYTHING, ...key, ...at)
+  await succeeds('backup', 'create', plain, ...at)
+  await succeeds('backup', 'create', target, ...key, ...at)
 
   await t.test('hold no plaintext, and no hash of it', () => {
     assert.equal(found(plain), secrets.length, 'the search finds every secret in an unencrypted backup')
@@ -70,7 +71,7 @@ test('encrypted backups', async (t) => {
   await t.test('are refused without their key, and never mixed with unencrypted ones', async () => {
     const before = [contentOf(plain), contentOf(target)]
     const commandsFor = (location: string): readonly (readonly string[])[] => [
-      ['backup', 'create', location, ...EVERYTHING, ...at],
+      ['backup', 'create', location, ...at],
       ['backup', 'list', location],
       ['backup', 'verify', location],
       ['backup', 'prune', location, '--keep', '0'],
@@ -98,13 +99,13 @@ test('encrypted backups', async (t) => {
   })
 
   await t.test('are incremental, and can be pruned, checked and restored', async () => {
-    assert.match(await succeeds('backup', 'create', target, ...EVERYTHING, ...key, ...at), /sent 0 of 1 chunk/)
+    assert.match(await succeeds('backup', 'create', target, ...key, ...at), /sent 0 of 1 chunk/)
     assert.match(await succeeds('backup', 'prune', target, '--keep', '0', ...key), /1 snapshot forgotten, 1 kept/)
     assert.match(await succeeds('backup', 'list', target, ...key), /default, orders/)
     await s3('DELETE', '/photos/cat')
     // The key alone is enough, even without the file that names it.
     rmSync(join(target, 'cluster'))
-    await fails(/is encrypted\n/, 'backup', 'create', target, ...EVERYTHING, ...at)
+    await fails(/is encrypted\n/, 'backup', 'create', target, ...at)
     assert.match(await succeeds('backup', 'verify', target, ...key), /1 snapshot and 1 chunk are intact/)
     await succeeds('restore', target, '--bucket', 'photos', ...key, ...at)
     assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
@@ -135,7 +136,7 @@ test('encrypted backups', async (t) => {
 
   await t.test('work as files and directories of files', async () => {
     const [monday, tuesday, file] = [path('monday'), path('tuesday'), path('orders.skein')]
-    for (const day of [monday, tuesday]) await succeeds('backup', 'create', day, '--all-spaces', ...key, ...at)
+    for (const day of [monday, tuesday]) await saveSpaceFiles(day, ['default', 'orders'], at, key)
     await succeeds('backup', 'create', file, '--space', 'orders', ...key, ...at)
     assert.equal(found(monday), 0)
     for (const location of [monday, file]) {

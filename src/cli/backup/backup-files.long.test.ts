@@ -32,7 +32,7 @@ test('corruption in a backup is detected, never restored, and repaired by the ne
   assert.equal((await s3('PUT', '/photos/cat', { body: LARGE.subarray(0, 200_000) })).status, 200)
   assert.equal((await s3('PUT', '/photos/note', { body: 'small' })).status, 200)
   const target = join(directory.path, 'target')
-  const save = ['backup', 'create', target, '--all-spaces', '--files', ...at]
+  const save = ['backup', 'create', target, ...at]
   const check = ['backup', 'verify', target]
   assert.equal((await skein(save)).code, 0)
   assert.match((await skein(check)).stdout, /1 snapshot and 1 chunk are intact/)
@@ -137,7 +137,7 @@ test('a cluster is restored with its objects, permissions and working access key
   assert.equal(before.length, 5)
 
   const target = join(directory.path, 'target')
-  const save = ['backup', 'create', target, '--all-spaces', '--files', '--endpoints', endpoints.join(), ...AS_ROOT]
+  const save = ['backup', 'create', target, '--endpoints', endpoints.join(), ...AS_ROOT]
   const saved = await skein(save)
   assert.equal(saved.code, 0, saved.stderr)
   assert.match(saved.stdout, /default, and 5 objects with 13\.6 MiB\n {2}sent 4 of 4 chunks, 13\.7 MiB/)

@@ -1,4 +1,4 @@
-/** `skein backup create TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
+/** `skein backup create TARGET`: an incremental backup of all spaces and objects. */
 import { count, formatSize } from '../../ops/health/index.ts'
 import {
   clusterSource,

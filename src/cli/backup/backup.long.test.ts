@@ -78,7 +78,16 @@ test('a live cluster is backed up and restored with every key, revision and leas
     await client.put(`big`, 'y'.repeat(1_000_000))
   })
   const before = await dump(endpoints)
-  const ran = await skein(['backup', 'create', file, '--json', '--endpoints', endpoints.join(',')])
+  const ran = await skein([
+    'backup',
+    'create',
+    file,
+    '--space',
+    'default',
+    '--json',
+    '--endpoints',
+    endpoints.join(','),
+  ])
   assert.equal(ran.code, 0, ran.stderr)
   const told = JSON.parse(ran.stdout) as { revision: number; records: number }
   assert.equal(told.revision, before.revision)
@@ -94,9 +103,19 @@ test('a live cluster is backed up and restored with every key, revision and leas
 
   const data = join(directory.path, 'two')
   const secondPort = await freePortRange(3)
-  const made = await skein(['restore', file, '--up-data', data, '--servers', '3', '--port', String(secondPort)])
+  const made = await skein([
+    'restore',
+    file,
+    '--up-data',
+    data,
+    '--keep-revisions',
+    '--servers',
+    '3',
+    '--port',
+    String(secondPort),
+  ])
   assert.equal(made.code, 0, made.stderr)
-  assert.match(made.stdout, /start it with: .*\n.*\n--bump-revision 1000000000/)
+  assert.match(made.stdout, /start it with: /)
   const again = await startCluster(['--data', data])
   t.after(() => again.child.kill('SIGKILL'))
   for (const { address } of again.ready.servers) assert.deepEqual(await dump([address]), before, address)
@@ -123,7 +142,7 @@ test('one server, with the revision bumped: what was before is compacted', async
   const one = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   const endpoint = [`127.0.0.1:${port}`]
   await withClient(endpoint, (client) => client.put('key1', '1'))
-  const ran = await skein(['backup', 'create', file, '--json', '--endpoints', endpoint.join()])
+  const ran = await skein(['backup', 'create', file, '--space', 'default', '--json', '--endpoints', endpoint.join()])
   assert.equal(ran.code, 0, ran.stderr)
   one.child.kill('SIGTERM')
   await one.ended()
@@ -134,9 +153,10 @@ test('one server, with the revision bumped: what was before is compacted', async
   const data = join(directory.path, 'S1')
   const cluster = ['--cluster', `S1=127.0.0.1:${port + 1}`, '--cluster-token', 'again']
   const arguments_ = ['restore', file, '--data', data, '--name', 'S1', ...cluster]
-  const made = await skein([...arguments_, '--bump-revision', '1000', '--json'])
+  const made = await skein([...arguments_, '--json'])
   assert.equal(made.code, 0, made.stderr)
-  assert.equal((JSON.parse(made.stdout) as { revision: number }).revision, revision + 1_000)
+  const skipped = (JSON.parse(made.stdout) as { revision: number }).revision
+  assert.ok(skipped >= revision + 1_000_000_000)
   assert.match((await skein(arguments_)).stderr, /is not empty/)
   const second = await skein(['restore', file, '--data', join(directory.path, 'again'), '--name', 'S1', ...cluster])
   assert.match(second.stdout, /start it with: .*server --name S1 --data .*again --cluster \S+ --cluster-token again$/m)
@@ -150,7 +170,7 @@ test('one server, with the revision bumped: what was before is compacted', async
     assert.equal(found === undefined ? '' : text(found.value), '1')
     await assert.rejects(client.range({ key: 'key1', revision }), { code: 'compacted' })
     const { header } = await client.put('key1', '2')
-    assert.equal(header?.revision, revision + 1_001)
+    assert.equal(header?.revision, skipped + 1)
   })
   server.child.kill('SIGTERM')
   await server.ended()
@@ -166,7 +186,7 @@ test('a partitioned server is backed up only with --serializable', async (t) => 
   await withClient([one.address], (client) => client.put('key1', '1'))
   process.kill(other.pid, 'SIGKILL')
   const file = join(directory.path, 'b')
-  const asked = ['backup', 'create', file, '--endpoints', one.address]
+  const asked = ['backup', 'create', file, '--space', 'default', '--endpoints', one.address]
   const refused = await skein(asked)
   assert.equal(refused.code, 4, refused.stderr)
   assert.match(refused.stderr, /add --serializable to save what this server has/)
@@ -206,7 +226,10 @@ test('a damaged backup is rejected with the position of the damage', async (t) =
   const file = join(directory.path, 'b')
   const one = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   await withClient([`127.0.0.1:${port}`], (client) => client.put('key1', 'v'.repeat(1_000)))
-  assert.equal((await skein(['backup', 'create', file, '--endpoints', `127.0.0.1:${port}`])).code, 0)
+  assert.equal(
+    (await skein(['backup', 'create', file, '--space', 'default', '--endpoints', `127.0.0.1:${port}`])).code,
+    0,
+  )
   one.child.kill('SIGTERM')
   await one.ended()
 

@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
-import { allSpaceFilesIn, requireFile } from '../../ops/node/backup-files/index.ts'
+import { allSpaceFilesIn, readManifest, requireFile } from '../../ops/node/backup-files/index.ts'
 import { printIfNoInstant, printSummary, printEtcdSummary, WITHOUT_OBJECTS } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FileKey } from '../../ops/node/backup/index.ts'
@@ -10,32 +10,39 @@ import { cipherOf } from './encryption-key.ts'
 import { isTarget, refuseArchive } from './known-target.ts'
 import { isBucket } from './s3-settings.ts'
 import { isForEtcd } from './sources.ts'
-import { EXIT, usage } from '../exit.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 export async function createBackup(location: string, parsed: Parsed, output: Output): Promise<number> {
-  const isEverything = parsed.flag('all')
-  if (isEverything && (parsed.text('space') !== undefined || isForEtcd(parsed)))
-    usage('--all saves everything, so it cannot be used with --space or --as etcd')
-  const isAllSpaces = isEverything || parsed.flag('all-spaces')
-  if (isAllSpaces && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
-  if (isForEtcd(parsed) && isAllSpaces) usage('--as etcd saves one space: name it with --space')
+  const isOneSpace = parsed.text('space') !== undefined || isForEtcd(parsed)
+  const everything = ['all', 'all-spaces', 'files'].find((name) => parsed.flag(name))
+  if (isOneSpace && everything !== undefined)
+    usage(`--${everything} saves everything, so it cannot be used with --space or --as etcd`)
   if (isForEtcd(parsed) && parsed.text('encryption-key-file') !== undefined)
     usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
   if (!isBucket(location)) warnInsideDataDirectory(location, output)
-  if (isAllSpaces && (!isBucket(location) || isEverything || parsed.flag('files')))
-    await refuseArchive(location, parsed, output, 'Give snapshots a directory or prefix of their own.')
-  if (isEverything || parsed.flag('files')) {
-    if (!isAllSpaces) usage('--files requires --all-spaces, because objects and their metadata belong together')
-    const { saveWithObjects } = await import('./backup-objects.ts')
-    return saveWithObjects(parsed, output, location)
+  if (isOneSpace) {
+    if (isBucket(location)) usage('a backup in s3://BUCKET has everything: leave out --space and --as')
+    return (await import('./backup-space.ts')).saveToFile(location, parsed, output)
   }
-  if (isBucket(location)) usage('backups in s3://BUCKET need --all, which is --all-spaces --files')
-  return (await import('./backup-spaces.ts')).saveToFiles(location, parsed, output)
+  await refuseArchive(location, parsed, output, 'Give snapshots a directory or prefix of their own.')
+  if (!isBucket(location)) refuseSpaceFiles(location)
+  return (await import('./backup-objects.ts')).saveWithObjects(parsed, output, location)
 }
 
-/** Verifies a backup file, an etcd data directory, all files of an `--all-spaces` directory, or the snapshots of a target. */
+/** A script that expects this command to replace its files would go on copying the old ones. */
+function refuseSpaceFiles(location: string): void {
+  if (!existsSync(location) || isTarget(location)) return
+  if (isDirectory(location) && readManifest(location) === undefined) return
+  refuse(
+    'already-exists',
+    `${location} is ${isDirectory(location) ? 'a backup in the format of one file for each space' : 'a file'}, but a backup of everything is a directory of snapshots`,
+    'Name a new directory. To save only one space into a file, add --space default.',
+  )
+}
+
+/** Verifies a backup file, an etcd data directory, a directory of backup files, or the snapshots of a target. */
 export async function verifyBackup(location: string, parsed: Parsed, output: Output): Promise<number> {
   // A target that has lost files may not look like one, and its own code explains what is missing.
   const isOfEtcd = existsSync(join(location, 'member'))

@@ -7,7 +7,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { isBucket } from './s3-settings.ts'
 
-/** Whether `place` is a target of `skein backup create --files`, rather than a backup file or a directory of them. */
+/** Whether `place` is a target of `skein backup create`, rather than a backup file or a directory of them. */
 export function isTarget(location: string): boolean {
   const has = (name: string): boolean => existsSync(join(location, name))
   return isBucket(location) || (has('moments') && (has('cluster') || has('pieces')))
@@ -44,6 +44,6 @@ export function checkSelection(parsed: Parsed, location: string, hasArchive: boo
     refuse(
       'not-found',
       `${location} has no backups with objects, so --${targetOption} selects nothing`,
-      'skein backup create TARGET --all-spaces --files creates them.',
+      'skein backup create TARGET creates them.',
     )
 }

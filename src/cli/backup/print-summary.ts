@@ -9,7 +9,7 @@ import type { EtcdFileSummary } from '../../ops/restore/index.ts'
 
 import { count } from '../../ops/health/index.ts'
 
-export const WITHOUT_OBJECTS = 'This backup has no objects, buckets or access keys: only one made with --all does.'
+export const WITHOUT_OBJECTS = 'This backup has no objects, buckets or access keys: only its spaces were saved.'
 
 /** `what` (a path) and `how` (such as "written") form the first line of the printed summary. */
 export function printSummary(output: Output, file: string, summary: BackupSummary, action: string): number {
@@ -30,7 +30,7 @@ export function printSummary(output: Output, file: string, summary: BackupSummar
   return EXIT.ok
 }
 
-/** Says so if the spaces in an `--all-spaces` directory were saved at different times. */
+/** Says so if the spaces in a directory of backup files were saved at different times. */
 export async function printIfNoInstant(directory: string, output: Output): Promise<void> {
   const instant = allSpaceFilesIn(directory).length > 0 ? readManifest(directory)?.instant : undefined
   if (instant?.isCommon !== false) return

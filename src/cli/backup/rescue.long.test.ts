@@ -13,7 +13,7 @@ import { pathsOf, run } from './restore-advice.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }
 /** Each call that needs a quorum or a lost replica lasts until its timeout. */
-const ALL = ['--all-spaces', '--files', '--timeout', '4s']
+const ALL = ['--timeout', '4s']
 
 async function asRoot(endpoints: readonly string[], use: (client: Client) => Promise<unknown>): Promise<void> {
   await withWorld(async (connect) => use(connect({ endpoints, auth: ROOT, timeoutMs: 60_000 })))

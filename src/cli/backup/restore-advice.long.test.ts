@@ -6,8 +6,9 @@ import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { freePortRange, skein, startSkein, untilTrue } from '../cli.testkit.ts'
 import { withClient } from './backup-files.testkit.ts'
 import { advised, pathsOf, run } from './restore-advice.testkit.ts'
+import { saveSpaceFiles } from './space-files.testkit.ts'
 
-test('a directory of --all-spaces restores a cluster, and the advice restores the rest', async (t) => {
+test('a directory of backup files restores a cluster, and the advice restores the rest', async (t) => {
   const { saved, data } = pathsOf(t)
   const old = await startCluster(1)
   t.after(async () => old.close())
@@ -15,7 +16,7 @@ test('a directory of --all-spaces restores a cluster, and the advice restores th
     await client.spaces.create('orders')
     for (const value of ['1', '2']) await client.space('orders').put('a', value)
   })
-  await run(['backup', 'create', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
+  await saveSpaceFiles(saved, ['default', 'orders'], ['--endpoints', old.endpoints.join(',')])
   assert.equal((await run(['backup', 'verify', saved])).match(/is intact/g)?.length, 2)
 
   const port = await freePortRange(1)
@@ -28,17 +29,16 @@ test('a directory of --all-spaces restores a cluster, and the advice restores th
     '1',
     '--port',
     `${port}`,
-    '--bump-revision',
-    '1000',
+    '--keep-revisions',
   ])
   await startSkein(advised(printed, 'start it with')).line(/^ready/)
-  assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 1003/)
+  assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 3$/m)
   const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))
   assert.equal(restored?.version, 2)
 })
 
-test('after a lost quorum, a survivor’s directory restores every space, and the last backup the objects', async (t) => {
-  const { saved, root } = pathsOf(t)
+test('after a lost quorum, a survivor’s directory restores every space and the objects', async (t) => {
+  const { root } = pathsOf(t)
   const old = await startCluster(3)
   t.after(async () => old.close())
   const rescued = join(root, 'rescued')
@@ -51,7 +51,6 @@ test('after a lost quorum, a survivor’s directory restores every space, and th
     await client.space('users', { kind: 'sharded' }).put('ann/name', 'Ann')
     await client.buckets.create('photos')
     await client.bucket('photos').put('cat', 'purr')
-    await run(['backup', 'create', saved, '--all-spaces', '--files', '--endpoints', old.endpoints.join(',')])
     await client.space('orders').put('late', 'after the backup')
   })
   await untilTrue('the survivor has the late write', async () => {
@@ -59,17 +58,13 @@ test('after a lost quorum, a survivor’s directory restores every space, and th
     return read.code === 0
   })
   for (const { running } of old.servers.slice(1)) await new Promise<void>((resolve) => running.stop(resolve))
-  const rescue = ['backup', 'create', rescued, '--all-spaces', '--serializable', '--timeout', '3s']
-  assert.match((await skein([...rescue, '--endpoints', ...survivor])).stderr, /lacks the objects\. Add --files/)
+  const rescue = ['backup', 'create', rescued, '--serializable', '--timeout', '3s']
+  await run([...rescue, '--endpoints', ...survivor])
 
   const fresh = await startCluster(3)
   t.after(async () => fresh.close())
   const at = ['--endpoints', fresh.endpoints.join(',')]
-  assert.match(
-    (await skein(['restore', rescued, '--whole-cluster', ...at])).stdout,
-    /missing:\n {2}objects\n[^]*--whole-cluster --abandon/,
-  )
-  await run(['restore', saved, '--all-spaces', ...at])
+  await run(['restore', rescued, '--whole-cluster', ...at])
   await withClient(fresh.endpoints, async (client) => {
     assert.deepEqual((await client.space('orders').get('late'))?.value, new TextEncoder().encode('after the backup'))
     assert.ok(await client.space('users', { kind: 'sharded' }).get('ann/name'))

@@ -62,7 +62,7 @@ export function adviseRemaining(
   const { place: location, at } = remaining
   const options = [
     ...(at === undefined ? [] : ['--at', at]),
-    ...(parsed.flag('pause-queues') ? ['--pause-queues'] : []),
+    ...['no-pause-queues', 'keep-revisions'].filter((name) => parsed.flag(name)).map((name) => `--${name}`),
     ...givenOptions(parsed, ['bump-revision', 'encryption-key-file', ...Object.keys(S3_OPTIONS)]),
   ]
   output.print(
@@ -84,13 +84,4 @@ function connectionTo(parsed: Parsed, { addresses, directory, hasAuth }: NewClus
     directory !== undefined && SKEIN_ENDPOINTS === '' ? ['--data', directory] : ['--endpoints', addresses.join(',')]
   const user = hasAuth && SKEIN_USER === '' ? ['--user', 'root'] : []
   return [...clusterArgs, ...user, ...givenOptions(parsed, ['tls-ca', 'tls-cert', 'tls-key'])]
-}
-
-/**
- * Suggests `--bump-revision`. Without it, etcd clients' watches stall until the restored cluster reaches their
- * revision.
- */
-export function adviseBump(output: Output): void {
-  output.print('if programs still watch or cache data of the old cluster, restore into another directory with')
-  output.print('--bump-revision 1000000000 and start that one: the programs then notice that they must read again')
 }

@@ -127,7 +127,7 @@ async function killEachStep(t: TestContext, { endpoint, read, before }: FilledCl
   const env = { ...variablesOf(storage.address, storage.key), TMPDIR: storage.directory }
   const location = 's3://photos/backups'
   const backUp = async (): Promise<void> => {
-    const words = ['backup', 'create', location, '--all-spaces', '--files', ...key, '--endpoints', endpoint, ...AS_ROOT]
+    const words = ['backup', 'create', location, ...key, '--endpoints', endpoint, ...AS_ROOT]
     const running = startSkein(words, { env })
     assert.equal((await running.ended()).code, 0, running.stderr())
   }

@@ -4,7 +4,7 @@ import type { BackupSummary } from '../../cluster/member/index.ts'
 import { sizeCommands } from '../../ops/backup/index.ts'
 import { allSpaceFilesIn, summaryOf } from '../../ops/node/backup-files/index.ts'
 import { count } from '../../ops/health/index.ts'
-import { backlogField, backlogOf, describeBackup, printBacklog } from '../../ops/restore/index.ts'
+import { backlogField, backlogOf, describeBackup, printBacklog, revisionsToSkip } from '../../ops/restore/index.ts'
 import {
   checkDataDirectory,
   checkLocalCluster,
@@ -18,7 +18,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
 import { printEtcdSummary, printSummary } from './print-summary.ts'
-import { adviseBump, adviseRemaining, adviseStart, commandLineFor } from './restore-advice.ts'
+import { adviseRemaining, adviseStart, commandLineFor } from './restore-advice.ts'
 import { NOTHING_CHANGED } from './restore-plan.ts'
 import { bumpOf, type RestoreSource } from './restore-source.ts'
 
@@ -72,7 +72,6 @@ export async function createCluster(
     if (isDryRun || output.json) return exitCode
     if (upData === undefined) adviseStart(parsed, output)
     else output.print(`start it with: ${commandLine('up', upData)}`)
-    if (bumpOf(parsed) === 0) adviseBump(output)
     adviseRemaining(
       parsed,
       output,
@@ -82,6 +81,9 @@ export async function createCluster(
     return exitCode
   })
 }
+
+const skipAfter = ({ revision }: BackupSummary, world: World, parsed: Parsed): number =>
+  revisionsToSkip(revision, bumpOf(parsed), world.clock.wallMs())
 
 function oneServer(world: World, parsed: Parsed): Create {
   if (parsed.text('cluster-key-file') !== undefined)
@@ -95,13 +97,15 @@ function oneServer(world: World, parsed: Parsed): Create {
     name: requiredOption('name'),
     cluster: parseCluster('cluster', requiredOption('cluster')),
     ...(clusterToken !== undefined && { clusterToken }),
-    bumpRevision: bumpOf(parsed),
     follows: parsed.flag('follow'),
   }
   const addresses = options.cluster.map(({ address }) => address)
   return async (file) => {
+    // Each server of a cluster is restored by a command of its own, and their clocks would give different revisions.
+    const bumpRevision = addresses.length > 1 ? bumpOf(parsed) : skipAfter(await summaryOf(file), world, parsed)
     const summary = await (parsed.flag('dry-run') ? checkDataDirectory : restoreDataDirectory)(world, {
       ...options,
+      bumpRevision,
       file,
     })
     return { directory, what: options.name, summary, addresses }
@@ -117,10 +121,9 @@ function localCluster(world: World, parsed: Parsed, directory: string): Create {
     port: parsed.number('port', 1, 65_535),
     key: keyFile === undefined ? undefined : readClusterKey(keyFile),
   }
-  const options = { bumpRevision: bumpOf(parsed), follows: parsed.flag('follow') }
   return async (file) => {
     // Verify the backup before creating anything: a wrong file is the most common error.
-    await summaryOf(file)
+    const options = { bumpRevision: skipAfter(await summaryOf(file), world, parsed), follows: parsed.flag('follow') }
     const create = parsed.flag('dry-run') ? checkLocalCluster : restoreLocalCluster
     const { summary, addresses } = await create(world, directory, clusterSettings, { ...options, file })
     return { directory, what: count(addresses.length, 'server'), summary, addresses }

@@ -1,4 +1,4 @@
-/** `skein restore --pause-queues` into data directories and spaces, and `skein queue resume --restored`. */
+/** The pauses of `skein restore` into data directories and spaces, and `skein queue resume --restored`. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -33,14 +33,14 @@ test('a new cluster starts with its queues paused, and one command resumes them 
     await old.space('app').queue('orders').push(1)
     await old.put('z', 'last')
     const { header, count } = await old.range({ prefix: '' })
-    await run('backup', 'create', backup, '--all-spaces', '--endpoints', cluster.endpoints.join(','))
+    await run('backup', 'create', backup, '--endpoints', cluster.endpoints.join(','))
 
     const port = await freePortRange(1)
-    const restore = ['restore', backup, '--up-data', data, '--servers', '1', '--port', String(port)]
-    const plan = await run(...restore, '--dry-run')
+    const restore = ['restore', backup, '--up-data', data, '--servers', '1', '--port', String(port), '--keep-revisions']
+    const plan = await run(...restore, '--dry-run', '--no-pause-queues')
     assert.match(plan, /^default has 3 queues: 3 due jobs, 0 passed deadlines$/m)
-    assert.match(plan, /add --pause-queues/)
-    const { queues } = JSON.parse(await run(...restore, '--dry-run', '--pause-queues', '--json'))
+    assert.doesNotMatch(plan, /would pause/)
+    const { queues } = JSON.parse(await run(...restore, '--dry-run', '--json'))
     assert.deepEqual(queues[2], {
       queue: 'mails',
       dueJobs: 2,
@@ -48,9 +48,9 @@ test('a new cluster starts with its queues paused, and one command resumes them 
       dueSchedules: 0,
       pausedBy: 'restore',
     })
-    const printed = await run(...restore, '--pause-queues')
+    const printed = await run(...restore)
     assert.match(printed, /has paused 2 queues\. To resume: .* queue resume --restored --data /)
-    assert.match(printed, /restore the rest: .* --all-spaces --pause-queues /)
+    assert.match(printed, /restore the rest: .* --all-spaces .*--keep-revisions /)
 
     const up = startSkein(['up', '--data', data, '--json'])
     stop = async () => (up.child.kill('SIGTERM'), up.ended())

@@ -2,7 +2,8 @@
 import { connectObjectBackup, type ObjectBackupCalls } from '../../client/index.ts'
 import { chooseSnapshot, type BackupContext, type ChosenSnapshot } from '../../ops/backup/index.ts'
 import { openTemporarySorter, spacesInFiles, withScratchFile } from '../../ops/node/backup/index.ts'
-import { spacesInSnapshot, withQueuesPaused, type Restore, type SavedSpaces } from '../../ops/restore/index.ts'
+import { MIN_SKIPPED_REVISIONS, spacesInSnapshot, withQueuesPaused } from '../../ops/restore/index.ts'
+import type { Restore, SavedSpaces } from '../../ops/restore/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -33,7 +34,7 @@ export async function openSource(
   resumed?: string,
 ): Promise<RestoreSource> {
   const asAsked = (saved: SavedSpaces): SavedSpaces =>
-    parsed.flag('pause-queues') ? withQueuesPaused(world, saved, withScratchFile) : saved
+    pausesQueues(parsed) ? withQueuesPaused(world, saved, withScratchFile) : saved
   if (!isTarget(location)) {
     const saved = asAsked(spacesInFiles(location, await cipherOf(parsed)))
     if (parsed.text('space') === undefined) await printIfNoInstant(location, output)
@@ -61,7 +62,14 @@ export async function openSource(
   }
 }
 
-export const bumpOf = (parsed: Parsed): number => parsed.number('bump-revision', 0, 2 ** 50) ?? 0
+// A cluster that follows its etcd catches up with it, so nothing is turned back.
+export const pausesQueues = (parsed: Parsed): boolean => !parsed.flag('no-pause-queues') && !parsed.flag('follow')
+
+/** The least number of revisions to skip, or 0 to keep them. */
+export function bumpOf(parsed: Parsed): number {
+  if (parsed.flag('keep-revisions') || parsed.flag('follow')) return 0
+  return Math.max(MIN_SKIPPED_REVISIONS, parsed.number('bump-revision', 0, 2 ** 50) ?? 0)
+}
 
 export const lacksObjects = ({ snapshot }: RestoreSource): boolean =>
   snapshot !== undefined && snapshot.manifest.files === undefined

@@ -13,11 +13,11 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
   'whole-cluster': flag('restore everything into a running, empty cluster; repeat it to resume'),
   'dry-run': flag('print the plan, change nothing, and exit as the restore would'),
-  'pause-queues': flag('bring queues back paused, until skein queue resume --restored'),
-  'no-pause-queues': flag('with an archive and --at: do not pause the queues'),
+  'no-pause-queues': flag('let workers run the restored jobs at once, even those that ran after the backup'),
+  'keep-revisions': flag('keep the history, and continue at the backup’s revision, so that fencing tokens can repeat'),
   abandon: flag('with --whole-cluster and no backup: give up an unfinished restore, and keep what it has restored'),
   space: option('NAME', 'restore into this space of a running cluster, created if missing (default: none)'),
-  'all-spaces': flag('restore every space except default from a directory written by skein backup create --all-spaces'),
+  'all-spaces': flag('restore everything except the space default into a running cluster'),
   replicas: option(
     'N',
     'with --space or --all-spaces: number of replicas of a new space (default: as in the backup, else 3)',
@@ -44,7 +44,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
     'SNAPSHOT|TIME',
     'snapshot to restore, as named by skein backup list; of an archive, a moment such as 30m or 2026-03-01T14:30 (default: the newest)',
   ),
-  bucket: option('NAME', 'restore this bucket of a --files backup into a running cluster (default: none)'),
+  bucket: option('NAME', 'restore this bucket into a running cluster (default: none)'),
   prefix: option('TEXT', 'with --bucket: only objects with this key prefix (default: all)'),
   file: option('NAME', 'with --bucket: only the object with this key (default: all)'),
   to: option('BUCKET', 'with --bucket: destination bucket (default: the same name)'),
@@ -55,27 +55,30 @@ export const RESTORE_OPTIONS: OptionSpecs = {
     'with --up-data: the old cluster’s key, which keeps access keys and auth tokens valid (default: a new key)',
   ),
   follow: flag('with an etcd snapshot: prepare the new cluster to follow that etcd; see skein help follow'),
-  'bump-revision': option(
-    'N',
-    'number of revisions to add in a new cluster or a strong space; earlier revisions are compacted (default: none)',
-  ),
+  'pause-queues': { ...flag('the default'), hidden: true },
+  'bump-revision': { ...option('N', 'skip at least this many revisions'), hidden: true },
 }
 
 const NOT_FOR_ABANDON: readonly string[] = [
   ...Object.keys({ ...ENCRYPTION_OPTION, ...S3_OPTIONS }),
-  ...'at prefix file to replicas allow-public bump-revision pause-queues'.split(' '),
+  ...'at prefix file to replicas allow-public keep-revisions no-pause-queues'.split(' '),
 ]
 const NEW_CLUSTER: readonly string[] = 'up-data name cluster cluster-token servers port cluster-key-file'.split(' ')
 const RUNNING_CLUSTER: readonly string[] = 'endpoints timeout user replicas force allow-public'.split(' ')
 
 /** The modes in their order of precedence, each with the options that it neither uses nor rejects. */
 const MODES: readonly (readonly [option: string, ignored: readonly string[]])[] = [
-  ['bucket', [...NEW_CLUSTER, 'space', 'all-spaces', 'replicas', 'bump-revision', 'pause-queues']],
+  ['bucket', [...NEW_CLUSTER, 'space', 'all-spaces', 'replicas', 'keep-revisions', 'no-pause-queues']],
   ['space', ['cluster-key-file', 'force', 'allow-public']],
   ['all-spaces', ['cluster-key-file']],
   ['up-data', RUNNING_CLUSTER],
   ['data', [...RUNNING_CLUSTER, 'servers', 'port']],
 ]
+
+const OPPOSITES = [
+  ['pause-queues', 'no-pause-queues'],
+  ['bump-revision', 'keep-revisions'],
+] as const
 
 function warnOfOtherModes(parsed: Parsed): void {
   const mode = MODES.find(([name]) => isGiven(parsed, name))
@@ -90,6 +93,8 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     )
   )
     usage('--follow creates a cluster with the revisions of the etcd: use it with --up-data or --data alone')
+  for (const [one, other] of OPPOSITES)
+    if (isGiven(parsed, one) && isGiven(parsed, other)) usage(`give either --${one} or --${other}, not both`)
   const [file, ...extra] = parsed.positionals
   const restoreCluster = async (): Promise<number> =>
     (await import('./restore-whole-cluster.ts')).restoreCluster(parsed, output)
@@ -106,7 +111,6 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   checkSelection(parsed, file, hasArchive)
   if (!isBucket(file)) warnIfGiven(parsed, Object.keys(S3_OPTIONS), 'without an s3:// backup')
   if (hasArchive) return (await import('./archive/restore.ts')).restoreArchive(parsed, output, restore)
-  warnIfGiven(parsed, ['no-pause-queues'], 'without an archive')
   if (parsed.flag('whole-cluster')) return restoreCluster()
   warnOfOtherModes(parsed)
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined

@@ -31,7 +31,7 @@ async function started(t: TestContext, values: readonly string[]): Promise<strin
 }
 
 const backUp = (code: number, target: string, at: readonly string[]): Promise<string> =>
-  ends(code, 'backup', 'create', target, '--all-spaces', '--files', ...at)
+  ends(code, 'backup', 'create', target, ...at)
 
 test('a restored cluster warns of missing backups, and continues them once it has adopted the target', async (t) => {
   const target = targetOf(t)
@@ -160,7 +160,7 @@ test('an S3 endpoint that is down is not reported as the cluster', async (t) => 
   const at = await started(t, [])
   const endpoint = `127.0.0.1:${await freePortRange(1)}`
   const env = { AWS_ENDPOINT_URL: `http://${endpoint}`, AWS_ACCESS_KEY_ID: 'KEY', AWS_SECRET_ACCESS_KEY: 'secret' }
-  for (const words of ['backup create s3://b --all-spaces --files', 'restore s3://b --whole-cluster']) {
+  for (const words of ['backup create s3://b', 'restore s3://b --whole-cluster']) {
     const { code, stderr } = await skein([...words.split(' '), ...at], { env })
     assert.equal(code, 4, stderr)
     assert.match(stderr, new RegExp(`the S3 endpoint ${endpoint} does not answer[^]*--endpoint-url`))

@@ -6,7 +6,8 @@ import { test } from 'node:test'
 import type { Manifest } from '../../ops/backup/index.ts'
 import { skein } from '../cli.testkit.ts'
 import { withClient } from './backup-files.testkit.ts'
-import { EVERYTHING, lacks, roundTrip, startMinio, startSource, variablesOf } from './targets.testkit.ts'
+import { saveSpaceFiles } from './space-files.testkit.ts'
+import { lacks, roundTrip, startMinio, startSource, variablesOf } from './targets.testkit.ts'
 
 test('backup targets', async (t) => {
   const source = await startSource(t)
@@ -26,15 +27,12 @@ test('backup targets', async (t) => {
     assert.match(await roundTrip(source, await startMinio(inner, directory)), /keeps versions/)
   })
 
-  await t.test('only the files of the last --all-spaces backup are restored, also beside a damaged one', async () => {
+  await t.test('only the files that a directory’s manifest lists are restored, also beside a damaged one', async () => {
     const all = join(directory, 'all')
     await setSpaces(['carts', 'deleted', 'orders'])
-    assert.match(
-      (await skein(['backup', 'create', all, '--all-spaces', ...at])).stderr,
-      /^This backup leaves out .*\n$/,
-    )
+    await saveSpaceFiles(all, ['default', 'carts', 'deleted', 'orders'], at)
     await setSpaces(['carts', 'orders'])
-    assert.equal((await skein(['backup', 'create', all, '--all-spaces', '--force', ...at])).code, 0)
+    await saveSpaceFiles(all, ['default', 'carts', 'orders'], at)
     copyFileSync(join(all, 'orders.skein'), join(all, 'monday.skein'))
     for (const stray of ['._orders.skein', '.DS_Store', 'carts.skein']) writeFileSync(join(all, stray), 'stray')
     mkdirSync(join(all, 'lost+found'))
@@ -52,7 +50,7 @@ test('backup targets', async (t) => {
 
   await t.test('a damaged space does not keep the other spaces and the objects from being restored', async () => {
     const target = join(directory, 'everything')
-    assert.equal((await skein(['backup', 'create', target, ...EVERYTHING, ...at])).code, 0)
+    assert.equal((await skein(['backup', 'create', target, ...at])).code, 0)
     const [manifest = ''] = readdirSync(join(target, 'moments'))
     const { spaces } = JSON.parse(readFileSync(join(target, 'moments', manifest), 'utf8')) as Manifest
     const [id = ''] = spaces.find(({ name }) => name === 'carts')?.pieces ?? []
@@ -93,10 +91,7 @@ test('backup targets', async (t) => {
 
   await t.test('a backup into the cluster itself or into its data directory warns', async () => {
     const env = variablesOf(address, key)
-    assert.match(
-      (await skein(['backup', 'create', 's3://photos/größe', ...EVERYTHING, ...at], { env })).stderr,
-      /cluster itself/,
-    )
+    assert.match((await skein(['backup', 'create', 's3://photos/größe', ...at], { env })).stderr, /cluster itself/)
     const inside = await skein(['backup', 'create', join(directory, 'data', 'S1', 'monday.skein'), ...at])
     assert.equal(inside.code, 0)
     assert.match(inside.stderr, /inside the data directory/)

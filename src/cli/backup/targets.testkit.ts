@@ -41,7 +41,6 @@ export const variablesOf = (address: string, { id, secret }: Source['key']): Rea
   AWS_REGION: 'us-east-1',
 })
 
-export const EVERYTHING = ['--all-spaces', '--files'] as const
 export const KEY: Source['key'] = { id: `GK${'0'.repeat(24)}`, secret: '1'.repeat(64) }
 
 /** The domain under which MinIO and Garage take a bucket's name from the host. */
@@ -120,11 +119,11 @@ export async function roundTrip({ at, s3 }: Source, address: string): Promise<st
     assert.doesNotMatch(ran.stderr, /cluster itself/)
     return ran
   }
-  const { moment } = JSON.parse((await run('backup', 'create', location, ...EVERYTHING, '--json', ...at)).stdout) as {
+  const { moment } = JSON.parse((await run('backup', 'create', location, '--json', ...at)).stdout) as {
     moment: string
   }
   await s3('DELETE', '/photos/cat')
-  await run('backup', 'create', location, ...EVERYTHING, ...at)
+  await run('backup', 'create', location, ...at)
   await run('restore', location, '--bucket', 'photos', '--at', moment, ...at)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
   const pruned = await run('backup', 'prune', location, '--at', moment)

@@ -106,10 +106,10 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     details: [
       '--whole-cluster restores all spaces, users and objects into servers that were started empty, and shows its progress. If it is interrupted, repeat it. If the backup has authentication enabled, add --user root.',
       '--up-data creates a whole local cluster. --data creates one server’s data directory; run it on each server of the new cluster, with the same file.',
-      'Keys, revisions, history and leases are restored. If clients still watch or cache data of the old cluster, add --bump-revision N to make them read again.',
-      '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the revisions, history, leases, users and roles of the backup, and rejects clients until it has them all. A sharded space is restored by value, and an available one is merged with its backup.',
-      'From a --files backup, --bucket restores objects, and --all-spaces everything except the default space.',
-      'The archive of continuous backup restores any moment of its retention, with --at TIME: into --data DIR for a single server, or with --whole-cluster, --space, --all-spaces or --bucket. With --at, queues come back paused.',
+      'Queues come back paused, until skein queue resume --restored. Revisions skip ahead, so that no fencing token repeats and watchers read again; that discards the history.',
+      '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the keys with their revisions, and the leases, users and roles of the backup, and rejects clients until it has them all. A sharded space is restored by value, and an available one is merged with its backup.',
+      '--bucket restores objects, and --all-spaces everything except the default space.',
+      'The archive of continuous backup restores any moment of its retention, with --at TIME: into --data DIR for a single server, or with --whole-cluster, --space, --all-spaces or --bucket.',
       'FILE may also be an etcd snapshot, or the data directory of a stopped etcd.',
     ],
     modes: [

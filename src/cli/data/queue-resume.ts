@@ -1,4 +1,4 @@
-/** `skein queue resume --restored`: lifts the pauses of `skein restore --pause-queues`. */
+/** `skein queue resume --restored`: lifts the pauses of `skein restore`. */
 import { count } from '../../ops/health/index.ts'
 import { resumeRestoredQueues, strongSpaceNames } from '../../ops/restore/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'

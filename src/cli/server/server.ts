@@ -60,7 +60,7 @@ export const SERVER_OPTIONS: OptionSpecs = {
   ...HOST_OPTIONS,
   ...BACKUP_OPTIONS,
   'expect-backups': flag(
-    'make doctor, the console and an alert warn if there is no archive, and no backup with --files has ever succeeded',
+    'make doctor, the console and an alert warn if there is no archive, and no backup of the cluster has ever succeeded',
   ),
   console: flag('serve the console to everyone, even without authentication or mTLS'),
   ...TLS_OPTIONS,

@@ -91,8 +91,12 @@ function addQueues(metrics: Metrics, labels: { readonly space: string }, { queue
   }
   for (const { name: queue, unattendedSinceMs = nowMs } of figures) {
     const help =
-      'How long a job or tick has been due without a worker, or 0, also if paused. Only the leader reports it.'
+      'How long a job or tick has been due without a worker or in a restore’s pause, or 0, also if a user has paused it. Only the leader reports it.'
     metrics.gauge('skein_queue_unattended_seconds', help, secondsSince(unattendedSinceMs), { ...labels, queue })
+  }
+  for (const { name: queue, isPausedByRestore } of figures) {
+    const help = '1 if a restore has paused the queue, and it was not resumed yet. Only the leader reports it.'
+    metrics.gauge('skein_queue_paused_by_restore', help, isPausedByRestore === true ? 1 : 0, { ...labels, queue })
   }
   for (const { name: queue, groups } of figures) {
     const help = 'Groups of a queue that have jobs or recent starts. Only the leader reports it.'

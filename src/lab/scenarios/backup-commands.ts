@@ -73,7 +73,7 @@ export class BackupDirectory {
   }
 }
 
-/** `skein backup create DIR --all-spaces --files`. */
+/** `skein backup create DIR`. */
 export async function backUp({ world, client, options }: CommandMachine, context: BackupContext): Promise<SaveReport> {
   const servers = async (queried: Client): Promise<readonly string[]> =>
     memberAddresses(queried, world.clock, options.endpoints)

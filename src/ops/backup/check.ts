@@ -134,7 +134,7 @@ async function record({ target }: BackupContext, names: ReadonlySet<string>): Pr
 
 const NO_BACKUP = {
   ...failure('not-found', 'there is no completed backup to check'),
-  hint: 'skein backup create TARGET --all-spaces --files creates one.',
+  hint: 'skein backup create TARGET creates one.',
 } as const
 
 /**

@@ -4,7 +4,7 @@
  */
 import type { SpaceInfo } from '../../client/index.ts'
 import { saveAvailableSpace, shardedSpacesIn } from './formats/index.ts'
-import { findObjectMetadata, rescueObjectCalls } from './rescue-objects.ts'
+import { rescueObjectCalls } from './rescue-objects.ts'
 import { rescueShards } from './rescue-shards.ts'
 import type { BackupSource } from './save.ts'
 import { ownerOf, serversMsOf, sourcesOf, stateOf, type SourceOptions } from './sources.ts'
@@ -83,11 +83,4 @@ async function hasQuorums(survivors: Survivors, shards: readonly SpaceInfo[]): P
   }
   const open = shards.filter(({ shard }) => shard?.parent === undefined)
   return (await Promise.all([hasHomeQuorum(survivors), ...open.map(isReadable)])).every(Boolean)
-}
-
-/** Whether a backup of only the spaces leaves buckets or access keys behind in a cluster that has lost its quorum. */
-export async function strandsObjects(survivors: Survivors, { checksums }: SourceOptions): Promise<boolean> {
-  if (await hasHomeQuorum(survivors)) return false
-  const metadata = await findObjectMetadata(survivors, checksums).catch(ignoreRejection)
-  return metadata?.isEmpty !== true
 }

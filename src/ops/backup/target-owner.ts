@@ -133,6 +133,6 @@ export async function requireTarget(context: BackupContext): Promise<void> {
   if ((await context.target.get(OWNER_FILE)) !== undefined || (await listSnapshots(context)).length > 0) return
   throw new SkeinError({
     ...failure('not-found', 'the target has no backups with objects'),
-    hint: 'skein backup create TARGET --all-spaces --files creates them.',
+    hint: 'skein backup create TARGET creates them.',
   })
 }

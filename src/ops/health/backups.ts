@@ -26,7 +26,7 @@ export function examineBackups(
   if (isArchiveHealthy(archiveHealthIn(scrapes))) return []
   const lastS = lastBackupSeconds(scrapes)
   const days = (nowMs / 1000 - lastS) / DAY_S
-  const fix = `Check the backup job, or run it now: ${line('backup create TARGET --all-spaces --files')}`
+  const fix = `Check the backup job, or run it now: ${line('backup create TARGET')}`
   if (lastS === 0 && scrapes.some((metrics) => singleSample(metrics, EXPECTED) === 1)) {
     const evidence = [`${EXPECTED} 1, but no server has ${LAST}`]
     return [

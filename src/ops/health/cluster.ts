@@ -180,7 +180,7 @@ function alarms({ probes }: ClusterState, commands: Commands): Finding[] {
       fix: /nospace/i.test(text)
         ? quotaFix(commands)
         : /corrupt/i.test(text)
-          ? `${FAILURE_KINDS['data-corrupt'].hint} Without a majority the alarm may name the intact server: first save each with skein backup create FILE --serializable.`
+          ? `${FAILURE_KINDS['data-corrupt'].hint} Without a majority the alarm may name the intact server: first save each with skein backup create DIR --serializable.`
           : `Fix the cause, then disarm it: ${commands.line('alarm disarm')}`,
     }))
 }

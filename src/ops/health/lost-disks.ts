@@ -52,7 +52,7 @@ function recovery(lost: readonly string[], witnesses: readonly string[], cluster
   const witness = intact.find(({ name }) => witnesses.includes(name))?.name ?? witnesses[0]
   if (intact.length >= majorityOf(voters.length))
     return `use a new member: ${replace} --endpoints ${addressOf(witness)}`
-  return `keep the directory of ${witness}, save its data with skein backup create DIR --all-spaces --files --serializable --endpoints ${addressOf(witness)}, and restore a new cluster: ${QUORUM_LOST}`
+  return `keep the directory of ${witness}, save its data with skein backup create DIR --serializable --endpoints ${addressOf(witness)}, and restore a new cluster: ${QUORUM_LOST}`
 }
 
 function sorted(names: readonly (string | undefined)[]): readonly string[] {

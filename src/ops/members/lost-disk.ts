@@ -25,7 +25,7 @@ export async function declareLostForRemoval(client: Client, lost: bigint, onEmpt
     refuse(
       'invalid-request',
       `member ${lost.toString(16)} cannot be removed: the space ${blocked.name} has no quorum without it, so its replica cannot move`,
-      'Start that server. Otherwise save what is left with skein backup create --serializable, and run skein space delete first.',
+      'Start that server. Otherwise save what is left with skein backup create DIR --serializable, and run skein space delete first.',
     )
   await declareLost(client, lost, onEmptied)
 }

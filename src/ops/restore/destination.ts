@@ -107,12 +107,15 @@ async function observeOpen(space: Client, wanted: Wanted): Promise<Destination> 
   })
   const revision = header?.revision ?? 1
   const isRoot = (await denialOf(space)) === undefined
-  const mayBeUntouched = file.keys === 0 && revision === file.summary.revision + bumpRevision
+  const isEmpty = !more && (await areAutoSettings(space, kvs))
+  // A skip depends on the time of its restore. The server knows the exact revision, and checks again.
+  const isAtStart =
+    bumpRevision === 0 ? revision === file.summary.revision : isEmpty && revision > file.summary.revision
+  const mayBeUntouched = file.keys === 0 && isAtStart
   const probes = isRoot && revision > 1 && (mayBeUntouched || checksOrigin)
   const probe = probes ? await probeRestore(space, file) : undefined
   const wasRestored = probe === undefined || probe.type === 'unsupported' ? undefined : probe.type === 'restored'
   const isUnused = revision === 1 && isRoot && (await space.leases()).length === 0
-  const isEmpty = !more && (await areAutoSettings(space, kvs))
   return {
     type: 'strong',
     marker: stored === undefined || stored.value.length === 0 ? undefined : text(stored.value),

@@ -20,6 +20,7 @@ export {
   type SpaceBacklog,
 } from './queue-pause.ts'
 export { backlogField, printBacklog, type QueueReporting } from './queue-report.ts'
+export { clockRevision, MIN_SKIPPED_REVISIONS, revisionsToSkip } from './revision-skip.ts'
 export { spacesInSnapshot } from './saved-spaces.ts'
 export type { EtcdFileSummary, SavedSpaces, UseFile, WithScratchFile } from './saved-spaces.ts'
 export { describeBackup } from './space-backup.ts'

@@ -68,13 +68,13 @@ export function refusalOfCluster(request: ClusterRequest, earlier: EarlierRestor
 }
 
 export function refusalOfOtherBump(bumpRevision: number, earlierBump: number): Failure | undefined {
-  if (bumpRevision === 0 || bumpRevision === earlierBump) return undefined
-  return refusal('usage', `the restore began with --bump-revision ${earlierBump}, which cannot be changed`)
+  if (bumpRevision > 0 === earlierBump > 0) return undefined
+  return refusal('usage', `the restore began ${earlierBump > 0 ? 'without' : 'with'} --keep-revisions: repeat it so`)
 }
 
 export const otherRestore = (snapshot: string, commandLine: CommandLine): Failure =>
   refusal(
     'already-exists',
     `the cluster has an unfinished restore of another backup${snapshot === '' ? '' : `, the snapshot ${snapshot}`}`,
-    `Repeat it with that backup, and with --pause-queues only if it had that. Or start again with empty servers. To keep the cluster as it is: ${commandLine('restore --whole-cluster --abandon')}`,
+    `Repeat it with that backup, and with --no-pause-queues only if it had that. Or start again with empty servers. To keep the cluster as it is: ${commandLine('restore --whole-cluster --abandon')}`,
   )

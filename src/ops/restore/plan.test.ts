@@ -5,8 +5,11 @@ import { failure } from '../../platform/base/index.ts'
 import { type Destination, planSpace, type SpacePlan, type SpaceRequest } from './plan.ts'
 
 function planOf(changes: Partial<SpaceRequest>, destination: Destination): SpacePlan {
-  const defaults = { name: 'orders', kind: 'strong', digest: 'ab', hasAuth: false, isOneOfSeveral: false } as const
-  return planSpace({ ...defaults, bumpRevision: 0, commandLine: (words) => `skein ${words}`, ...changes }, destination)
+  const defaults = { name: 'orders', kind: 'strong', digest: 'ab', hasAuth: false } as const
+  return planSpace(
+    { ...defaults, skipsRevisions: false, commandLine: (words) => `skein ${words}`, ...changes },
+    destination,
+  )
 }
 
 /** The plan's type, or the code with which it refuses. */
@@ -15,9 +18,9 @@ function decide(changes: Partial<SpaceRequest>, destination: Destination): strin
   return plan.type === 'refused' ? plan.reason.code : plan.type
 }
 
-test('any bump of the revision is refused where it would have no effect', () => {
-  assert.equal(decide({ kind: 'sharded', bumpRevision: 1 }, NEW), 'usage')
-  assert.equal(decide({ kind: 'sharded', bumpRevision: 1, isOneOfSeveral: true }, NEW), 'values')
+test('a restore by value that cannot skip the revisions is refused', () => {
+  assert.equal(decide({ skipsRevisions: true }, { ...USED, isRoot: false }), 'permission-denied')
+  assert.equal(decide({ skipsRevisions: false }, { ...USED, isRoot: false }), 'values')
 })
 
 test('a space in use is an error only if it lacks the backup’s authentication', () => {
@@ -54,14 +57,14 @@ const AVAILABLE = { ...EMPTY, type: 'available', isLinked: false, silence: undef
 const [wide, available] = [{ kind: 'sharded' }, { kind: 'available' }] as const
 
 const PLANS: readonly (readonly [Partial<SpaceRequest>, Destination, RegExp])[] = [
-  [{ bumpRevision: 9 }, NEW, /^revisions creates$/],
+  [{ skipsRevisions: true }, NEW, /^revisions creates$/],
   [wide, NEW, /^values creates$/],
   [available, NEW, /^merge creates: 0 0 undefined$/],
   [{ name: '-' }, NEW, /^refused invalid-request: "-" is no name .* 63/],
   [{}, { ...NEW, denial: failure('permission-denied', 'no') }, /^refused permission-denied/],
   [{}, { type: 'other-kind', kind: 'sharded' }, /^refused space-kind: .* is sharded, .* is strong . Choose/],
   [wide, { type: 'other-kind', kind: 'available' }, /^refused space-kind: .* is available, .* is sharded/],
-  [{ ...wide, bumpRevision: 1 }, NEW, /^refused usage: --bump-revision is for strong spaces/],
+  [{ ...wide, skipsRevisions: true }, NEW, /^values creates$/],
   [{}, { type: 'locked', isRestoring: true }, /^refused permission-denied: .* unfinished.* skein space delete orders$/],
   [
     {},
@@ -76,10 +79,10 @@ const PLANS: readonly (readonly [Partial<SpaceRequest>, Destination, RegExp])[] 
   [{ name: 'default' }, STRONG, /^values: the cluster is running .* --up-data/],
   [{}, { ...STRONG, isRoot: false }, /^values: only its user root .* does not exist yet/],
   [{ hasAuth: true }, USED, /^values: the space has been used before/],
-  [{ bumpRevision: 1 }, USED, /^refused usage: .* because the space has been used before/],
+  [{ skipsRevisions: true }, USED, /^values: the space has been used before/],
   [{}, { ...USED, marker: 'ab', content: '7 keys' }, /^values resumes: /],
   [{ hasAuth: true }, { ...USED, marker: 'cd' }, /^refused already-exists: .* another backup/],
-  [{ bumpRevision: 1 }, { ...USED, content: '7 keys' }, /^in-use already-exists: the space orders has 7 keys/],
+  [{ skipsRevisions: true }, { ...USED, content: '7 keys' }, /^in-use already-exists: the space orders has 7 keys/],
   [{ hasAuth: true }, { ...USED, content: '7 keys' }, /without authentication.* skein auth enable --space orders$/],
   [wide, WIDE, /^values$/],
   [wide, { ...WIDE, content: '7 keys' }, /^in-use/],

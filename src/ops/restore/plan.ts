@@ -11,6 +11,7 @@
 import type { SpaceInfo } from '../../client/index.ts'
 import { failure, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import { isSpaceName } from '../../protocol/wire/index.ts'
+import { WITHOUT_SKIP } from './revision-skip.ts'
 import type { CommandLine } from './settings.ts'
 
 export type SpaceKind = SpaceInfo['kind']
@@ -22,9 +23,7 @@ export type SpaceRequest = {
   readonly digest: string
   /** Whether the backup has authentication enabled. */
   readonly hasAuth: boolean
-  readonly bumpRevision: number
-  /** With several spaces, `bumpRevision` applies to the strong ones and is no error for the others. */
-  readonly isOneOfSeveral: boolean
+  readonly skipsRevisions: boolean
   readonly commandLine: CommandLine
 }
 
@@ -82,9 +81,7 @@ export type SpacePlan =
   | { readonly type: 'refused'; readonly reason: Failure }
 
 export function planSpace(request: SpaceRequest, destination: Destination): SpacePlan {
-  const { name, kind, bumpRevision, isOneOfSeveral } = request
-  if (!isOneOfSeveral && bumpRevision > 0 && kind !== 'strong')
-    return refused('usage', `--bump-revision is for strong spaces, and this backup is of a space that is ${kind}`)
+  const { name, kind } = request
   switch (destination.type) {
     case 'missing':
       return destination.denial === undefined ? planNew(request) : { type: 'refused', reason: destination.denial }
@@ -137,7 +134,12 @@ function planStrong(request: SpaceRequest, space: Of<'strong'>): SpacePlan {
   const obstacle = obstacleToRevisions(request, space)
   if (obstacle === undefined) return { type: 'revisions', creates: false, resumes: false }
   const plan = planValues(request, space, obstacle)
-  if (plan.type === 'values') return refusalOfBump(request, obstacle) ?? plan
+  if (plan.type === 'values' && request.skipsRevisions && !space.isRoot)
+    return refused(
+      'permission-denied',
+      `only the user root may skip the revisions of ${name}`,
+      `Repeat it with --user root, or ${WITHOUT_SKIP}`,
+    )
   // Keeping such a space in silence would leave data open that the backup protects.
   if (plan.type === 'in-use' && request.hasAuth && !space.hasAuth)
     return refused(
@@ -149,20 +151,15 @@ function planStrong(request: SpaceRequest, space: Of<'strong'>): SpacePlan {
 }
 
 function obstacleToRevisions(request: SpaceRequest, space: Of<'strong'>): Obstacle | undefined {
-  const hint = 'To keep the revisions, restore into a space that does not exist yet.'
+  const hint = 'To avoid that, restore into a space that does not exist yet.'
   if (request.name === 'default')
     return {
       why: 'the cluster is running',
-      hint: 'To keep the revisions, create a new cluster with --up-data or --data.',
+      hint: 'To avoid that, create a new cluster with --up-data or --data.',
     }
   if (!space.isRoot) return { why: 'only its user root may do that', hint }
   if (space.history === 'used') return { why: 'the space has been used before', hint }
   return undefined
-}
-
-function refusalOfBump({ name, bumpRevision }: SpaceRequest, { why: reason, hint }: Obstacle): SpacePlan | undefined {
-  if (bumpRevision === 0) return undefined
-  return refused('usage', `--bump-revision cannot set the revision of ${name}, because ${reason}. ${hint}`)
 }
 
 function planAvailable(request: SpaceRequest, space: Of<'available'>): SpacePlan {
@@ -214,5 +211,5 @@ const otherBackup = (request: SpaceRequest): SpacePlan =>
   refused(
     'already-exists',
     `the space ${request.name} is partly restored from another backup`,
-    `Repeat the restore from the backup with which it began, for example with --at SNAPSHOT, and with --pause-queues only if it had that. Or ${deleteHint(request)}`,
+    `Repeat the restore from the backup with which it began, for example with --at SNAPSHOT, and with --no-pause-queues only if it had that. Or ${deleteHint(request)}`,
   )

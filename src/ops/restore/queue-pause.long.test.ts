@@ -191,7 +191,7 @@ operatorTest('a restore that began with pauses resumes only with them', async ({
     if (action === 'restoring') throw new Interrupted()
   }
   await assert.rejects(restoreOneSpace({ ...pausing(restore), onProgress }, 'app'), Interrupted)
-  await assert.rejects(restoreOneSpace(restore, 'app'), { code: 'already-exists', hint: /--pause-queues/ })
+  await assert.rejects(restoreOneSpace(restore, 'app'), { code: 'already-exists', hint: /--no-pause-queues/ })
   await restoreOneSpace(pausing(restore), 'app')
   assert.deepEqual(await resume(client, 'app'), ['q'])
 })

@@ -1,4 +1,4 @@
-/** Tells the operator what workers will do after a restore, and how to stop or resume them. */
+/** Tells the operator what workers will do after a restore, and how to resume them. */
 import { count } from '../health/index.ts'
 import type { QueueBacklog } from './queue-census.ts'
 import type { SpaceBacklog } from './queue-pause.ts'
@@ -8,7 +8,7 @@ export type QueueReporting = {
   readonly output: Reporter
   readonly commandLine: CommandLine
   readonly isDryRun: boolean
-  /** Whether the restore was asked to pause the queues. */
+  /** False with `--no-pause-queues`. */
   readonly pausesQueues: boolean
 }
 
@@ -49,14 +49,7 @@ export function printBacklog(reporting: QueueReporting, spaces: readonly SpaceBa
     print(
       `The restore ${isDryRun ? 'would pause' : 'has paused'} ${count(paused, 'queue')}. To resume: ${commandLine('queue resume --restored')}`,
     )
-  if (!pausesQueues) {
-    const busy = running.find(isBusy)
-    if (busy === undefined) return true
-    const pause = commandLine(`queue pause NAME${busy.space === 'default' ? '' : ` --space ${busy.space}`}`)
-    const advice = isDryRun ? 'To look first, add --pause-queues.' : `To stop them: ${pause}`
-    print(`Workers run due jobs at once, even those that ran after the backup. ${advice}`)
-    return true
-  }
+  if (!pausesQueues) return true
   for (const { space, queue } of running)
     output.progress(
       `warning: the queue ${JSON.stringify(queue)} of ${space} cannot be paused, because its key ${JSON.stringify(`${queue}/settings`)} has other data`,

@@ -267,7 +267,7 @@ clusterTest('leases wait for the end of a restore, and then expire with their ke
   assert.deepEqual(await copy.leases(), [])
 })
 
-clusterTest('a bumped revision compacts the history, and a used space is never bumped or mixed', {}, async (it) => {
+clusterTest('a skip compacts the history, also by value, and a used space is never mixed', {}, async (it) => {
   const shop = await createShop(it)
   await shop.put('a', '1')
   await shop.put('a', '2')
@@ -278,12 +278,14 @@ clusterTest('a bumped revision compacts the history, and a used space is never b
   await assert.rejects(copy.range({ key: 'a', revision: 3 }), { code: 'compacted' })
   await assert.rejects(restore(it, file), /has 1 key already/)
   await copy.delete('a')
-  assert.equal((await copy.range({ prefix: '' })).header?.revision, 1_004)
+  const revision = (await copy.range({ prefix: '' })).header?.revision ?? 0
+  assert.ok(revision > 1_003)
 
-  await assert.rejects(restore(it, file, { bumpRevision: 5 }), /--bump-revision cannot set the revision/)
-  assert.equal((await copy.range({ prefix: '' })).count, 0)
-  assert.match(await restore(it, file), /restored by value, because the space has been used/)
-  assert.equal((await copy.get('a'))?.version, 1)
+  assert.match(await restore(it, file, { bumpRevision: 5 }), /restored by value, because the space has been used/)
+  const restored = await copy.get('a')
+  assert.equal(restored?.version, 1)
+  assert.ok(restored.createRevision > revision + 1_000)
+  await assert.rejects(copy.range({ key: 'a', revision }), { code: 'compacted' })
 })
 
 clusterTest('a restore refuses a large space without counting its keys', {}, async (it) => {

@@ -16,6 +16,7 @@ import { backlogOf, type FoundQueue } from './queue-census.ts'
 import { pauseQueue } from './queue-pause.ts'
 import { backlogField, printBacklog } from './queue-report.ts'
 import { findReordered, isDueKey, isRunHeader, restrictedQueueOf } from './queues.ts'
+import { revisionsToSkip, skipTo } from './revision-skip.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
 import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
@@ -49,14 +50,13 @@ type PlanOf<Type extends SpacePlan['type']> = Extract<SpacePlan, { readonly type
 /** Each new plan answers a change to the space: its creation, or a client's first write. */
 const MAX_PLANS = 4
 
-export function requestOf({ source, file, bumpRevision, commandLine, isOneOfSeveral }: SpaceRestore): SpaceRequest {
+export function requestOf({ source, file, bumpRevision, commandLine }: SpaceRestore): SpaceRequest {
   return {
     name: source.name,
     kind: file.kind,
     digest: digestOf(file),
     hasAuth: hasAuthEnabled(file.users),
-    bumpRevision,
-    isOneOfSeveral: isOneOfSeveral === true,
+    skipsRevisions: bumpRevision > 0,
     commandLine,
   }
 }
@@ -152,9 +152,12 @@ const applySettings = (restore: SpaceRestore): Promise<void> =>
     keepsReplicas: restore.copies !== undefined,
   })
 
+const skipOf = ({ world, file, bumpRevision }: SpaceRestore): number =>
+  revisionsToSkip(file.summary.revision, bumpRevision, world.clock.wallMs())
+
 /** Resolves with false, and has restored nothing, if a client has used the space. */
 async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisions'>): Promise<boolean> {
-  const { world, client, output, source, file, bumpRevision, onProgress } = restore
+  const { world, client, output, source, file, onProgress } = restore
   if (plan.creates) await client.spaces.reserve(source.name, creationOptions(restore)).catch(ignoreExisting)
   const space = client.space(source.name)
   const begun = await beginRestore(space, file).catch((error: unknown) => {
@@ -170,7 +173,7 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
     await applySettings(restore)
     revision = await completeRestore(world, space, file, {
       begun,
-      bumpRevision,
+      bumpRevision: skipOf(restore),
       onProgress,
     })
   }
@@ -219,6 +222,11 @@ export function reportQueues(
 async function beginByValue(restore: SpaceRestore, plan: PlanOf<'values'>): Promise<RestoreMarker> {
   const { client, source, file, output } = restore
   const marker = restoreMarker(client, source.name, file.kind, digestOf(file))
+  if (file.kind === 'strong' && restore.bumpRevision > 0) {
+    // Clients may have used the space since the interrupted run's skip, and another would compact their history.
+    const skipped = plan.resumes ? restore.bumpRevision : skipOf(restore)
+    await skipTo(strongSpace(client, source.name), source.name, file.summary.revision + skipped)
+  }
   if (!plan.resumes) await marker.put()
   else if (!output.json)
     output.print(
@@ -255,8 +263,9 @@ export async function warnOf(restore: SpaceRestore, plan: SpacePlan): Promise<vo
     )
   if (plan.type !== 'values' || plan.obstacle === undefined) return
   const { why: reason, hint } = plan.obstacle
+  const tokens = restore.bumpRevision > 0 ? '' : ' Its revisions start over, so fencing tokens fall.'
   output.progress(
-    `warning: ${name} is restored by value, because ${reason}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
+    `warning: ${name} is restored by value, because ${reason}.${tokens} Its keys lose their versions, and jobs their order and attempt counts. It accepts clients during the restore. ${hint}`,
   )
   const reordered = await findReordered(file.queues, async (take) =>
     readPairs(world, file.path, (pairs) => take(keysIn(pairs))),

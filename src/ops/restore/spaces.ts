@@ -19,6 +19,7 @@ export type Restore = ObjectsOperator &
     readonly objects: ObjectsSource | undefined
     /** Overrides the saved replication factors. */
     readonly copies: number | undefined
+    /** The least number of revisions that each strong space skips. 0 keeps its revisions and history. */
     readonly bumpRevision: number
     readonly onProgress?: OnProgress
   }

@@ -27,6 +27,7 @@ import {
 import { planSpace, type SpacePlan } from './plan.ts'
 import { backlogOf } from './queue-census.ts'
 import { backlogField } from './queue-report.ts'
+import { revisionsToSkip } from './revision-skip.ts'
 import { completeRestore, probeRestore } from './revisions.ts'
 import { describeBackup, type SpaceBackup } from './space-backup.ts'
 import { previewSpace, reportQueues, requestOf, type SpaceRestore } from './space.ts'
@@ -89,9 +90,8 @@ function stepsOf({ saved, output, objects }: Restore): { spaces: readonly string
   return { spaces, steps: [...['default', ...spaces].map((name) => `space ${name}`), ...others] }
 }
 
-const spacesRestoreOf = (whole: Restore, home: SpaceBackup, bumpRevision: number): SpacesRestore => ({
+const spacesRestoreOf = (whole: Restore, home: SpaceBackup): SpacesRestore => ({
   ...whole,
-  bumpRevision,
   isOneOfSeveral: true,
   checksOrigin: true,
   catalogue: async () => Promise.resolve(home.catalogue),
@@ -115,7 +115,7 @@ async function planSteps(
   if (refusal !== undefined) return { spaces: [], objects: undefined, refusal, lacksSpaces: false }
   const done = earlier?.done ?? 0
   const begun = earlier?.probe.type === 'restored' ? earlier.probe.progress.cluster : undefined
-  const restore = spacesRestoreOf(whole, home, begun?.bumpRevision ?? whole.bumpRevision)
+  const restore = spacesRestoreOf(whole, home)
   const planNew = async (one: SpaceRestore): Promise<SpacePlan> =>
     Promise.resolve(planSpace(requestOf(one), { type: 'missing', denial: undefined }))
   const planOf = begun === undefined ? planNew : previewSpace
@@ -167,7 +167,7 @@ export async function restoreWholeCluster(whole: WholeClusterRestore): Promise<r
     return [file, await restoreDefault(whole, file, steps.length)]
   }
   const [home, begun] = await saved.withFile('default', useDefault, whole.onProgress)
-  const restore = spacesRestoreOf(whole, home, begun.bumpRevision)
+  const restore = spacesRestoreOf(whole, home)
   /** Undefined if an earlier run has restored the objects, or their listing is damaged. */
   let lostObjects: string[] | undefined
   const onCurrent: RestoreOptions['onCurrent'] = (name, outcome) => {
@@ -251,8 +251,9 @@ async function beginBesideHook({ world, client }: WholeClusterRestore, entry: Re
 
 /** Begins or resumes the restore, and completes the space `default`. */
 async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, steps: number): Promise<ClusterRestore> {
-  const { world, client, output, status, snapshot, bumpRevision, onProgress } = whole
+  const { world, client, output, status, snapshot, onProgress } = whole
   const { summary } = file
+  const bumpRevision = revisionsToSkip(summary.revision, whole.bumpRevision, world.clock.wallMs())
   const entry = { backup: summary.sha256, revision: summary.revision, snapshot, steps, bumpRevision }
   const begun = await beginBesideHook(whole, { type: 'beginCluster', ...entry }).catch((error: unknown) => {
     if (!(error instanceof SkeinError) || error.code !== 'already-exists') throw error

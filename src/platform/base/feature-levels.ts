@@ -28,6 +28,8 @@ const FEATURES = {
   sharedUsers: 53,
   /** The index command `constrain`, and the records of unique indexes. */
   uniqueIndexes: 53,
+  /** The restore entry `skip`. */
+  revisionSkips: 53,
 } as const
 
 /**

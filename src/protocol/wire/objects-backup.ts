@@ -1,5 +1,5 @@
 /**
- * Messages with which `skein backup create --files` reads a cluster's objects and `skein restore` writes them back. The calls
+ * Messages with which `skein backup create` reads a cluster's objects and `skein restore` writes them back. The calls
  * require root. Field numbers never change; fields may be added.
  */
 import type { MessageCodec } from '../etcd/index.ts'

@@ -27,6 +27,8 @@ export type RestoreEntry =
   | { readonly type: 'step'; readonly backup: Uint8Array; readonly step: number; readonly isFailed: boolean }
   /** Records all remaining steps of the cluster's restore as failed. */
   | { readonly type: 'abandon' }
+  /** Before a restore by value: a space that serves clients continues from `revision`, unless it has reached it. */
+  | { readonly type: 'skip'; readonly revision: number }
   | {
       readonly type: 'records'
       readonly backup: Uint8Array
@@ -100,6 +102,7 @@ const ENTRY = format(
     beginCluster: [4, { backup: ownBytes, revision: count, ...PLAN }],
     step: [5, { backup: bytes, step: count, isFailed: flag }],
     abandon: [6, {}],
+    skip: [7, { revision: count }],
   }),
 )
 const PROGRESS = format(

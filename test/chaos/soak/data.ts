@@ -136,7 +136,7 @@ export async function restoreAndCompare(
   for (const problem of await retry(async () => checkStock(cluster, signer))) soak.fail(`at the end: ${problem}`)
   await retry(async () => packsIn(cluster.directory).size > 0 || refuse('timed-out', 'no server has a pack'))
   // It exits with 0 only for a complete snapshot, which `backup verify` demands of the newest.
-  await retry(async () => cluster.skein('backup', 'create', target, '--all-spaces', '--files'))
+  await retry(async () => cluster.skein('backup', 'create', target))
   const expected = await retry(async () => readEverything(cluster, signer))
   await beforeLoss()
   await cluster.stop()
@@ -160,7 +160,7 @@ export async function restoreInto(soak: Soak, fresh: SoakCluster, restore: Resto
   // Access keys work only with the old cluster key.
   copyFileSync(join(cluster.directory, 'cluster-key'), join(fresh.directory, 'cluster-key'))
   await fresh.start()
-  await fresh.skein('restore', ...args, '--whole-cluster').catch((error: Error) => {
+  await fresh.skein('restore', ...args, '--whole-cluster', '--no-pause-queues').catch((error: Error) => {
     if (allows?.(error) !== true) throw error
   })
   // An available space is read at any replica, so they must have converged.

@@ -155,7 +155,7 @@ export async function takeBackups(soak: Soak, target: string, durationMs: number
   const intervalMs = Math.min(MAX_BACKUP_INTERVAL_MS, Math.max(MIN_BACKUP_INTERVAL_MS, durationMs / 2.5))
   for (let i = 1; await until(soak, i * intervalMs); i++) {
     const backUp = async (): Promise<void> =>
-      soak.cluster.skein('backup', 'create', target, '--all-spaces', '--files').catch((error: Error) => {
+      soak.cluster.skein('backup', 'create', target).catch((error: Error) => {
         // A later attempt can succeed by accident, such as after the upgrade.
         if (NEVER_CAUSED_BY_FAULTS.some((code) => error.message.includes(`(${code};`))) throw new Error(error.message)
         soak.log(`backup ${i} is repeated: ${error.message}`)

@@ -78,6 +78,7 @@ test('a worker completes the waiting, delayed and active jobs and the flow of a 
   const file = join(directory.path, 'saved.skein')
   assert.equal((await run('backup', 'create', file, '--space', 'saved')).code, 0)
   assert.equal((await run('restore', file, '--space', 'restored')).code, 0)
+  assert.match((await run('queue', 'resume', '--restored')).stdout, /resumed "\S*mails" in restored/)
 
   const restored = { connection: { client: client.space('restored') } }
   const queue = closing(context, new Queue('mails', restored))

@@ -99,7 +99,7 @@ describe('files of etcd 3.4', { skip }, () => {
   async function restored(name: string, file: string, use: (endpoint: string) => Promise<void>): Promise<void> {
     const up = join(directory.path, name)
     const port = String(await freePortRange(1))
-    const made = await skein(['restore', file, '--up-data', up, '--servers', '1', '--port', port])
+    const made = await skein(['restore', file, '--up-data', up, '--servers', '1', '--port', port, '--keep-revisions'])
     assert.equal(made.code, 0, made.stderr)
     assert.match(
       made.stdout,

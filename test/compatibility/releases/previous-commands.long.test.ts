@@ -82,7 +82,8 @@ async function restored(t: TestContext, file: string, program: string): Promise<
   const servers = await serverProcesses(1)
   t.after(() => servers.close())
   const where = ['--data', join(servers.directory, 'S1'), '--name', 'S1', '--cluster', `S1=${servers.endpoints[0]}`]
-  await works(program, 'restore', file, ...where)
+  const exactly = program === CURRENT_CLI ? ['--keep-revisions', '--no-pause-queues'] : []
+  await works(program, 'restore', file, ...where, ...exactly)
   servers.start(0)
   await servers.healthy(0)
   const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })

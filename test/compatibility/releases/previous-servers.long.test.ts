@@ -57,7 +57,7 @@ test(`every kind of space is backed up from ${PREVIOUS.version}`, { skip: missin
   await current.run('restore', target, '--whole-cluster')
   await assertFilled(current.client)
 
-  const rescued = await older.run('backup', 'create', join(older.directory, 'rescue'), '--all-spaces', '--serializable')
+  const rescued = await older.run('backup', 'create', join(older.directory, 'rescue'), '--serializable')
   assert.doesNotMatch(rescued, /may lack indexes/)
   for (const words of [['status'], ['space', 'list'], ['queue', 'list', '--space', 'orders']]) await older.run(...words)
 })

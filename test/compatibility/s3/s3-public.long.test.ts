@@ -261,7 +261,7 @@ test('a dry run names what a restore would make public', async () => {
     run('restore', target, '--bucket', 'logos', '--dry-run', ...more)
   await client.buckets.create('logos')
   await client.buckets.makePublic('logos', { prefix: 'svg/' })
-  await run('backup', 'create', target, '--all-spaces', '--files')
+  await run('backup', 'create', target)
   assert.doesNotMatch(await preview(), /Public/)
   await client.buckets.delete('logos')
   assert.match(await preview(), /^ {2}Public in the backup: logos\/svg\/\*$/m)

@@ -167,7 +167,7 @@ test('workers and the requests of all processes wait for a restore', async (t) =
   const old = site.open({ dataDirectory: join(site.root, 'old') })
   await old.start()
   await old.client.queue('jobs').push('restored')
-  assert.equal((await runHere(['backup', 'create', backup, '--all-spaces', ...at])).code, 0)
+  assert.equal((await runHere(['backup', 'create', backup, ...at])).code, 0)
   await old.stop()
 
   const options = { awaitRestore: true, clusterToken: 'second', thread: false }
@@ -181,7 +181,7 @@ test('workers and the requests of all processes wait for a restore', async (t) =
       ({ message }) => /waiting for a restore/.test(message),
     ),
   )
-  const restored = await runHere(['restore', backup, '--whole-cluster', ...at])
+  const restored = await runHere(['restore', backup, '--whole-cluster', '--no-pause-queues', ...at])
   assert.equal(restored.code, 0, restored.stderr)
   await waiting
   await app.prints('ran restored')

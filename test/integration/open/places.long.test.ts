@@ -34,7 +34,7 @@ test('stores without listen share a machine, and commands reach each by its dire
       }
       for (const name of names) {
         assert.match((await run(name, 'get', 'name', '--space', 'other')).stdout, new RegExp(`^${name}$`, 'm'))
-        const backup = await run(name, 'backup', 'create', join(site.root, `backup-${name}`), '--all-spaces', '--files')
+        const backup = await run(name, 'backup', 'create', join(site.root, `backup-${name}`))
         assert.equal(backup.code, 0, backup.stderr)
         assert.equal((await run(name, 'status')).code, 0)
       }

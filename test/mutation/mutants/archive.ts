@@ -200,8 +200,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cli/backup/archive/restore.ts',
-        text: "(atMs !== undefined && !parsed.flag('no-pause-queues'))",
-        replacement: "(atMs === 0 && !parsed.flag('no-pause-queues'))",
+        text: "pausesQueues = !parsed.flag('no-pause-queues')",
+        replacement: "pausesQueues = parsed.flag('pause-queues')",
       },
     ],
     test: {

@@ -6,6 +6,18 @@ const REVOCATION = {
   name: 'a revocation closes open connections, at the side that listens and at the side that dials',
 }
 
+const DEFAULTS = 'src/cli/backup/defaults.long.test.ts'
+const PLAIN_RESTORE = {
+  file: DEFAULTS,
+  name: 'a plain restore pauses the queues and repeats no fencing token, on every path and each time',
+}
+const TOKENS = {
+  scenario: 'mixed',
+  mix: { workloads: ['counter'], operators: ['restore'] },
+  check: 'tokens-after-restore',
+  seeds: 40,
+} as const
+
 export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'revoked-client-stays-connected',
@@ -30,5 +42,61 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: REVOCATION,
+  },
+  {
+    name: 'plain-backup-replaces-nothing',
+    bug: 'a backup adds snapshots beside the old files that a script copies',
+    edits: [
+      {
+        file: 'src/cli/backup/backup.ts',
+        text: 'if (isDirectory(location) && readManifest(location) === undefined) return',
+        replacement: 'if (isDirectory(location) || readManifest(location) !== undefined) return',
+      },
+    ],
+    test: { file: DEFAULTS, name: 'a plain backup has every space, object, user and access key' },
+  },
+  {
+    name: 'restore-runs-queues',
+    bug: 'a restore pauses the queues only if it is asked to',
+    edits: [
+      {
+        file: 'src/cli/backup/restore-source.ts',
+        text: "!parsed.flag('no-pause-queues') &&",
+        replacement: "parsed.flag('pause-queues') &&",
+      },
+    ],
+    test: PLAIN_RESTORE,
+  },
+  {
+    name: 'second-restore-repeats-tokens',
+    bug: 'two restores of one backup skip to the same revision',
+    edits: [
+      {
+        file: 'src/ops/restore/revision-skip.ts',
+        text: 'clockRevision(nowMs) - revision',
+        replacement: 'clockRevision(nowMs) * 0 - revision',
+      },
+    ],
+    test: PLAIN_RESTORE,
+  },
+  {
+    name: 'restore-repeats-tokens',
+    bug: 'a restore with revisions continues at the backup’s revision',
+    edits: [
+      { file: 'src/ops/restore/space.ts', text: 'bumpRevision: skipOf(restore),', replacement: 'bumpRevision: 0,' },
+    ],
+    ...TOKENS,
+  },
+  {
+    name: 'restore-by-value-repeats-tokens',
+    bug: 'the servers acknowledge a skip, and do not apply it',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/restoring.ts',
+        text: 'state.store.skipTo(revision, writer)',
+        replacement: 'state.store.skipTo(0, writer)',
+      },
+    ],
+    ...TOKENS,
   },
 ]

@@ -77,13 +77,4 @@ export const RESTORED_QUEUE_MUTANTS: readonly Mutant[] = [
     ],
     test: { file: PAUSES, name: 'an application’s value in a settings key is kept, and its queue is reported' },
   },
-  {
-    name: 'backup-omits-silently',
-    bug: 'a backup of spaces does not mention the objects',
-    edits: [{ file: 'src/ops/backup/omissions.ts', text: 'buckets.length > 0', replacement: 'buckets.length > 1' }],
-    test: {
-      file: 'src/cli/backup/backup-omissions.long.test.ts',
-      name: 'each form of a backup names what it leaves out',
-    },
-  },
 ]

@@ -1,6 +1,7 @@
 /** Writes the data directories of an archive's members, with a progress bar. */
 import { join } from 'node:path'
-import { restoreCopy, soleMember, type MemberSurvey, type RestoreReport } from '../../../ops/archive/index.ts'
+import { restoreCopy, soleMember } from '../../../ops/archive/index.ts'
+import type { CopyRequest, MemberSurvey, RestoreReport } from '../../../ops/archive/index.ts'
 import { claimScratchPrefix } from '../../../ops/node/backup/index.ts'
 import { withTemporaryDirectory } from '../../../ops/node/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
@@ -13,6 +14,7 @@ export type Download = {
   /** Undefined for the newest moment. */
   readonly atMs: number | undefined
   readonly output: Output
+  readonly revisions?: Pick<CopyRequest, 'keepsRevisions' | 'minRevision'>
 }
 export type Restored = RestoreReport & { readonly directory: string }
 export type RestoredMembers = {
@@ -24,7 +26,7 @@ export type RestoredMembers = {
 }
 
 export async function download(
-  { archive: { store, members }, atMs, output }: Download,
+  { archive: { store, members }, atMs, output, revisions }: Download,
   member: MemberSurvey,
   directory: string,
 ): Promise<Restored> {
@@ -36,6 +38,7 @@ export async function download(
       store,
       dataDirectory: directory,
       atMs,
+      ...revisions,
       onProgress: ({ step, done, total }) => display.onProgress(step, done, total),
     })
     return { ...report, directory }

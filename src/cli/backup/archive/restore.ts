@@ -4,7 +4,13 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { discardCopy, refuseCluster, requireNoData, revisionAfter, soleMember } from '../../../ops/archive/index.ts'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
-import { countBacklog, inspectCluster, pauseAllQueues, printBacklog } from '../../../ops/restore/index.ts'
+import {
+  clockRevision,
+  countBacklog,
+  inspectCluster,
+  pauseAllQueues,
+  printBacklog,
+} from '../../../ops/restore/index.ts'
 import type { SpaceBacklog } from '../../../ops/restore/index.ts'
 import { quote, SkeinError, toHex } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -44,9 +50,7 @@ export async function restoreArchive(
   const [location = ''] = parsed.positionals
   const atMs = momentOf(parsed)
   if (parsed.flag('follow')) usage('--follow needs an etcd snapshot, not an archive')
-  if (parsed.flag('pause-queues') && parsed.flag('no-pause-queues'))
-    usage('give either --pause-queues or --no-pause-queues, not both')
-  const pausesQueues = parsed.flag('pause-queues') || (atMs !== undefined && !parsed.flag('no-pause-queues'))
+  const pausesQueues = !parsed.flag('no-pause-queues')
   const isIntoRunning = INTO_RUNNING_CLUSTER.some((name) => isGiven(parsed, name))
   const directory = parsed.text('data')
   const misplaced = NEW_CLUSTER.find((name) => isGiven(parsed, name))
@@ -58,7 +62,10 @@ export async function restoreArchive(
     usage(`skein restore needs --data DIR for a single server's archive, or --whole-cluster, --space or --bucket`)
   if (isIntoRunning) await checkCluster(parsed)
   return withDisk(async (world) => {
-    const request = { archive: await archiveAt(world, location, parsed, output), atMs, output }
+    const revisions = parsed.flag('keep-revisions')
+      ? { keepsRevisions: true }
+      : { minRevision: clockRevision(world.clock.wallMs()) }
+    const request = { archive: await archiveAt(world, location, parsed, output), atMs, output, revisions }
     if (isIntoRunning || directory === undefined)
       return throughSnapshot(world, { ...request, parsed, pausesQueues }, restoreSnapshot)
     return intoDirectory(world, { ...request, parsed, pausesQueues }, directory)
@@ -128,13 +135,12 @@ async function throughSnapshot(
     if (!isSingleServer(copies)) for (const line of RESCUE_GUARANTEES) output.progress(line)
     const draft = join(scratch, 'snapshot')
     mkdirSync(draft, { mode: 0o700 })
-    const strong = await saveSnapshot(world, copies, { location: draft, parsed, output })
+    await saveSnapshot(world, copies, { location: draft, parsed, output })
     renameSync(draft, location)
     return {
       loss: damaged > 0 ? EXIT.refused : copies.every(({ isInHole }) => isInHole) ? EXIT.withoutSome : EXIT.ok,
       // A single server's copy has skipped its revisions already.
-      needsBump:
-        !isSingleServer(copies) && !isGiven(parsed, 'bucket') && strong.includes(parsed.text('space') ?? 'default'),
+      needsBump: !isSingleServer(copies) && !isGiven(parsed, 'bucket') && !parsed.flag('keep-revisions'),
     }
   })
   let isNeeded = false
@@ -159,8 +165,7 @@ async function throughSnapshot(
 }
 
 /** The same command line, for the snapshot in `location`. */
-function forSnapshot({ archive, parsed, pausesQueues }: ArchiveRestore, location: string, needsBump: boolean): Parsed {
-  const isBucket = isGiven(parsed, 'bucket')
+function forSnapshot({ archive, parsed }: ArchiveRestore, location: string, needsBump: boolean): Parsed {
   const beyond = Math.max(...archive.members.map(({ head }) => (head === undefined ? 0 : revisionAfter(head.state))))
   const bump = parsed.number('bump-revision', 0, 2 ** 50) ?? (needsBump ? beyond : undefined)
   const own = (name: string): boolean => name === 'at' || Object.hasOwn(S3_OPTIONS, name)
@@ -169,13 +174,11 @@ function forSnapshot({ archive, parsed, pausesQueues }: ArchiveRestore, location
     positionals: [location],
     text: (name) => (name === 'bump-revision' ? bump?.toString() : own(name) ? undefined : parsed.text(name)),
     number: (name, min, max) => (name === 'bump-revision' ? bump : parsed.number(name, min, max)),
-    flag: (name) =>
-      name === 'pause-queues' ? pausesQueues && !isBucket : name !== 'no-pause-queues' && parsed.flag(name),
   }
 }
 
 function resumeCommand(parsed: Parsed): string {
-  const flags = 'whole-cluster all-spaces pause-queues allow-public force'
+  const flags = 'whole-cluster all-spaces no-pause-queues keep-revisions allow-public force'
     .split(' ')
     .filter((name) => parsed.flag(name))
   const options = 'space bucket prefix file to replicas bump-revision encryption-key-file'

@@ -52,17 +52,15 @@ export async function withBackupSource<T>(
     }
 }
 
-/** The snapshot is encrypted if the archive is. Resolves with the names of its strong spaces. */
+/** The snapshot is encrypted if the archive is. */
 export async function saveSnapshot(
   host: World,
   copies: readonly [Restored, ...Restored[]],
   { location, parsed, output }: { readonly location: string; readonly parsed: Parsed; readonly output: Output },
-): Promise<readonly string[]> {
+): Promise<void> {
   const openTarget = await targetAt(location, parsed, output)
-  return withBackupSource(host, copies, output, async (world, source, client) => {
+  return withBackupSource(host, copies, output, async (world, source) => {
     const context = { world, target: await openTarget(world), openSorter: openTemporarySorter }
     await saveCluster(context, { ...source, ...lockHolder(output) })
-    const spaces = await client.spaces.list({ serializable: true })
-    return ['default', ...spaces.flatMap(({ name, kind }) => (kind === 'strong' ? [name] : []))]
   })
 }

@@ -54,6 +54,6 @@ export function outdatedFailure({ name, member, address }: Identity, directory: 
   const message = `${directory} is an outdated directory of ${name}, from a disk that was rolled back or copied: ${evidence}. It may lack votes and writes, so this server stops`
   return {
     ...failure('wrong-instance', message, { member, isOutdated: true }),
-    hint: `If ${name} runs elsewhere, leave this copy stopped: a second cluster is made by restoring a backup. If the quorum is lost, rescue its data with skein backup create TARGET --all-spaces --files --from-directory ${directory}. Else start ${name} on its newest directory. If that is gone, ${replaceMemberHint(name, address)}`,
+    hint: `If ${name} runs elsewhere, leave this copy stopped: a second cluster is made by restoring a backup. If the quorum is lost, rescue its data with skein backup create TARGET --from-directory ${directory}. Else start ${name} on its newest directory. If that is gone, ${replaceMemberHint(name, address)}`,
   }
 }

@@ -135,7 +135,7 @@ export function backupsOf(
     )
   }
   const command: Command<SaveReport> = {
-    title: 'backup DIR --all-spaces --files',
+    title: 'backup DIR',
     steps: BACKUP_STEPS,
     run: async (process) => within(process, async (own) => backUp(process, own)),
     // Another command holds the lock, or a disk was so full that the pin was dropped.

@@ -5,7 +5,8 @@
 import { type Client, type ClientOptions, connectClient } from '../../../client/index.ts'
 import type { Signer } from '../../../objects/s3/index.ts'
 import type { SaveReport } from '../../../ops/backup/index.ts'
-import { inspectCluster, isComplete, previewWholeCluster, restoreWholeCluster } from '../../../ops/restore/index.ts'
+import { inspectCluster, isComplete, MIN_SKIPPED_REVISIONS } from '../../../ops/restore/index.ts'
+import { previewWholeCluster, restoreWholeCluster } from '../../../ops/restore/index.ts'
 import { underLock } from '../../../ops/scale/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { SimCluster } from '../../cluster.ts'
@@ -20,6 +21,7 @@ import { bucketDifferences, fillBucket, objectsAt, SMALL_CHUNKS } from './operat
 import { onceConverged } from './operator-restore.ts'
 import { expectLeaderZones, LEAD } from './operator-zones.ts'
 import { checkWithWorkloads, type MixedOperator, type OperatorStage } from './operator.ts'
+import { expectNewTokens } from './restored-tokens.ts'
 import { withSecondCluster } from './second-cluster.ts'
 import { ROOT } from './users.ts'
 
@@ -55,12 +57,14 @@ export const RESTORE_CLUSTER: MixedOperator = {
         const link = { bucket: BUCKET, key: LINKED_OBJECT, address: fresh.endpoints[0] ?? '' }
         const followOldLink = operator.mix.hasUsers === true ? await presignAfterBackup(operator, link) : undefined
         const stopHook = operator.draw('hook') < 0.5 ? await startHook(operator, client) : undefined
+        const keepsRevisions = operator.draw('keep revisions') < 0.5
+        const checkTokens = keepsRevisions ? undefined : await expectNewTokens(operator, operator.client)
         const printed: string[] = []
         const isDone = await restoreInto(
           operator,
           backups,
           snapshot,
-          { fresh, client },
+          { fresh, client, bumpRevision: keepsRevisions ? 0 : MIN_SKIPPED_REVISIONS },
           (line) => void printed.push(line),
         )
         await stopHook?.()
@@ -73,7 +77,12 @@ export const RESTORE_CLUSTER: MixedOperator = {
         await followOldLink?.(client)
         await checkLeaderZones(client, printed)
         for (const { name, revision } of snapshot.manifest.spaces)
-          await checkWithWorkloads(operator, name, { root: client, name, revision })
+          await checkWithWorkloads(operator, name, {
+            root: client,
+            name,
+            revision: keepsRevisions ? revision : undefined,
+          })
+        await checkTokens?.(client, TITLE)
       })
     },
   }),
@@ -119,14 +128,20 @@ async function restoreInto(
   { stage: { simulation }, draw, pick, insist, perform }: OperatorStage,
   backups: OperatorBackups,
   snapshot: SaveReport,
-  { fresh, client }: Destination,
+  { fresh, client, bumpRevision }: Destination & { readonly bumpRevision: number },
   print: (line: string) => void,
 ): Promise<boolean> {
   const open = async ({ world, options: given, ...process }: CommandProcess) => {
     const options: ClientOptions = { ...given, endpoints: fresh.endpoints, auth: ROOT }
     const own = { ...process, world, options, client: connectClient(world, options) }
     const restore = await backups.within(own, async (context) => openRestore(own, context, snapshot.name, print))
-    return { ...restore, status: await inspectCluster(restore), snapshot: snapshot.name, hasCredentials: true }
+    return {
+      ...restore,
+      bumpRevision,
+      status: await inspectCluster(restore),
+      snapshot: snapshot.name,
+      hasCredentials: true,
+    }
   }
   const crash = async (): Promise<void> => {
     const server = pick('victim', fresh.servers)

@@ -1,7 +1,7 @@
 /** `skein restore --space`: restores a space of any kind under a new name, beside a live writer or a worker. */
 import { type Client, codecs, connectClient } from '../../../client/index.ts'
 import { chooseSnapshot, type SaveReport } from '../../../ops/backup/index.ts'
-import { previewOneSpace, restoreOneSpace, type Restore } from '../../../ops/restore/index.ts'
+import { MIN_SKIPPED_REVISIONS, previewOneSpace, restoreOneSpace, type Restore } from '../../../ops/restore/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
 import { abandonRestore, checkAbandoned } from './abandoned-restore.ts'
@@ -11,8 +11,9 @@ import { revisionsOf, savedContents } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
 import { createGuardedQueue, startGreedyWorker, type GuardedQueue } from './guarded-queue.ts'
-import { checkWithWorkloads, type MixedOperator, type OperatorStage } from './operator.ts'
+import { checkWithWorkloads, spaceOf, type MixedOperator, type OperatorStage } from './operator.ts'
 import { createRestoreWriter } from './restore-writer.ts'
+import { expectNewTokens, takeToken } from './restored-tokens.ts'
 import { hasCode } from './retry.ts'
 
 const OWN_SPACE = 'vault'
@@ -44,7 +45,9 @@ export const RESTORE: MixedOperator = {
     const prepare = async (): Promise<SaveReport | undefined> => {
       await fill(operator, own)
       if (own.kind === 'strong') queue = await createGuardedQueue(operator, operator.client.space(own.name), 'invoices')
-      return completeBackup(operator, backups)
+      const snapshot = await completeBackup(operator, backups)
+      if (own.kind === 'strong') await takeToken(operator, operator.client.space(own.name))
+      return snapshot
     }
     return {
       async act(round) {
@@ -60,7 +63,8 @@ export const RESTORE: MixedOperator = {
         }
         const others = operator.workloads.flatMap(({ name, kind }) => (kind === 'bucket' ? [] : [{ name, kind }]))
         const source = round === 2 ? own : operator.pick('source', [own, ...others])
-        await restoreOnce(operator, backups, { snapshot, source, name: `restored-${round}`, mayBeInUse: round > 2 })
+        const job = { snapshot, source, name: `restored-${round}`, mayBeInUse: round > 2 }
+        await restoreOnce(operator, backups, { ...job, keepsRevisions: operator.draw('keep revisions') < 0.5 })
         if (round === 2 && queue !== undefined)
           await restoreBesideWorker(operator, backups, { snapshot, source, name: 'reused', mayBeInUse: false }, queue)
       },
@@ -112,6 +116,14 @@ type Job = {
   readonly source: Source
   readonly name: string
   readonly mayBeInUse: boolean
+  /** `--keep-revisions`, with which the history can be compared. */
+  readonly keepsRevisions?: boolean
+}
+
+async function tokenCheckOf(operator: OperatorStage, job: Job): Promise<(title: string) => Promise<void>> {
+  if (job.source.kind !== 'strong' || job.keepsRevisions === true) return async () => Promise.resolve()
+  const check = await expectNewTokens(operator, spaceOf(operator.client, job.source.name))
+  return async (title) => check(operator.client.space(job.name), title)
 }
 
 async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, job: Job): Promise<void> {
@@ -144,6 +156,7 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
       return [...differencesOf(isFilled ? own : saved, found, ignored), ...writer.check(found)]
     })
   }
+  const checkTokens = await tokenCheckOf(operator, job)
   let runs = 0
   const result = await perform({
     ...command,
@@ -166,11 +179,13 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
   if (result.type === 'stuck') return undefined
   count(`${kind}Restores`)
   const problems = await differences(result.wasInterrupted)
-  const keepsRevisions = kind === 'strong' && !isFilled && !lines.some((line) => line.includes('restored by value'))
+  const isByValue = lines.some((line) => line.includes('restored by value'))
+  const keepsRevisions = job.keepsRevisions === true && kind === 'strong' && !isFilled && !isByValue
   if (keepsRevisions) problems.push(...(await historyDifferences(operator, job)))
   if (isFilled && result.type === 'done') problems.push('it succeeds although the space was in use')
   for (const problem of problems) report(`outcome: ${command.title}: ${problem}`)
   if (isFilled) return undefined
+  await checkTokens(command.title)
   const revision = keepsRevisions ? savedRevisionOf(job) : undefined
   return checkWithWorkloads(operator, source.name, { root: client, name, revision })
 }
@@ -216,15 +231,17 @@ async function restoreBesideWorker(
     const process = simulation.process(RESTORE.name)
     if (stopWorker !== undefined && !process.paused) simulation.at(simulation.nowMs + CALL_GAP_MS, process.pause())
   })
+  const checkTokens = await tokenCheckOf(operator, job)
   const result = await operator.perform({ ...command, isAuxiliary: true, allows: isInUse })
   const isReordered = lines.some((line) => line.includes('out of order'))
   await stopWorker?.(result.type === 'stuck' ? undefined : { isReordered })
+  if (result.type !== 'stuck') await checkTokens(command.title)
 }
 
 function commandOf(
   { draw }: OperatorStage,
   backups: OperatorBackups,
-  { snapshot, source, name }: Job,
+  { snapshot, source, name, keepsRevisions = false }: Job,
   afterCall?: (lines: readonly string[]) => void,
 ): { readonly command: Command<void>; readonly lines: readonly string[] } {
   const lines: string[] = []
@@ -246,7 +263,12 @@ function commandOf(
     )
     // As from the file of one space, which serves for any name.
     const { saved } = restore
-    return use({ ...restore, saved: { ...saved, withFile: async (_name, read) => saved.withFile(source.name, read) } })
+    const bumpRevision = keepsRevisions ? 0 : MIN_SKIPPED_REVISIONS
+    return use({
+      ...restore,
+      bumpRevision,
+      saved: { ...saved, withFile: async (_name, read) => saved.withFile(source.name, read) },
+    })
   }
   const command: Command<void> = {
     title: `restore ${source.name}.skein --space ${name}`,

@@ -1,5 +1,5 @@
 /**
- * The time of the last full backup. `skein backup create --files` records it in the object metadata space, and every server
+ * The time of the last full backup. `skein backup create` records it in the object metadata space, and every server
  * polls it, even one without a replica of that space.
  */
 import { err, ok, type Result } from '../../../platform/base/index.ts'

@@ -7,7 +7,7 @@ import type { World } from '../../../platform/world/index.ts'
 import { completed } from '../supervisor/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
 
-/** The extension of the per-space files of `skein backup create --all-spaces`. */
+/** The extension of the files in a directory of backup files. */
 export const SUFFIX = '.skein'
 
 export function requireFile(file: string): void {

@@ -1,22 +1,11 @@
 /**
- * The directory written by `skein backup create --all-spaces`. A manifest lists its spaces, as it may also hold unrelated or
- * old files.
+ * Reads a directory with a backup file for each space, as releases before 0.12.0 wrote it. A manifest lists its spaces,
+ * as it may also hold unrelated or old files.
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { isSpaceName } from '../../../protocol/wire/index.ts'
 import { jsonOfFile, refuse } from '../../../platform/base/index.ts'
-import { temporaryAt, unwritable } from '../index.ts'
 import { SUFFIX } from './backup-file.ts'
 
 /** The manifest's name begins with a dot, so that `DIR/*` in scripts still matches only backup files. */
@@ -30,29 +19,6 @@ type Manifest = {
   readonly rescue?: { readonly lacksObjects: boolean }
   /** If the files are encrypted: the key's id, and a random id of this backup. */
   readonly encryption?: { readonly key: string; readonly backup: string }
-}
-
-/**
- * Writes the list of spaces. Call it before backing them up, so that a restore notices which an interrupted backup
- * lacks.
- */
-export function writeManifest(directory: string, manifest: Manifest): void {
-  const path = join(directory, MANIFEST)
-  const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
-  try {
-    const file = openSync(unfinished, 'w', 0o600)
-    try {
-      writeFileSync(file, `${JSON.stringify(manifest)}\n`)
-      fsyncSync(file)
-    } finally {
-      closeSync(file)
-    }
-    renameSync(unfinished, path)
-  } catch (error) {
-    unwritable(path, error)
-  } finally {
-    remove()
-  }
 }
 
 /** Undefined for a backup from before 0.5.0, which has no manifest. */
@@ -73,7 +39,7 @@ export function readManifest(directory: string): Manifest | undefined {
 export type SpaceFile = { readonly name: string; readonly file: string }
 
 /**
- * Lists the backup file of every space, including `default`, in an `--all-spaces` directory. Empty for any other path.
+ * Lists the backup file of every space, including `default`, in a directory of backup files. Empty for any other path.
  */
 export function allSpaceFilesIn(path: string): readonly SpaceFile[] {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return []
@@ -108,11 +74,7 @@ export function spaceFilesIn(directory: string, warn: (line: string) => void): r
   const isPresent = (name: string): boolean => statSync(fileOf(name), { throwIfNoEntry: false })?.isFile() === true
   const spaces = readManifest(directory)?.spaces ?? found.filter((name) => isSpaceName(name) && isPresent(name))
   if (!spaces.some(isPresent))
-    refuse(
-      'not-found',
-      `${directory} has no backups`,
-      'Name a directory that skein backup create --all-spaces has written.',
-    )
+    refuse('not-found', `${directory} has no backups`, 'Name a directory that skein backup create has written.')
   for (const name of found)
     if (!spaces.includes(name) && !name.startsWith('.'))
       warn(

@@ -1,4 +1,4 @@
-/** Reads backup files that may be encrypted, alone or as part of an `--all-spaces` directory. */
+/** Reads backup files that may be encrypted, alone or as part of a directory of them. */
 import { closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs'
 import { requireKey } from '../../backup/index.ts'
 import { readManifest } from '../backup-files/index.ts'
@@ -8,7 +8,7 @@ import { HEADER_BYTES, keyIdIn, type FileCipher } from '../targets/index.ts'
 export type FileKey = { readonly cipher: FileCipher | undefined; readonly label?: string }
 
 /**
- * Returns the key of each space's file in an `--all-spaces` directory. The labels contain the manifest, which
+ * Returns the key of each space's file in a directory of backup files. The labels contain the manifest, which
  * authenticates it and tells the files of one backup from those of another.
  */
 export function keysOfDirectory(directory: string, cipher: FileCipher | undefined): (space: string) => FileKey {

@@ -1,5 +1,4 @@
 /** Saves one space to a file, which is renamed into place only when it is complete, verified and fsynced. */
-import { randomUUID } from 'node:crypto'
 import {
   closeSync,
   createReadStream,
@@ -10,24 +9,22 @@ import {
   renameSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
 import {
   hasMarkerAfter,
-  isUnavailable,
   tearIn,
   verifiedChunks,
   NO_QUORUM_HINT,
   PARTLY_RESTORED,
   TORN,
-  type Instant,
   type SpaceSource,
 } from '../../backup/index.ts'
-import { SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
-import { makeDirectoryDurably, syncDirectory, temporaryAt, unwritable } from '../index.ts'
-import { decrypted, keysOfDirectory, type FileKey } from './encrypted-files.ts'
+import { summaryOf } from '../backup-files/index.ts'
+import { syncDirectory, temporaryAt, unwritable } from '../index.ts'
+import { decrypted, type FileKey } from './encrypted-files.ts'
 import type { EtcdFileSummary } from '../../restore/index.ts'
 import { withBackup } from './etcd-source.ts'
 
@@ -174,32 +171,4 @@ function onDisk<T>(path: string, action: () => T): T {
   } catch (error) {
     return unwritable(path, error)
   }
-}
-
-/** Saves each space to a file in `directory`. One that cannot be read now does not block the others, but fails the call. */
-export async function saveDirectory(
-  { sources, record }: Pick<Instant, 'sources' | 'record'>,
-  directory: string,
-  options: SaveFileOptions & { readonly rescue?: { readonly lacksObjects: boolean } | undefined },
-  report: (file: string, result: VerifiedFile | SkeinError) => void,
-): Promise<void> {
-  await makeDirectoryDurably(directory)
-  const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
-  const { cipher, rescue } = options
-  const encryption = cipher && { encryption: { key: cipher.keyId, backup: randomUUID() } }
-  const manifest = { spaces: Array.from(sources.keys()), ...encryption, ...(rescue && { rescue }) }
-  writeManifest(directory, manifest)
-  const keyOf = keysOfDirectory(directory, cipher)
-  let firstError: SkeinError | undefined
-  for (const [name, source] of sources) {
-    const result = await saveFile(source, fileOf(name), { ...options, ...keyOf(name) }).catch((error: unknown) => {
-      // During the restore of a whole cluster, `default` refuses on behalf of all spaces.
-      if (!isUnavailable(error) || (name === 'default' && error.code !== 'no-leader')) throw error
-      firstError ??= error
-      return error
-    })
-    report(fileOf(name), result)
-  }
-  if (firstError !== undefined) throw firstError
-  writeManifest(directory, { ...manifest, instant: record() })
 }

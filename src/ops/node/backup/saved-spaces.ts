@@ -10,7 +10,7 @@ import { decrypted, keysOfDirectory } from './encrypted-files.ts'
 import { withBackup } from './etcd-source.ts'
 import { claimScratchPrefix } from './scratch-directory.ts'
 
-/** `path` is a directory of `skein backup create --all-spaces`, or one backup, which then serves for a space of any name. */
+/** `path` is a directory of backup files, or one backup, which then serves for a space of any name. */
 export function spacesInFiles(path: string, cipher: FileCipher | undefined): SavedSpaces {
   requireFile(path)
   const keyOf = keysOfDirectory(path, cipher)

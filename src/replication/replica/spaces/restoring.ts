@@ -49,6 +49,7 @@ import {
   INDEX_RECORD,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
+import { isBeforeCutover } from '../etcd-mirror.ts'
 import { kindOfRecord, readU64, recordKey } from '../metadata-records.ts'
 import { laterRecord, SPACE_BYTES } from '../snapshots/backup-compat.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
@@ -163,6 +164,7 @@ function step(state: RestoreState, entry: RestoreEntry, slice: Slice): Result<Re
     save(state, RESERVED, slice.writer)
     return ok('restoring')
   }
+  if (entry.type === 'skip') return skip(state, entry, slice.writer)
   if (entry.type === 'beginCluster') return beginCluster(state, entry, slice.writer)
   if (entry.type === 'step' || entry.type === 'abandon') return endSteps(state, entry, slice.writer)
   if (restore?.phase === 'restoring' && !equalBytes(restore.backup, entry.backup)) return err(OTHER_BACKUP)
@@ -196,6 +198,15 @@ function begin(
   store.loading.begin(writer)
   save(state, { ...RESERVED, phase: 'restoring', backup, revision }, writer)
   return 'restoring'
+}
+
+function skip(state: RestoreState, { revision }: EntryOf<'skip'>, writer: EngineWriter): Result<'in-use'> {
+  if (isRestoring(state.restore)) return err(RESTORING)
+  if (state.bounds !== undefined) return invalid('a shard cannot skip revisions')
+  if (isBeforeCutover(state.follow)) return invalid('the space has the revisions of the etcd that it follows')
+  if (revision > MAX_REVISION) return invalid(`the revision ${revision} is too high, the limit is ${MAX_REVISION}`)
+  state.store.skipTo(revision, writer)
+  return ok('in-use')
 }
 
 /** Only the home group has a feature level. */

@@ -20,8 +20,9 @@ export type QueueMetrics = {
   readonly groups: number
   /** The handlers that ignore their signal, and so occupy slots of their workers. */
   readonly hungHandlers: number
-  /** Since when a job or a tick is due although the queue has no worker and is not paused. Otherwise undefined. */
+  /** Since when a job or a tick is due that no worker takes, unless a user has paused the queue. */
   readonly unattendedSinceMs: number | undefined
+  readonly isPausedByRestore?: true
   /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
 }
@@ -83,9 +84,11 @@ export function readQueueMetrics(
     const groups = queue?.isControlled === true ? index.groups.totals(queue).groups : 0
     const hungHandlers = countHungHandlers(source, prefix)
     const firstMs = Math.min(waitsSinceMs ?? Infinity, firstDueMs(index, queue), ...ticks.map(({ dueMs }) => dueMs))
-    const isUnattended = firstMs <= nowMs && !index.settings({ prefix }).isPaused && !hasWorker(source, index, queue)
+    const { isPaused, isPausedByRestore } = index.settings({ prefix })
+    const isUnattended = firstMs <= nowMs && (isPausedByRestore ?? (!isPaused && !hasWorker(source, index, queue)))
     const unattendedSinceMs = isUnattended ? firstMs : undefined
-    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, unattendedSinceMs, ticks }
+    const metrics = { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, unattendedSinceMs, ticks }
+    return isPausedByRestore === true ? { ...metrics, isPausedByRestore } : metrics
   })
 }
 

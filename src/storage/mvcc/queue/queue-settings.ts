@@ -14,6 +14,7 @@ import {
 
 export type QueueSettings = {
   readonly isPaused: boolean
+  readonly isPausedByRestore?: true
   readonly isBatched: boolean
   /** Who has set `batched`, to either value. */
   readonly batchedBy?: 'user' | 'servers'
@@ -33,9 +34,11 @@ export function readSettings(written: Uint8Array): QueueSettings {
     const parsed: unknown = JSON.parse(documentText(written))
     if (typeof parsed !== 'object' || parsed === null) return NO_SETTINGS
     const keepDeadSeconds = 'keepDead' in parsed ? keepSecondsOf(parsed.keepDead) : undefined
+    const isPaused = 'paused' in parsed && parsed.paused === true
     return {
       ...(keepDeadSeconds !== undefined && { keepDeadMs: keepDeadSeconds * 1_000 }),
-      isPaused: 'paused' in parsed && parsed.paused === true,
+      isPaused,
+      ...(isPaused && 'pausedByRestore' in parsed && parsed.pausedByRestore === true && { isPausedByRestore: true }),
       isBatched: 'batched' in parsed && parsed.batched === true,
       ...('batched' in parsed &&
         typeof parsed.batched === 'boolean' && { batchedBy: isAutoBatched(parsed) ? 'servers' : 'user' }),
