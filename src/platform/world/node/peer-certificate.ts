@@ -17,12 +17,13 @@ const REASONS: Readonly<Record<string, string>> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: 'is signed by itself, and no authority of this server',
 }
 
-const certificates = new WeakMap<TLSSocket, X509Certificate | undefined>()
+const CERTIFICATE = Symbol('peer certificate')
 
 /** Cached, because some versions of Node.js return the issuers only from the first call. */
 export function peerCertificateOf(socket: TLSSocket): X509Certificate | undefined {
-  if (!certificates.has(socket)) certificates.set(socket, socket.getPeerX509Certificate())
-  return certificates.get(socket)
+  const cache: TLSSocket & { [CERTIFICATE]?: X509Certificate | undefined } = socket
+  cache[CERTIFICATE] ??= socket.getPeerX509Certificate()
+  return cache[CERTIFICATE]
 }
 
 export function certificateProblem(
