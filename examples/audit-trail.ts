@@ -15,7 +15,7 @@ import { openNotary, verifyProof } from 'skein/proof'
 import { endpoints } from './endpoints.ts'
 
 const space = 'example-audit'
-const client = Skein.connect({ endpoints, strict: true })
+const client = Skein.connect({ endpoints })
 const trail = client.space(space)
 // A proof reveals hashes of other entries. The salt prevents guessing their content.
 const entries = ['ann may pay 100', 'bob may pay 100', 'eve has left'].map((what) => `${what} (${randomUUID()})`)

@@ -7,7 +7,7 @@ import { endpoints } from './endpoints.ts'
 
 const OWNERS = ['ann', 'bob', 'eve', 'joe'] as const
 
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const balances = client.with({ codec: codecs.json<number>(), prefix: 'bank/' })
 for (const owner of OWNERS) await balances.put(owner, 100)
 

@@ -4,7 +4,7 @@ import { endpoints } from './endpoints.ts'
 
 const fired: string[] = []
 const machines = ['ann', 'bob', 'eve'].map(async (name) => {
-  const client = Skein.connect({ endpoints, strict: true })
+  const client = Skein.connect({ endpoints })
   const reports = client.queue('example-reports', codecs.text)
   // The schedule can be a cron expression or, as here, an interval.
   await reports.schedules.set('report', { every: '1s' }, 'the report')

@@ -12,7 +12,7 @@ import { openEdge } from 'skein/edge'
 import { endpoints } from './endpoints.ts'
 
 const SPACE = 'example-notes'
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const existing = await client.spaces.list()
 if (existing.every(({ name }) => name !== SPACE)) await client.spaces.create(SPACE, { kind: 'available' })
 

@@ -11,7 +11,7 @@ const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-app-'))
 const listen = `127.0.0.1:${process.env['SKEIN_PORT'] ?? 7799}`
 // On several machines, give each server a name, the same list of members (`cluster`) and the same
 // secret (`clusterKey`).
-const server = await Skein.start({ dataDirectory, listen, strict: true })
+const server = await Skein.start({ dataDirectory, listen })
 const { client } = server
 
 const notes = client.with({ codec: codecs.text, prefix: 'notes/' })

@@ -67,7 +67,7 @@ export async function approve(client: Client, id: string, approver: string): Pro
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  await using client = Skein.connect({ endpoints, strict: true })
+  await using client = Skein.connect({ endpoints })
   const documents = client.queue<Document, string>('documents')
   const balances = client.with<number>({ prefix: 'balances/' })
   await documents.configure({ keepDone: '1d' })

@@ -85,12 +85,10 @@ export async function openShop(instance: string, client: Client): Promise<Shop> 
 
 /** Runs three instances in one process, as if each were on its own machine. */
 async function main(): Promise<void> {
-  const admin = Skein.connect({ endpoints, strict: true })
+  const admin = Skein.connect({ endpoints })
   await admin.deleteRange({ prefix: 'shop/' })
   await admin.put('shop/settings/texts', JSON.stringify({ greeting: 'Welcome' }))
-  const shops = await Promise.all(
-    ['a', 'b', 'c'].map(async (name) => openShop(name, Skein.connect({ endpoints, strict: true }))),
-  )
+  const shops = await Promise.all(['a', 'b', 'c'].map(async (name) => openShop(name, Skein.connect({ endpoints }))))
   const ask = async (i: number, method: string, path: string, authorization = ''): Promise<string> => {
     const shop = shops[i % shops.length]
     const body = method === 'PUT' ? { body: 'tea' } : {}

@@ -4,14 +4,14 @@ import { endpoints } from './endpoints.ts'
 
 type Mail = { to: string }
 
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const mails = client.queue('example-mails', codecs.json<Mail>())
 const sent = client.with({ codec: codecs.text, prefix: 'sent/' })
 await sent.deleteRange({})
 for (const to of ['ann', 'bob', 'eve', 'joe', 'sue']) await mails.push({ to })
 
 async function worker(name: string): Promise<void> {
-  await using own = Skein.connect({ endpoints, strict: true })
+  await using own = Skein.connect({ endpoints })
   const queue = own.queue('example-mails', codecs.json<Mail>())
   for (let job = await queue.tryTake(); job !== undefined; job = await queue.tryTake()) {
     try {
@@ -26,7 +26,7 @@ async function worker(name: string): Promise<void> {
 }
 
 /** This worker takes a job and disappears. Its lease then expires, or is revoked as here. */
-const lost = Skein.connect({ endpoints, strict: true })
+const lost = Skein.connect({ endpoints })
 await lost.queue('example-mails', codecs.json<Mail>()).take({ ttlSeconds: 5 })
 lost.close()
 

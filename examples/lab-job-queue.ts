@@ -9,7 +9,7 @@ import { lab, type Scene } from 'skein/lab'
 const JOBS = ['a', 'b', 'c', 'd', 'e', 'f']
 
 async function worker(endpoints: readonly string[], isOneTransaction: boolean): Promise<void> {
-  const client = Skein.connect({ endpoints, strict: true })
+  const client = Skein.connect({ endpoints })
   const results = client.with({ codec: codecs.text, prefix: 'done/' })
   for (;;) {
     const job = await client.queue('jobs', codecs.text).take({ ttlSeconds: 2 })
@@ -24,7 +24,7 @@ async function worker(endpoints: readonly string[], isOneTransaction: boolean): 
 
 const scenario = (isOneTransaction: boolean) => async (world: Scene) => {
   const { endpoints } = await world.cluster(1)
-  const client = Skein.connect({ endpoints, strict: true })
+  const client = Skein.connect({ endpoints })
   const queue = client.queue('jobs', codecs.text)
   const workers = ['w1', 'w2'].map((name) => world.process(name, () => worker(endpoints, isOneTransaction)))
   for (const job of JOBS) {

@@ -3,7 +3,7 @@ import { codecs, Skein } from 'skein'
 import { endpoints } from './endpoints.ts'
 
 async function worker(name: string, rounds: number): Promise<void> {
-  await using client = Skein.connect({ endpoints, strict: true })
+  await using client = Skein.connect({ endpoints })
   const leadership = await client.election('example/workers').campaign(name, { ttlSeconds: 5 })
   console.log(`${name} leads, with token ${leadership.token}`)
   for (let i = 0; i < rounds && !leadership.signal.aborted; i++) {
@@ -17,7 +17,7 @@ async function worker(name: string, rounds: number): Promise<void> {
   await leadership.resign()
 }
 
-await using audience = Skein.connect({ endpoints, strict: true })
+await using audience = Skein.connect({ endpoints })
 const over = new AbortController()
 const seen: string[] = []
 const watching = (async () => {

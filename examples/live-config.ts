@@ -4,7 +4,7 @@ import { endpoints } from './endpoints.ts'
 
 type Config = { greeting: string; limit: number }
 
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const settings = client.with({ codec: codecs.json<Config>(), prefix: 'config/' })
 await settings.put('web', { greeting: 'hello', limit: 10 })
 

@@ -21,8 +21,8 @@ class Storage {
 }
 
 async function pausedWhileHolding(storage: Storage, write: (content: string, token: number) => void): Promise<void> {
-  await using slow = Skein.connect({ endpoints, strict: true })
-  await using quick = Skein.connect({ endpoints, strict: true })
+  await using slow = Skein.connect({ endpoints })
+  await using quick = Skein.connect({ endpoints })
   const first = await slow.lock('example/file', { ttlSeconds: 5 })
   // The holder pauses here, and does not notice that its lease expires.
   await quick.revokeLease(first.lease)

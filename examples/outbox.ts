@@ -66,7 +66,7 @@ async function main(connectionString: string | undefined): Promise<void> {
   const database = new pg.Client({ connectionString })
   await database.connect()
   await database.query(SCHEMA)
-  await using client = Skein.connect({ endpoints, strict: true })
+  await using client = Skein.connect({ endpoints })
   const queue = client.queue('example-invoices', codecs.json<Invoice>())
 
   for (const item of ['book', 'lamp']) await inTransaction(database, async () => placeOrder(database, item))

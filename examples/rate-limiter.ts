@@ -4,8 +4,8 @@ import { endpoints } from './endpoints.ts'
 
 const RATE = { limit: 5, windowMs: 60_000 }
 
-await using ann = Skein.connect({ endpoints, strict: true })
-await using bob = Skein.connect({ endpoints, strict: true })
+await using ann = Skein.connect({ endpoints })
+await using bob = Skein.connect({ endpoints })
 const inAnn = ann.rateLimiter('example-rate', RATE)
 const inBob = bob.rateLimiter('example-rate', RATE)
 const caller = `example-${Date.now()}`

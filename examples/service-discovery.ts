@@ -6,7 +6,7 @@ import { endpoints } from './endpoints.ts'
 type Instance = { address: string }
 
 async function announce(name: string, address: string): Promise<{ leave(): Promise<void> }> {
-  const client = Skein.connect({ endpoints, strict: true })
+  const client = Skein.connect({ endpoints })
   const register = async () => {
     // The client keeps the lease alive as long as this process runs and can reach the servers.
     const lease = await client.grantLease(10)
@@ -33,7 +33,7 @@ async function announce(name: string, address: string): Promise<{ leave(): Promi
   }
 }
 
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const instances = client.with({ codec: codecs.json<Instance>(), prefix: 'service/mail/' })
 const known = new Map<string, string>()
 const scan = instances.scan()

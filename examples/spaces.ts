@@ -5,7 +5,7 @@
 import { Skein } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const names = ['example-orders', 'example-carts']
 const existing = await client.spaces.list()
 for (const name of names) if (existing.every((space) => space.name !== name)) await client.spaces.create(name)

@@ -6,7 +6,7 @@
 import { Skein, SkeinError, type Tx } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 
-await using client = Skein.connect({ endpoints, strict: true })
+await using client = Skein.connect({ endpoints })
 const name = 'example-users'
 const existing = await client.spaces.list()
 if (existing.every(({ shard }) => shard?.of !== name)) await client.spaces.createSharded(name, { splits: ['n'] })

@@ -53,7 +53,7 @@ export function skeinAdapter(
         config: {
           ...CAPABILITIES,
           async transaction(body) {
-            // The application's hooks run in `body`, but have no `tx`. So `strict` must not refuse their own calls.
+            // The application's hooks run in `body`, but have no `tx`. So the client must not refuse their own calls.
             const outside = asyncContext.capture()
             const discardEarlierRun = savepointOf(await getCurrentAuthContext().catch(() => undefined))
             return transact(async (tx) => {

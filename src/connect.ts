@@ -1,7 +1,7 @@
 /** `Skein.connect`: wires the client to the Node.js World. */
 import { checkClientOptions, connectClient, type Client, type ClientOptions } from './client/index.ts'
 import { bindContext, type Network, type World } from './platform/world/index.ts'
-import { asyncContext, guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
+import { asyncContext, guardExitHandler, loadTracing, openNodeWorld } from './platform/world/node/index.ts'
 
 /**
  * Creates a client for any etcd v3 cluster; it connects on first use. Throws `invalid-request` for invalid options.
@@ -21,7 +21,7 @@ export function connectThrough(
   options: ClientOptions,
   onFailed: (violation: Error) => void,
 ): Client {
-  checkClientOptions(options, warn)
+  checkClientOptions(options)
   const notify = guardExitHandler(bindContext(asyncContext, onFailed))
   const world = openNodeWorld({
     tracing: loadTracing(),

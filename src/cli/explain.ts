@@ -41,12 +41,12 @@ export function explain(parsed: Parsed, output: Output): number {
 }
 
 function explainWarning(code: WarningCode, output: Output): number {
-  const { meaning, hint, strict } = WARNINGS[code]
-  if (output.json) output.object({ code, meaning, hint, isWarning: true, strict })
+  const { meaning, hint } = WARNINGS[code]
+  if (output.json) output.object({ code, meaning, hint, isWarning: true })
   else {
     output.print(`${paint(output, 'bold', code)}: ${meaning}`)
     output.print(`  What to do: ${hint}`)
-    output.print(`  This is a warning.${strict === undefined ? '' : ` The option strict refuses ${strict}.`}`)
+    output.print('  This is a warning.')
   }
   return EXIT.ok
 }

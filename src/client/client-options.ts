@@ -1,5 +1,5 @@
 /** Validates a client's options, so that misconfiguration fails fast with a clear cause. */
-import { refuse } from '../platform/base/index.ts'
+import { checkStrictOption, refuse } from '../platform/base/index.ts'
 import { checkTypes, type ClientOptions } from './rpc/index.ts'
 
 const MAX_NAME_LENGTH = 100
@@ -9,7 +9,7 @@ export function checkOptions(options: ClientOptions): void {
   checkTypes(options)
   const { endpoints, auth, timeoutMs, metadata = {} } = options
   checkName(options.name)
-  if (typeof (options.strict ?? false) !== 'boolean') reject('the option strict must be true or false')
+  checkStrictOption(options.strict)
   if (!Array.isArray(endpoints) || endpoints.length === 0)
     reject("a client needs a list of endpoints, for instance endpoints: ['127.0.0.1:7701']")
   if (auth !== undefined && (typeof auth.username !== 'string' || typeof auth.password !== 'string'))

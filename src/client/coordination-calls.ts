@@ -1,6 +1,6 @@
 /** The client's coordination API. It is built on leases and transactions, so it also works with etcd. */
 import { createBarrier, createDoubleBarrier, type Barrier, type DoubleBarrier } from './locks/barrier.ts'
-import { reportMistake, text, type Warn } from '../platform/base/index.ts'
+import { refuseMistake, text, type Warn } from '../platform/base/index.ts'
 import { toBytes, type Bytes } from './base/bytes.ts'
 import type { Codec } from './base/codec.ts'
 import type { ClusterTime } from './primitives/cluster-time.ts'
@@ -164,7 +164,7 @@ export function createCoordination(
         'compareAndSet',
       ]),
     rateLimiter: (name, given) => {
-      const limit = withWindowMs(given, warnSparingly)
+      const limit = withWindowMs(given)
       const dependencies = { client: clientOf(), casUpdater: casUpdater(), names, time, transactions }
       const created = createRateLimiter(dependencies, name, limit)
       return rejectWritesIfMalformed([name], created, ['take'])
@@ -190,10 +190,8 @@ export function createCoordination(
   }
 }
 
-/** Both forms only warn, because existing programs may pass a `window` that had no effect. */
-function withWindowMs(given: { readonly windowMs?: number; readonly window?: Duration }, warn: Warn): RateLimit {
-  const hasBoth = typeof given?.windowMs === 'number' && typeof given.window === 'string'
-  if (hasBoth)
-    reportMistake(warn, 'option-ignored', 'rateLimiter ignores window when it has windowMs: pass only one of them')
-  return (hasBoth ? given : inMilliseconds(given, ['window'])) as RateLimit
+function withWindowMs(given: { readonly windowMs?: number; readonly window?: Duration }): RateLimit {
+  if (typeof given?.windowMs === 'number' && typeof given.window === 'string')
+    refuseMistake('option-ignored', 'rateLimiter has both window and windowMs: pass only one of them')
+  return inMilliseconds(given, ['window']) as RateLimit
 }

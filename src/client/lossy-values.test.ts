@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { jsonLossIn } from '../platform/base/index.ts'
-import { codecs, connectClient, sessionStore, type Codec } from './index.ts'
+import { codecs, sessionStore, type Codec } from './index.ts'
 import { clusterTest } from './simulated.testkit.ts'
 
 type Account = { readonly balance: number }
@@ -90,33 +90,22 @@ clusterTest('an asynchronous codec is rejected', async ({ clients: [client] }) =
   await assert.rejects(view.put('a', 'b'), { code: 'codec-failed', message: /it returned object, not a Uint8Array/ })
 })
 
-clusterTest('a Map, Set or Error is stored lossily, with a warning', async (it) => {
-  const { clients, cluster, simulation, warnings } = it
-  const [client] = clients
+clusterTest('a Map, Set or Error is refused, unless a codec stores it', async ({ clients: [client] }) => {
   const values = client.with({ codec: codecs.json() })
-  await values.put('a', new Map([['x', 1]]))
-  assert.deepEqual((await values.get('a'))?.value, {})
-  assert.match(warnings.at(-1) ?? '', /^value-incomplete: a value is of the type Map, .* as \{\}: store Array.from/)
-  await values.put('a', { failed: Object.assign(new Error('x'), { code: 'ENOENT' }) })
-  assert.deepEqual((await values.get('a'))?.value, { failed: { code: 'ENOENT' } })
-  assert.match(warnings.at(-1) ?? '', /the field failed of a value is of the type Error, .* an object with only code/)
-  await client.queue('jobs', codecs.json()).push({ seen: new Set() })
-  assert.match(warnings.at(-1) ?? '', /the field seen of a value is of the type Set/)
-  // A codec of the application may write a Map in its own way.
+  await assert.rejects(values.put('a', new Map([['x', 1]])), /a value is of the type Map, .* as \{\}: store Array.from/)
+  const failed = Object.assign(new Error('x'), { code: 'ENOENT' })
+  await assert.rejects(values.put('a', { failed }), /the field failed .* type Error, .* an object with only code/)
+  await assert.rejects(client.queue('jobs').push({ seen: new Set() }), /the field seen of a value is of the type Set/)
   const entries: Codec<Map<string, number>> = {
     name: 'entries',
     encode: (map) => codecs.json().encode([...map]),
     decode: (bytes) => new Map(codecs.json<[string, number][]>().decode(bytes)),
   }
-  const told = warnings.length
   await client.with({ codec: entries }).put('b', new Map([['x', 1]]))
-  assert.equal(warnings.length, told)
   const naive: Codec<unknown> = { ...entries, encode: (value) => codecs.text.encode(JSON.stringify(value)) }
-  await client.with({ codec: naive }).put('b', new Set([1]))
-  assert.equal(warnings.length, told + 1)
-  // The simulated World has no warning handler, which changes nothing else.
-  const { world } = simulation.process('eve')
-  const eve = connectClient(world, { endpoints: cluster.endpoints })
-  await eve.with({ codec: codecs.json() }).put('c', new Map())
-  eve.close()
+  await assert.rejects(client.with({ codec: naive }).put('b', new Set([1])), /of the type Set/)
+  assert.deepEqual(await values.getMany(['a', 'b']).then((found) => found.map((entry) => entry?.value)), [
+    undefined,
+    [['x', 1]],
+  ])
 })

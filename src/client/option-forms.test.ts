@@ -1,66 +1,44 @@
-/** Nested options, times with units, and the warnings about views that do not do what they seem to. */
+/** Nested options, times with units, and the refusal of views that do not do what they seem to. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { checkClientOptions, codecs, findJob, type Codec } from './index.ts'
+import { codecs, findJob, type Codec } from './index.ts'
 import { clusterTest } from './simulated.testkit.ts'
 
 const wrong = (options: unknown): never => options as never
 
-clusterTest('a view in a queue’s prefix warns once, whichever comes first', async ({ clients: [client], warnings }) => {
+clusterTest('a view in a queue’s prefix is refused, whichever comes first', async ({ clients: [client] }) => {
   await client.queue('mails').push('', { id: 'a' })
   await findJob(client, 'mails', 'a')
   for (const prefix of ['', 'mail', 'mails-sent/']) client.with({ prefix })
   client.with({ prefix: 'app/' }).with({ prefix: 'docs/7/' })
   client.queue('app/work')
-  assert.equal(warnings.length, 0, warnings.join())
-  for (const prefix of ['mails/', 'mails/jobs/']) client.with({ prefix })
-  client.queue('app/docs')
-  const queues = warnings.map((warning) => /^prefix-overlap: .* queue (\S+):/.exec(warning)?.[1])
-  assert.deepEqual(queues, ['mails', 'app/docs'])
+  for (const prefix of ['mails/', 'mails/jobs/']) assert.throws(() => client.with({ prefix }), /of the queue mails:/)
+  assert.throws(() => client.queue('app/docs'), /of the queue app\/docs:/)
 })
 
-clusterTest('ordering numbers by their digits warns', async ({ clients: [ann, bob], warnings }) => {
+clusterTest('ordering numbers by their digits is refused', async ({ clients: [ann] }) => {
   const byte: Codec<number> = { name: 'byte', encode: (n) => Uint8Array.of(n), decode: ([n = 0]) => n }
   ann.with({ codec: byte }).when('a').value.greaterThan(10)
   ann.with({ codec: codecs.text }).when('a').value.greaterThan('10')
   ann.with({}).when('a').value.equals(10)
   ann.with({}).when('a').version.lessThan(10)
-  assert.equal(warnings.length, 0)
-  ann.with({}).when('a').value.greaterThan(10)
-  bob.with({}).when('a').value.lessThan(-0.5)
-  assert.deepEqual(
-    warnings.map((warning) => warning.split(':')[0]),
-    ['byte-order', 'byte-order'],
-  )
+  assert.throws(() => ann.with({}).when('a').value.greaterThan(10), /compare numbers in transact/)
+  assert.throws(() => ann.with({}).when('a').value.lessThan(-0.5), /compare numbers in transact/)
 })
 
-clusterTest('options from a callback or in an argument warn', async ({ clients: [client], warnings }) => {
+clusterTest('options from a callback or in an argument are checked', async ({ clients: [client] }) => {
   const queue = client.queue('q')
-  const calls: readonly (readonly [call: () => unknown, warning: RegExp])[] = [
+  const calls: readonly (readonly [call: () => unknown, message: RegExp])[] = [
     [() => queue.pushMany([1, 2], { each: () => wrong({ jobId: 'a' }) }), /each has .* mean id/],
     [() => queue.pushMany([1], { each: () => wrong({ delay: 5 }) }), /each has .* mean delayMs/],
     [() => queue.pushMany([1], { each: wrong(async () => ({ id: 'a' })) }), /each must return options/],
     [() => queue.pushMany([1], { each: () => wrong('a') }), /each must return options/],
     [() => client.space('other', wrong({ type: 'available' })), /client.space has no option "type"/],
-    [
-      () => assert.rejects(client.scaling.setPolicy(wrong({ min: 3, max: 3, shrinkAfter: 5 })), /3 voters/),
-      /mean shrinkAfterMs/,
-    ],
+    [() => client.scaling.setPolicy(wrong({ min: 3, max: 3, shrinkAfter: 5 })), /mean shrinkAfterMs/],
     [() => queue.push(1, wrong({ every: 'day' })), /queue.push has no option "every"/],
-    [() => client.rateLimiter('r', wrong({ limit: 1, windowMs: 5, window: 'x' })), /ignores window/],
+    [() => client.rateLimiter('r', wrong({ limit: 1, windowMs: 5, window: 'x' })), /both window and windowMs/],
   ]
-  for (const [i, [call, warning]] of calls.entries()) {
-    await call()
-    assert.match(warnings[i] ?? '', warning)
-  }
-  assert.equal(await queue.size(), 6)
-})
-
-test('the nested options of a client warn', () => {
-  const warnings: string[] = []
-  const options = { endpoints: ['a:1'], auth: { user: 'a', password: 'b' }, hedgeReads: { after: 5 } }
-  checkClientOptions(wrong(options), (_code, message) => void warnings.push(message))
-  assert.match(warnings.join(), /^auth has no option "user".*hedgeReads has .* mean afterMs/)
+  for (const [call, message] of calls) await assert.rejects(async () => call(), { message })
+  assert.equal(await queue.size(), 0)
 })
 
 clusterTest(

@@ -1,5 +1,5 @@
-/** The valid option names of every client method. `base/unknown-options.ts` says which methods refuse others. */
-import { reportMistake, withStrictness, isAwaitable, type OptionNames, type Warn } from '../platform/base/index.ts'
+/** The valid option names of every client method. `base/unknown-options.ts` refuses others. */
+import { isAwaitable, refuseMistake, type OptionNames } from '../platform/base/index.ts'
 import { SCHEDULE_OPTIONS } from './queue/schedules/declare.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import type {
@@ -13,14 +13,13 @@ import type {
   DeviceTokenOptions,
   Register,
 } from './available/available.ts'
-import type { Bytes } from './base/bytes.ts'
+import { keysOf, type Bytes } from './base/bytes.ts'
 import type { Codec } from './base/codec.ts'
 import type { Bucket } from './objects/types.ts'
 import type { Client } from './interface.ts'
 import type { DeleteOptions, Operations, PutOptions, ViewRange } from './keys/operations.ts'
 import type { ScanOptions } from './keys/scan.ts'
-import type { AwaitedOperations } from './keys/transact/awaited-operations.ts'
-import type { TransactHost } from './keys/transact/transact.ts'
+import type { DirectCalls } from './keys/transact/direct-calls.ts'
 import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import type { Election } from './locks/election.ts'
 import type { PushOptions } from './queue/producer/push-options.ts'
@@ -36,7 +35,7 @@ import type { View, ViewOptions } from './watches/view-types.ts'
 import type { ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
 import type { ShardedSnapshot } from './sharded/snapshot.ts'
 
-import { createNameCheck, warnUnknownOptions, type Table } from './base/unknown-options.ts'
+import { refuseUnknownOptions, withCheckedNames as check, type Table } from './base/unknown-options.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }
@@ -164,7 +163,7 @@ const VIEW: Table<View<unknown>> = {
   follow: [1, { onError: true }],
   followAll: [1, { onError: true }],
   update: [2, { ...CALL, ...EXPIRY, attempts: true }],
-  index: [1, { perPartition: true, under: true, indexNestedKeys: true }, 'throws'],
+  index: [1, { perPartition: true, under: true, indexNestedKeys: true }],
   transact: CLIENT.transact,
   with: [0, WITH],
 }
@@ -175,14 +174,14 @@ const OPERATIONS: Table<View<unknown>['op']> = {
   deleteRange: [1, PREVIOUS],
 }
 const QUEUE: Table<JobQueue<unknown>> = {
-  push: [1, { ...CALL, ...OUTCOME }],
+  push: [1, { ...CALL, ...OUTCOME }, 'rejects'],
   pushMany: [
     1,
     { ...CALL, ...ATTEMPTS, delayMs: true, delay: true, at: true, priority: true, front: true, each: true },
   ],
   get: [1, CALL],
   result: [1, CALL],
-  list: [0, { ...CALL, state: true, limit: true }, 'throws'],
+  list: [0, { ...CALL, state: true, limit: true }],
   promote: [1, CALL, 'rejects'],
   cancel: [1, { ...CALL, active: true }],
   purge: [0, CALL],
@@ -211,7 +210,11 @@ const RATE: OptionNames<RateLimit & { window: unknown }> = {
 const ELECTION: Table<Election> = { campaign: [1, HOLD], leader: [0, CALL], observe: [0, { signal: true }] }
 const BARRIER: Table<Barrier> = { raise: [0, { ...CALL, lease: true }], lift: [0, CALL], wait: [0, CALL] }
 const DOUBLE_BARRIER: Table<DoubleBarrier> = { enter: [0, HOLD] }
-const COUNTER: Table<Counter> = { get: [0, CALL], add: [1, { ...CALL, ttlSeconds: true }], compareAndSet: [2, CALL] }
+const COUNTER: Table<Counter> = {
+  get: [0, CALL],
+  add: [1, { ...CALL, ttlSeconds: true }, 'rejects'],
+  compareAndSet: [2, CALL],
+}
 const LIMITER: Table<RateLimiter> = { reset: [1, CALL] }
 
 const STALENESS: OptionNames<AvailableReadOptions> = { ...CALL, atMostStaleMs: true }
@@ -252,8 +255,8 @@ const SHARDED_SCAN = {
 } as const
 const SNAPSHOT: Table<ShardedSnapshot<unknown>> = {
   get: [1, CALL, 'rejects'],
-  scan: [0, SHARDED_SCAN, 'throws'],
-  with: [0, WITH, 'throws'],
+  scan: [0, SHARDED_SCAN],
+  with: [0, WITH],
 }
 const SHARDED_SPACE: Table<ShardedSpace> = {
   get: VIEW.get,
@@ -345,7 +348,7 @@ const BUCKET: Table<Omit<Bucket, 'put'>> = {
   get: [1, { ...CALL, range: true }, 'rejects'],
   head: [1, CALL, 'rejects'],
   delete: [1, { ...CALL, ifMatch: true }, 'rejects'],
-  list: [0, { ...CALL, prefix: true, after: true, limit: true }, 'throws'],
+  list: [0, { ...CALL, prefix: true, after: true, limit: true }],
 }
 const ACCESS_KEYS: Table<Client['accessKeys']> = {
   create: [0, { ...CALL, user: true }],
@@ -376,7 +379,7 @@ const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
   set: [3, { ...CALL, ...SCHEDULE_OPTIONS }, 'rejects'],
   get: [1, CALL, 'rejects'],
   delete: [1, CALL, 'rejects'],
-  list: [0, CALL, 'throws'],
+  list: [0, CALL],
 }
 const PUSHES: Table<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
 const TLS_FILES: OptionNames<NonNullable<TlsOptions['files']>> = { cert: true, key: true, ca: true, crl: true }
@@ -404,53 +407,57 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
   strict: true,
 }
 
-/** Wraps a client to warn about unknown options. Internal calls use the unwrapped client. */
-export function withNameChecks(client: Client, warn: Warn, { awaited, directWrites }: TransactHost): Client {
-  const check = createNameCheck(warn)
-  const overlaps = createOverlapCheck(warn)
+/** Wraps a client to refuse unknown options. Internal calls use the unwrapped client. */
+export function withNameChecks(client: Client, directCalls: DirectCalls): Client {
+  const overlaps = createOverlapCheck()
   const view = <T>(target: View<T>, prefix: string | undefined): View<T> => {
     const checked = check('view', target, VIEW as Table<View<T>>)
-    const op = check('view.op', awaited.tracking(target.op), OPERATIONS as Table<Operations<T>>)
+    const op = check('view.op', directCalls.tracking(target.op), OPERATIONS as Table<Operations<T>>)
     return { ...checked, op, with: (options) => view(checked.with(options), overlaps.useView(options, prefix)) }
   }
   const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
     ...check(
       'queue',
-      withCheckedEach(directWrites.guarding('a queue', target, ['push', 'pushMany']), warn),
+      withCheckedEach(directCalls.guarding('a queue', target, ['push', 'pushMany'])),
       QUEUE as Table<JobQueue<T, R>>,
     ),
     dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
     done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
     schedules: check('queue.schedules', target.schedules, SCHEDULES as Table<JobQueue<T>['schedules']>),
-    op: check('queue.op', awaited.tracking(target.op), PUSHES as Table<JobQueue<T>['op']>),
+    op: check('queue.op', directCalls.tracking(target.op), PUSHES as Table<JobQueue<T>['op']>),
   })
   const checked = check('client', client, CLIENT)
   const { space } = client
   const scaling = check('scaling', client.scaling, SCALING)
   const wrapped: Client = {
     ...checked,
+    // Not in the client's own `range`, through which a transaction reads too.
+    async range(request, options) {
+      directCalls.onRead(() => keysOf(request), request?.revision)
+      return checked.range(request, options)
+    },
     with: (options) => view(checked.with(options), overlaps.useView(options, '')),
     queue(name, codec) {
       overlaps.useQueue(name)
       return queue(client.queue(name, codec))
     },
     space: ((name: string, chosen: { readonly kind: 'sharded' }) => {
-      warnUnknownOptions(warn, 'client.space', chosen, { kind: true })
+      refuseUnknownOptions('client.space', chosen, { kind: true })
       return space(name, chosen)
     }) as Client['space'],
     election: (name) => check('election', client.election(name), ELECTION),
     barrier: (name) => check('barrier', client.barrier(name), BARRIER),
     doubleBarrier: (name, parties) => check('doubleBarrier', client.doubleBarrier(name, parties), DOUBLE_BARRIER),
-    counter: (name) => check('counter', directWrites.guarding('a counter', client.counter(name), ['add']), COUNTER),
+    counter: (name) => check('counter', directCalls.guarding('a counter', client.counter(name), ['add']), COUNTER),
     rateLimiter(name, limit) {
-      warnUnknownOptions(warn, 'client.rateLimiter', limit, RATE)
+      refuseUnknownOptions('client.rateLimiter', limit, RATE)
       return check('rateLimiter', client.rateLimiter(name, limit), LIMITER)
     },
     spaces: check('spaces', client.spaces, SPACES),
     scaling: {
       ...scaling,
       async setPolicy(policy, options) {
-        warnUnknownOptions(warn, 'scaling.setPolicy', policy, POLICY)
+        refuseUnknownOptions('scaling.setPolicy', policy, POLICY)
         return scaling.setPolicy(policy, options)
       },
     },
@@ -464,26 +471,17 @@ export function withNameChecks(client: Client, warn: Warn, { awaited, directWrit
   return wrapped
 }
 
-/** Checks the options that the function `each` of `pushMany` returns, up to the first mistake of a call. */
-function withCheckedEach<T, R>(queue: JobQueue<T, R>, warn: Warn): JobQueue<T, R> {
-  const pushMany: JobQueue<T, R>['pushMany'] = (values, options) => {
+/** Checks the options that the function `each` of `pushMany` returns. */
+function withCheckedEach<T, R>(queue: JobQueue<T, R>): JobQueue<T, R> {
+  const pushMany: JobQueue<T, R>['pushMany'] = async (values, options) => {
     const given = options?.each
     if (typeof given !== 'function') return queue.pushMany(values, options)
-    let hasWarned = false
-    const warnOnce = withStrictness(warn.isStrict, (code, message) => {
-      if (!hasWarned) warn(code, message)
-      hasWarned = true
-    })
     const each: typeof given = (value, index) => {
       const own = given(value, index)
       if (!own) return own
       if (typeof own !== 'object' || isAwaitable(own))
-        reportMistake(
-          warnOnce,
-          'option-ignored',
-          'the function each must return options, such as { id }, and must not be async',
-        )
-      else warnUnknownOptions(warnOnce, 'queue.pushMany’s each', own, PUSH)
+        refuseMistake('option-ignored', 'the function each must return options, such as { id }, and must not be async')
+      refuseUnknownOptions('queue.pushMany’s each', own, PUSH)
       return own
     }
     return queue.pushMany(values, { ...options, each })
@@ -500,9 +498,8 @@ function useReplacements(client: Client, wrapped: Client): void {
   }
 }
 
-/** Wraps an available space to warn about unknown options. */
-export function availableWithNameChecks(space: AvailableSpace, warn: Warn): AvailableSpace {
-  const check = createNameCheck(warn)
+/** Wraps an available space to refuse unknown options. */
+export function availableWithNameChecks(space: AvailableSpace): AvailableSpace {
   const values = (target: AvailableValues): AvailableValues => ({
     ...check('space', target, VALUES),
     register: <T>(name: Bytes, codec?: Codec<T>) =>
@@ -516,22 +513,21 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
     ...values(space),
     map: (name) => values(space.map(name)),
     deviceToken(options) {
-      warnUnknownOptions(warn, 'space.deviceToken', options, DEVICE_TOKEN)
+      refuseUnknownOptions('space.deviceToken', options, DEVICE_TOKEN)
       return space.deviceToken(options)
     },
   }
 }
 
-/** Wraps a sharded space to warn about unknown options. */
-export function shardedWithNameChecks(space: ShardedSpace, warn: Warn, awaited: AwaitedOperations): ShardedSpace {
-  const check = createNameCheck(warn)
+/** Wraps a sharded space to refuse unknown options. */
+export function shardedWithNameChecks(space: ShardedSpace, directCalls: DirectCalls): ShardedSpace {
   const snapshot = <T>(target: ShardedSnapshot<T>): ShardedSnapshot<T> => {
     const checked = check('snapshot', target, SNAPSHOT as Table<ShardedSnapshot<T>>)
     return { ...checked, with: (options) => snapshot(checked.with(options)) }
   }
   const view = <T>(target: ShardedSpace<T>): ShardedView<T> => {
     const checked = check('space', target, SHARDED_SPACE as Table<ShardedSpace<T>>)
-    const op = check('space.op', awaited.tracking(target.op), OPERATIONS as Table<Operations<T>>)
+    const op = check('space.op', directCalls.tracking(target.op), OPERATIONS as Table<Operations<T>>)
     return {
       ...checked,
       op,
@@ -542,18 +538,17 @@ export function shardedWithNameChecks(space: ShardedSpace, warn: Warn, awaited: 
   return view(space)
 }
 
-/** Warns about unknown options of `Skein.connect`. */
-export function checkClientOptions(options: ClientOptions, given: Warn | undefined): void {
-  const warn = withStrictness(options?.strict === true, given)
-  warnUnknownOptions(warn, 'Skein.connect', options, CLIENT_OPTIONS)
-  checkTlsOptions(options.tls, warn)
+/** Refuses unknown options of `Skein.connect`. */
+export function checkClientOptions(options: ClientOptions): void {
+  refuseUnknownOptions('Skein.connect', options, CLIENT_OPTIONS)
+  checkTlsOptions(options.tls)
   const { auth, hedgeReads } = options
-  if (auth !== undefined) warnUnknownOptions(warn, 'auth', auth, { username: true, password: true, token: true })
-  if (typeof hedgeReads === 'object') warnUnknownOptions(warn, 'hedgeReads', hedgeReads, { afterMs: true })
+  if (auth !== undefined) refuseUnknownOptions('auth', auth, { username: true, password: true, token: true })
+  if (typeof hedgeReads === 'object') refuseUnknownOptions('hedgeReads', hedgeReads, { afterMs: true })
 }
 
-/** Warns about unknown `tls` options: with a misspelt CA or restriction, the wrong certificates would be accepted. */
-export function checkTlsOptions(tls: TlsOptions | undefined, warn: Warn | undefined): void {
-  warnUnknownOptions(warn, 'tls', tls ?? {}, TLS)
-  warnUnknownOptions(warn, 'tls.files', tls?.files ?? {}, TLS_FILES)
+/** Refuses unknown `tls` options: with a misspelt CA or restriction, the wrong certificates would be accepted. */
+export function checkTlsOptions(tls: TlsOptions | undefined): void {
+  refuseUnknownOptions('tls', tls ?? {}, TLS)
+  refuseUnknownOptions('tls.files', tls?.files ?? {}, TLS_FILES)
 }

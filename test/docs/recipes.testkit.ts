@@ -36,7 +36,7 @@ const HANDLER = `{
 export function embeddedRecipeOf(heading: string, port: number): Files {
   const adapt = (code: string): string =>
     code
-      .replace('strict: true', `strict: true, allowEphemeral: true, listen: '127.0.0.1:${port}'`)
+      .replace('dataDirectory:', `allowEphemeral: true, listen: '127.0.0.1:${port}', dataDirectory:`)
       .replace("console.log('sent to', job.value)", HANDLER)
   return Object.fromEntries(Object.entries(recipeOf(heading)).map(([name, code]) => [name, adapt(code)]))
 }

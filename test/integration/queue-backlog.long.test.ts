@@ -4,6 +4,7 @@ import { codecs, type JobQueue } from '../../src/client/index.ts'
 import { numbers, queueOf } from '../../src/client/queue/workers.testkit.ts'
 import { clusterTest } from '../../src/client/simulated.testkit.ts'
 import { OrderedMap, type MapCursor } from '../../src/storage/engine/ordered-map.ts'
+import { queueView } from '../../src/client/queue/key-layout.ts'
 
 /** The lookups and cursor steps of all memory engines during `work`. */
 async function readsOf(work: () => Promise<unknown>): Promise<number> {
@@ -57,7 +58,7 @@ clusterTest(
   'the list of queues costs the same in a larger backlog',
   async ({ clients: [client] }) => {
     await queueOf(client).push('')
-    const about = client.with({ codec: codecs.text, prefix: 'q/about/' })
+    const about = queueView(client, { codec: codecs.text, prefix: 'q/about/' })
     const costAfterAdding = async (prefix: string): Promise<number> => {
       await client.writeMany(numbers(1_400).map((id) => about.op.put(prefix + id, '')))
       return readsOf(async () => assert.deepEqual(await client.queues(), ['q']))

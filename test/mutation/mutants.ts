@@ -74,7 +74,7 @@ import { ZONE_PLACEMENT_MUTANTS } from './mutants/zone-placement.ts'
 import { BULLMQ_MUTANTS } from './mutants/bullmq.ts'
 import { SCHEDULE_MUTANTS } from './mutants/schedules.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
-import { STRICT_MUTANTS } from './mutants/strict.ts'
+import { MISTAKE_MUTANTS } from './mutants/mistakes.ts'
 import { BUCKET_CLIENT_MUTANTS } from './mutants/bucket-client.ts'
 import { CHURN_MUTANTS } from './mutants/churn.ts'
 import { SCALING_MUTANTS } from './mutants/scaling.ts'
@@ -171,5 +171,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RESTORE_MUTANTS,
   ...SAME_DATA_MUTANTS,
   ...SITE_MUTANTS,
-  ...STRICT_MUTANTS,
+  ...MISTAKE_MUTANTS,
 ]

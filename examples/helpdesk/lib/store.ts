@@ -23,7 +23,6 @@ export const FREE_CREDITS = 100
 const { BACKUP_TO, BACKUP_KEY } = process.env
 
 export const skein = Skein.open({
-  strict: true,
   dataDirectory: process.env.DATA_DIRECTORY ?? 'data',
   listen: process.env.STORE_ADDRESS ?? '127.0.0.1:7711',
   clusterToken: process.env.CLUSTER_TOKEN,

@@ -17,11 +17,10 @@ import {
   text,
   utf8,
   isMistake,
-  reportMistake,
+  refuseMistake,
 } from '../../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
-import type { WarnOnce } from './pitfalls.ts'
-import { differences, repeatedTransforms, scalarsOf, type Validate } from './schema-round-trip.ts'
+import { differences, repeatedTransforms, type Validate } from './schema-round-trip.ts'
 import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
 /**
@@ -59,13 +58,9 @@ const utf8Text: Codec<string> = {
   },
 }
 
-/** The property of a schema codec's `encode` that holds its validator. It takes a `Warn` as `encodeJson` does. */
+/** The property of a schema codec's `encode` that holds its validator. That `encode` also takes a `Warn`. */
 const VALIDATE: unique symbol = Symbol.for('skein.validate')
 const SCHEMA: unique symbol = Symbol.for('skein.schema')
-
-/** Marks `encodeJson`, which another copy of the package cannot recognise by its identity. */
-const IS_JSON: unique symbol = Symbol.for('skein.isJson')
-const ENCODE_JSON: typeof encodeJson = Object.assign(encodeJson, { [IS_JSON]: true })
 
 const DECODES_BY: unique symbol = Symbol.for('skein.decodesBy')
 
@@ -74,11 +69,11 @@ const NOT_IDEMPOTENT =
 const TRANSFORM_HINT = 'Apply the transform before the write, and give the codec a schema without it.'
 
 function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
-  if (schema === undefined) return { name: 'json', encode: ENCODE_JSON, decode: decodeJson as Codec<T>['decode'] }
+  if (schema === undefined) return { name: 'json', encode: encodeJson, decode: decodeJson as Codec<T>['decode'] }
   const validate = validatorOf(schema)
   const decode = Object.assign((raw: Uint8Array): T => validate(decodeJson(raw)), { [DECODES_BY]: schema })
   const encode = (value: T, warn?: Warn): Uint8Array => {
-    const encoded = encodeJson(value, warn)
+    const encoded = encodeJson(value)
     // Validate what readers will get. A schema may accept the value, such as a Date, and reject its JSON.
     const output = decode(encoded)
     // Only a warning: this value may be new input, which is transformed once.
@@ -102,41 +97,30 @@ export const schemaOf = <T>(codec: Codec<T>): object | undefined =>
 export const hasSchema = <T>(codec: Codec<T>): boolean => VALIDATE in codec.encode
 
 /**
- * Checks a read-modify-write, which stores a schema's output as its next input. Throws `codec-failed` if that would
- * change a field that the caller left alone. Warns if it transforms another.
+ * Checks a read-modify-write, which stores a schema's output as its next input. Throws `codec-failed` if the next read
+ * would transform a field of `next` again.
  */
-export function checkWriteBack<T>(
-  codec: Codec<T>,
-  read: { readonly keyBytes: Uint8Array; readonly bytes: Uint8Array },
-  value: T,
-  warnOnce: WarnOnce,
-): void {
+export function checkWriteBack<T>(codec: Codec<T>, keyBytes: Uint8Array, stored: Uint8Array, next: Uint8Array): void {
   const validate = (codec as { readonly encode: { readonly [VALIDATE]?: Validate } }).encode[VALIDATE]
   if (validate === undefined) return
-  const stored = decodeJson(read.bytes)
-  const [before, after] = [JSON.stringify(stored), text(encodeValue(codec, read.keyBytes, value))]
-  const [oldOutput, newOutput] = [validate(JSON.parse(before)), validate(JSON.parse(after))]
-  const oldRepeated = repeatedTransforms(validate, before, oldOutput)
-  const repeated = [...oldRepeated, ...repeatedTransforms(validate, after, newOutput)]
-  const readsDifferently = repeated.length > 0 ? differences(newOutput, value) : undefined
-  const transformed = repeated.filter((path) => readsDifferently?.has(path) === true)
-  // A field that the caller has set may be new input, which is transformed once.
-  const setByCaller = transformed.length > 0 ? differences(oldOutput, value) : undefined
-  const hasMovedOutput = (): boolean => {
-    const [old, now] = [scalarsOf(oldOutput), scalarsOf(value)]
-    const outputs = new Set(oldRepeated.map((path) => old.get(path)))
-    return transformed.some((path) => now.has(path) && outputs.has(now.get(path)))
+  const readsDifferently = changesOnRead(validate, next)
+  if (readsDifferently.size === 0) return
+  const repeated = [stored, next].flatMap((bytes) =>
+    repeatedTransforms(validate, JSON.stringify(decodeJson(bytes)), validate(decodeJson(bytes))),
+  )
+  if (!repeated.some((path) => readsDifferently.has(path))) return
+  const key = text(keyBytes)
+  const message = `cannot update ${JSON.stringify(key)}: ${NOT_IDEMPOTENT}`
+  throw new SkeinError({ ...failure('codec-failed', message, { key, codec: codec.name }), hint: TRANSFORM_HINT })
+}
+
+function changesOnRead(validate: Validate, bytes: Uint8Array): ReadonlySet<string> {
+  try {
+    return differences(validate(decodeJson(bytes)), decodeJson(bytes))
+  } catch {
+    // A migration reads through one schema, and writes through another.
+    return new Set()
   }
-  // Sorting or filtering a list moves the schema's output to other paths, where it only looks new.
-  if (transformed.some((path) => setByCaller?.has(path) === false) || (transformed.length > 0 && hasMovedOutput())) {
-    const key = text(read.keyBytes)
-    const refusal = failure('codec-failed', `cannot update ${JSON.stringify(key)}: ${NOT_IDEMPOTENT}`, {
-      key,
-      codec: codec.name,
-    })
-    throw new SkeinError({ ...refusal, hint: TRANSFORM_HINT })
-  }
-  if (transformed.length > 0) warnOnce('updateTransformsField')
 }
 
 function decodeJson(raw: Uint8Array): unknown {
@@ -145,13 +129,13 @@ function decodeJson(raw: Uint8Array): unknown {
   return JSON.parse(json.startsWith('\uFEFF') ? json.slice(1) : json)
 }
 
-function encodeJson(value: unknown, warn?: Warn): Uint8Array {
+function encodeJson(value: unknown): Uint8Array {
   const encoded = JSON.stringify(value) as string | undefined
   if (encoded === undefined) throw new TypeError(`a value of type ${typeof value} cannot be serialized as JSON`)
   const loss = jsonLossIn(value)
   if (loss !== undefined) {
     assertNotPromise(loss.field === undefined ? 'it' : `its field ${loss.field}`, loss.found)
-    reportMistake(warn, 'value-incomplete', describeLoss(loss))
+    refuseMistake('value-incomplete', describeLoss(loss))
   }
   return utf8(encoded)
 }
@@ -180,8 +164,7 @@ export const codecs: Readonly<{
 }> = { bytes, text: utf8Text, json }
 
 /**
- * Validates a codec and wraps it to warn about lossy encoding (only a warning, as existing programs may rely on it).
- * `what` names its user in errors, such as "a queue".
+ * Validates a codec and wraps it to refuse a lossy encoding. `what` names its user in errors, such as "a queue".
  */
 export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn: Warn | undefined): Codec<T> {
   if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function') {
@@ -191,11 +174,11 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
   return {
     name: codec.name,
     encode(value) {
-      if (IS_JSON in codec.encode || VALIDATE in codec.encode) return (codec.encode as typeof encodeJson)(value, warn)
+      if (hasSchema(codec)) return (codec.encode as (value: T, warn?: Warn) => Uint8Array)(value, warn)
       const encoded = codec.encode(value)
-      // A custom codec may serialize a Map correctly, so warn of lost data only if its output is `{}`.
+      // A custom codec may serialize a Map correctly, so data counts as lost only if its output is `{}`.
       const loss = isEmptyObject(encoded) ? jsonLossIn(value) : undefined
-      if (loss !== undefined) reportMistake(warn, 'value-incomplete', describeLoss(loss))
+      if (loss !== undefined) refuseMistake('value-incomplete', describeLoss(loss))
       return encoded
     },
     decode: (raw) => codec.decode(raw),

@@ -1,9 +1,8 @@
-/** Tests the options for TTLs in transactions and updates, and the warnings about what a call drops. */
+/** Tests the options for TTLs in transactions and updates, and which transactions count as having lost a step. */
 import assert from 'node:assert/strict'
 import { codecs } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
-const codesOf = (warnings: readonly string[]): readonly string[] => warnings.map((one) => one.split(':')[0] ?? '')
 const increment = (count = 0): number => count + 1
 
 clusterTest('operations with ttlSeconds expire, however they are committed', async (scene) => {
@@ -66,22 +65,6 @@ clusterTest('keepTtl keeps the TTL of an existing key, and creates a missing one
   assert.deepEqual(warnings, [])
 })
 
-clusterTest('update still removes a TTL, and warns once unless it was told to', async ({ clients, warnings }) => {
-  const leaseAfter = async (options?: { readonly keepTtl?: false; readonly ignoreLease?: true }) => {
-    const view = clients[0].with<number>({ prefix: 'n/' })
-    await view.put('a', 1, { ttlSeconds: 10 })
-    await view.update('a', () => undefined)
-    await view.update('without', increment)
-    await view.update('a', increment, options)
-    return (await view.get('a'))?.lease
-  }
-  assert.equal(await leaseAfter({ keepTtl: false }), 0n)
-  assert.notEqual(await leaseAfter({ ignoreLease: true }), 0n)
-  assert.deepEqual(warnings, [])
-  for (let i = 0; i < 4; i++) assert.equal(await leaseAfter(), 0n)
-  assert.deepEqual(codesOf(warnings), ['ttl-removed'])
-})
-
 clusterTest('a counter keeps its TTL through every kind of write', async ({ clients, simulation, warnings }) => {
   const counter = clients[0].counter('visits')
   await counter.add(1, { ttlSeconds: 10 })
@@ -91,34 +74,14 @@ clusterTest('a counter keeps its TTL through every kind of write', async ({ clie
   assert.deepEqual([await counter.get(), warnings], [0, []])
 })
 
-clusterTest('a transaction warns once about each way to lose a step', async ({ clients: [client], warnings }) => {
+clusterTest('a shared transaction, or a repeated operation, loses no step', async ({ clients: [client], warnings }) => {
   const view = client.with<number>({ prefix: 'n/' })
   const [a, b] = [view.op.put('a', 1), view.op.put('b', 1)]
   const shared = client.txn().if(view.when('a').missing())
   await shared.do(view.op.get('a')).commit()
-  await shared.commit()
+  assert.equal((await shared.commit()).succeeded, true)
   client.txn().do(a).do(a, b).else(a)
   assert.deepEqual(warnings, [])
-  for (let i = 0; i < 3; i++) {
-    await client.txn().do(a).do(b).commit()
-    client.txn().else(a).else(b)
-    const mutated = client.txn()
-    mutated.do(a)
-    await mutated.commit()
-  }
-  assert.equal(await view.get('a'), undefined)
-  assert.deepEqual(codesOf(warnings), ['operation-dropped', 'operation-dropped', 'operation-dropped'])
-  assert.match(warnings.join(), /second do\(\).*second else\(\).*return a new transaction/)
-})
-
-clusterTest('a lease beside ttlSeconds has its old result, with a warning', async ({ clients: [client], warnings }) => {
-  const view = client.with<number>({ prefix: 'n/' })
-  const lease = await client.grantLease(60)
-  await view.put('put', 1, { lease, ttlSeconds: 10 })
-  await view.update('update', increment, { lease, ttlSeconds: 10 })
-  const isAttached = (await view.getMany(['put', 'update'])).map((entry) => entry?.lease === lease.id)
-  assert.deepEqual(isAttached, [false, true])
-  assert.deepEqual(codesOf(warnings), ['option-ignored', 'option-ignored'])
 })
 
 clusterTest('an option that names the placement is never ignored', async ({ clients: [client] }) => {
@@ -153,7 +116,7 @@ clusterTest(
     assert.match(String(error), refusal.message)
     assert.equal((await here.get('key'))?.value, 1)
 
-    await other.txn().do(here.op.put('key', 2)).commit()
-    assert.deepEqual(codesOf(warnings), ['wrong-space'])
+    await assert.rejects(other.txn().do(here.op.put('key', 2)).commit(), { hint: /a view or a queue of other/ })
+    assert.deepEqual([await there.get('key'), warnings], [undefined, []])
   },
 )

@@ -32,17 +32,6 @@ export function differences(first: unknown, second: unknown): ReadonlySet<string
   return paths
 }
 
-/** Returns the scalars in a value's JSON, by their paths. */
-export function scalarsOf(value: unknown): ReadonlyMap<string, unknown> {
-  const scalars = new Map<string, unknown>()
-  const visit = (inner: unknown, path: string): void => {
-    if (!isObject(inner)) return void scalars.set(path, inner)
-    return Object.keys(inner).forEach((name) => visit(inner[name], `${path}.${name}`))
-  }
-  visit((JSON.parse(JSON.stringify([value])) as readonly unknown[])[0], '')
-  return scalars
-}
-
 /** Whether `stored` has a field, at any depth, that `value` lacks. */
 export function lacksFields(value: unknown, stored: unknown): boolean {
   if (!isObject(value) || !isObject(stored)) return false

@@ -2,7 +2,7 @@
  * Keeps the stored fields that a schema strips, when a value is written back. In a rolling deploy they come from a newer
  * instance, which still needs them.
  */
-import { documentText, equalBytes, utf8 } from '../../platform/base/index.ts'
+import { documentText, equalBytes, refuseMistake, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from './codec.ts'
 import { lacksFields } from './schema-round-trip.ts'
 
@@ -11,57 +11,42 @@ type JsonRecord = Readonly<Record<string, unknown>>
 const isRecord = (value: unknown): value is JsonRecord =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** Returns `next` with the unknown fields of `stored`. Calls `onLoss` for those that have no place in it. */
-export function keepUnknownFields<T>(
-  codec: Codec<T>,
-  stored: Uint8Array,
-  next: Uint8Array,
-  onLoss: () => void,
-): Uint8Array {
+/** Returns `next` with the unknown fields of `stored`. Throws `invalid-request` if any has no place in it. */
+export function keepUnknownFields<T>(codec: Codec<T>, stored: Uint8Array, next: Uint8Array): Uint8Array {
   if (codec.name !== 'json') return next
   const known = attempt(() => codec.decode(stored))
   const before = attempt(() => JSON.parse(documentText(stored)) as unknown)
   if (!lacksFields(known, before)) return next
-  const merged = utf8(JSON.stringify(withUnknown(JSON.parse(documentText(next)), known, before, onLoss)))
+  const merged = utf8(JSON.stringify(withUnknown(JSON.parse(documentText(next)), known, before)))
   // A schema that also reads an older form would take a renamed field for the value.
   const [meant, actual] = [next, merged].map((bytes) => attempt(() => codec.encode(codec.decode(bytes))))
   if (meant !== undefined && actual !== undefined && equalBytes(meant, actual)) return merged
-  onLoss()
-  return next
+  return refuseLoss()
 }
 
-/** Whether writing `next` over `stored` loses a field that the codec's schema has stripped. */
-export function dropsUnknownFields<T>(codec: Codec<T>, stored: Uint8Array, next: Uint8Array): boolean {
-  const [before, after] = [stored, next].map((bytes) => attempt(() => JSON.parse(documentText(bytes)) as unknown))
-  return (
-    lacksFields(after, before) &&
-    lacksFields(
-      attempt(() => codec.decode(stored)),
-      before,
-    )
+function refuseLoss(): never {
+  return refuseMistake(
+    'value-incomplete',
+    'the write would drop stored fields that the schema strips, as those of an edited element of a list: let the schema pass them through, as z.looseObject does, or drop them with a view that has keepUnknownFields: false',
   )
 }
 
 /** `known` is what the schema has made of `stored`. */
-function withUnknown(next: unknown, known: unknown, stored: unknown, onLoss: () => void): unknown {
+function withUnknown(next: unknown, known: unknown, stored: unknown): unknown {
   if (!lacksFields(known, stored)) return next
   if (Array.isArray(next) && Array.isArray(known) && Array.isArray(stored) && known.length === stored.length)
-    return listWithUnknown(next, known, stored, onLoss)
+    return listWithUnknown(next, known, stored)
   if (!isRecord(next) || !isRecord(known) || !isRecord(stored)) {
     if (JSON.stringify(next) === JSON.stringify(known)) return stored
-    onLoss()
-    return next
+    return refuseLoss()
   }
   const unknown = Object.entries(stored).filter(([name]) => !Object.hasOwn(known, name))
-  const given = Object.entries(next).map(([name, value]) => [
-    name,
-    withUnknown(value, known[name], stored[name], onLoss),
-  ])
+  const given = Object.entries(next).map(([name, value]) => [name, withUnknown(value, known[name], stored[name])])
   return Object.fromEntries([...unknown, ...given])
 }
 
 /** Only unchanged elements can be matched. A new one beside a missing one may be its edit, which would lose its fields. */
-function listWithUnknown(next: unknown[], known: unknown[], stored: unknown[], onLoss: () => void): unknown[] {
+function listWithUnknown(next: unknown[], known: unknown[], stored: unknown[]): unknown[] {
   const positions = new Map<string, number[]>()
   for (let at = known.length - 1; at >= 0; at--) {
     const json = JSON.stringify(known[at])
@@ -70,7 +55,7 @@ function listWithUnknown(next: unknown[], known: unknown[], stored: unknown[], o
   }
   const matches = next.map((element) => positions.get(JSON.stringify(element))?.pop())
   const isAnyLost = [...positions.values()].flat().some((at) => lacksFields(known[at], stored[at]))
-  if (isAnyLost && matches.includes(undefined)) onLoss()
+  if (isAnyLost && matches.includes(undefined)) refuseLoss()
   return matches.map((at, i) => (at === undefined ? next[i] : stored[at]))
 }
 

@@ -1,4 +1,4 @@
-/** Tests that an unknown option is reported with the right name: by a warning, or by an error in newer calls. */
+/** Tests that an unknown option is refused with the right name. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unknownOption } from '../../platform/base/index.ts'
@@ -31,10 +31,7 @@ clusterTest('every kind of method suggests the intended option', async ({ client
   const carts = client.space('carts', { kind: 'available' })
   const users = client.space('users', { kind: 'sharded' })
   const calls: readonly (readonly [call: (client: Client) => unknown, told: RegExp])[] = [
-    [
-      () => client.put('a', 'b', wrong({ ttl: 5 })),
-      /^unknown-option: client.put has no option "ttl".*mean ttlSeconds\?$/,
-    ],
+    [() => client.put('a', 'b', wrong({ ttl: 5 })), /^client.put has no option "ttl".*mean ttlSeconds\?$/],
     [() => client.put('a', 'b', wrong({ expiresIn: 5 })), /client.put has .* ttlSeconds/],
     [() => client.get('a', wrong({ timeout: 5 })), /client.get has .* timeoutMs/],
     [
@@ -51,13 +48,11 @@ clusterTest('every kind of method suggests the intended option', async ({ client
     [() => client.rateLimiter('r', wrong({ limit: 1, windowMs: 5, type: 'fixed' })), /client.rateLimiter has .*"type"/],
     [() => jobs.push('a', wrong({ delay: 5 })), /queue.push has .* delayMs/],
     [() => jobs.work(async () => undefined, wrong({ parallel: 5 })).stop(), /queue.work has .* concurrency/],
-    [() => jobs.work(async () => undefined).stop(wrong({ within: 5 })), /worker.stop has .* withinMs/],
     [() => jobs.configure(wrong({ keepDoneFor: '1d' })), /queue.configure has .* keepDone/],
     [
       async () => {
         await jobs.push('a')
         await (await jobs.take()).requeue(wrong({ delay: 5 }))
-        await jobs.cancel((await jobs.take()).id)
       },
       /job.requeue has .* delayMs/,
     ],
@@ -81,14 +76,11 @@ clusterTest('every kind of method suggests the intended option', async ({ client
       /space.get has .* timeoutMs/,
     ],
   ]
-  for (const [call, told] of calls) {
-    const before = warnings.length
-    await Promise.resolve(call(client)).catch(() => undefined)
-    assert.match(warnings[before] ?? 'nothing', told)
-    assert.equal(warnings.length, before + 1, String(warnings.slice(before)))
-  }
-  assert.equal((await texts.get('a'))?.value, 'b')
-  // Valid or absent options cause no warning.
+  for (const [call, message] of calls)
+    await assert.rejects(async () => call(client), { code: 'invalid-request', message })
+  assert.equal(await texts.get('a'), undefined)
+  await jobs.work(async () => undefined).stop(wrong({ within: 5 }))
+  assert.match(warnings.join('\n'), /^unknown-option: worker.stop has .* withinMs\?$/)
   const before = warnings.length
   await client.put('a', 'b', { ttlSeconds: 5, timeoutMs: 1_000 })
   await texts.put('a', 'b', { previous: true, ttlSeconds: 5 })
@@ -100,19 +92,15 @@ clusterTest('every kind of method suggests the intended option', async ({ client
   assert.deepEqual(warnings.slice(before), [])
 })
 
-test('warns about unknown client and TLS options', () => {
-  const told: string[] = []
-  checkClientOptions(wrong({ endpoints: ['a:1'], servers: ['b:1'] }), (_code, message) => void told.push(message))
-  const tls = { caFile: 'ca.pem', files: { cafile: 'ca.pem' } }
-  checkClientOptions(
-    wrong({ endpoints: ['a:1'], tls }),
-    (_code, message) => void told.push(message.split(';')[0] ?? ''),
-  )
-  assert.deepEqual(told, [
-    'Skein.connect has no option "servers"; did you mean endpoints?',
-    'tls has no option "caFile"',
-    'tls.files has no option "cafile"',
-  ])
+test('refuses unknown client and TLS options', () => {
+  for (const [options, message] of [
+    [{ servers: ['b:1'] }, /^Skein.connect has no option "servers"; did you mean endpoints\?/],
+    [{ tls: { caFile: 'ca.pem' } }, /^tls has no option "caFile"/],
+    [{ tls: { files: { cafile: 'ca.pem' } } }, /^tls.files has no option "cafile"/],
+    [{ auth: { user: 'a', password: 'b' } }, /^auth has no option "user"/],
+    [{ hedgeReads: { after: 5 } }, /^hedgeReads has .* mean afterMs/],
+  ] as const)
+    assert.throws(() => checkClientOptions(wrong({ endpoints: ['a:1'], ...options })), { message })
 })
 
 test('suggests a name by meaning, and none if nothing matches', () => {
@@ -124,14 +112,13 @@ test('suggests a name by meaning, and none if nothing matches', () => {
   assert.deepEqual(told, [ttl, ttl, ttl, ttl, ttl, timeout, signal, 'the options are ttlSeconds, timeoutMs, signal'])
 })
 
-clusterTest('one warning names all unknown options of a call', async ({ clients: [client], warnings }) => {
-  await client.queue('mails').push('hello', wrong({ delay: 5, jobId: 'a', backoff: 1 }))
-  assert.deepEqual(warnings, [
-    'unknown-option: queue.push has no option "delay", "jobId", "backoff"; did you mean delayMs, id, backoffMs?',
-  ])
+clusterTest('one error names all unknown options of a call', async ({ clients: [client] }) => {
+  await assert.rejects(client.queue('mails').push('hello', wrong({ delay: 5, jobId: 'a', backoff: 1 })), {
+    message: 'queue.push has no option "delay", "jobId", "backoff"; did you mean delayMs, id, backoffMs?',
+  })
 })
 
-clusterTest('calls that are newer than 0.6.0 refuse an unknown option', async ({ clients: [client], warnings }) => {
+clusterTest('a call that returns a promise rejects, and another throws', async ({ clients: [client], warnings }) => {
   const [jobs, photos, bad] = [client.queue('jobs'), client.bucket('photos'), wrong({ timeout: 5 })]
   await client.spaces.createSharded('users')
   const users = client.space('users', { kind: 'sharded' })

@@ -11,7 +11,7 @@ import { CLAIMED } from '../rpc/index.ts'
 import type { WriteResponse } from '../base/types.ts'
 import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
-import type { DirectWrites } from './transact/direct-writes.ts'
+import type { DirectCalls } from './transact/direct-calls.ts'
 import type { Operation } from './transaction.ts'
 import { constraintsOf } from './unique/constraints.ts'
 
@@ -71,11 +71,11 @@ export function mergeCalls(
   { clock, warn }: Pick<World, 'clock' | 'warn'>,
   { txn }: Pick<KeyCalls, 'txn'>,
   time?: Merging['time'],
-  directWrites?: DirectWrites,
+  directCalls?: DirectCalls,
 ): void {
   const merging: Merging = {
-    write: createMerged(clock, txn, directWrites),
-    writeClaimed: createMerged(clock, async (request) => txn(request, CLAIMED), directWrites),
+    write: createMerged(clock, txn, directCalls),
+    writeClaimed: createMerged(clock, async (request) => txn(request, CLAIMED), directCalls),
     read: createMerged(clock, txn),
     warn,
     time,
@@ -93,7 +93,7 @@ export function merged({ txn }: Pick<KeyCalls, 'txn'>): Merging {
   )
 }
 
-function createMerged(clock: World['clock'], txn: SendTxn, directWrites?: DirectWrites): Merged {
+function createMerged(clock: World['clock'], txn: SendTxn, directCalls?: DirectCalls): Merged {
   let waiting: MergedCall[] = []
   let inFlight = 0
   let isFlushScheduled = false
@@ -113,13 +113,13 @@ function createMerged(clock: World['clock'], txn: SendTxn, directWrites?: Direct
       }
       timer = clock.setTimer(SLOW_TXN_MS, end)
       const send = (): void => void commit(txn, chosen).then(end)
-      if (directWrites === undefined) send()
-      else directWrites.unrecorded(send)
+      if (directCalls === undefined) send()
+      else directCalls.unchecked(send)
     }
   }
-  return async (given) =>
+  return async (operation) =>
     new Promise((resolve, reject) => {
-      const operation = directWrites?.observing(given) ?? given
+      directCalls?.checkWrite(operation.request)
       waiting.push({ operation, footprint: undefined, resolve: resolve as MergedCall['resolve'], reject })
       if (isFlushScheduled) return
       isFlushScheduled = true

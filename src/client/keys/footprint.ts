@@ -7,9 +7,9 @@ import { latin1 } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 
 /** A key or a range as in etcd, in Latin-1. `end` is empty for one key, and `\0` if there is no upper bound. */
-type KeySpan = { readonly key: string; readonly end: string }
+export type KeySpan = { readonly key: string; readonly end: string }
 
-type KeyOrRange = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }
+export type KeyOrRange = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }
 
 export const spanOf = ({ key, rangeEnd }: KeyOrRange): KeySpan => ({
   key: latin1(key),

@@ -12,8 +12,8 @@ export type Operation<R> = {
   readonly space: string
   /** The put that `request` wraps in a transaction because of `keepTtl`. @internal */
   readonly putKeepingTtl?: PutRequest
-  /** The queues of `default` to which it pushes. @internal */
-  readonly queues?: readonly Uint8Array[]
+  /** A put with `keepTtl: false`, which a transaction function does not give the TTL that it has read. @internal */
+  readonly removesTtl?: true
   /** Completes `request` before it is sent, with what is known only then, such as the `whole` transaction. @internal */
   readonly prepare?: (options: CallOptions | undefined, whole?: TxnRequest) => Promise<void>
   /** What `prepare` has read. If these no longer hold, the commit prepares and tries again. @internal */

@@ -1,5 +1,5 @@
 /** A view's operation builders for transactions, which apply its codec and key prefix. */
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, refuseMistake } from '../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type KeyValue, type PutRequest, type PutResponse } from '../../protocol/etcd/index.ts'
 import type { Bytes, Interval } from '../base/bytes.ts'
 import { encodeValue, type Codec } from '../base/codec.ts'
@@ -7,9 +7,8 @@ import { deletedInterval } from './deleted-range.ts'
 import { entryOf, type Entry } from './entry.ts'
 import { leaseId, type LeaseName } from '../base/lease-types.ts'
 import { checkTtl, type TtlOptions } from '../leases/ttl-leases.ts'
-import type { WarnOnce } from '../base/pitfalls.ts'
 import { keepingTtl, putResponseIn, type ExpiringPut } from './expiring-puts.ts'
-import { expected, type Operation, type SpaceContext } from './transaction.ts'
+import { expected, type Operation } from './transaction.ts'
 import { UNIQUE, type Constraint } from './unique/constraints.ts'
 
 /** A key range in a view: a `prefix`, or `from` (inclusive) to `to` (exclusive). `{}` is the whole view. */
@@ -71,7 +70,7 @@ export type Naming = {
 export function createOperations<T>(
   codec: Codec<T>,
   naming: Naming,
-  { space, warnOnce }: SpaceContext,
+  space: string,
   constraints: readonly Constraint[] = [],
 ): Operations<T> {
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, naming.prefix.length, kv)
@@ -86,10 +85,15 @@ export function createOperations<T>(
   return {
     put(key, value, options) {
       const request = putRequest(codec, naming.newKeyOf(key), value, options, constraints)
-      const put = withTtl(request, options?.ttlSeconds, warnOnce)
+      const put = withTtl(request, options?.ttlSeconds)
       const resultOf = ({ prevKv }: PutResponse) => ({ previous: prevKv && entry(prevKv) })
       if (options?.keepTtl !== true)
-        return { space, request: { type: 'put', put }, read: (response) => resultOf(expected(response, 'put').put) }
+        return {
+          space,
+          request: { type: 'put', put },
+          read: (response) => resultOf(expected(response, 'put').put),
+          ...(options?.keepTtl === false && { removesTtl: true }),
+        }
       return {
         space,
         request: { type: 'txn', txn: keepingTtl(put) },
@@ -126,13 +130,13 @@ export function createOperations<T>(
   }
 }
 
-/** `lease` and `ignoreLease` take precedence, as in the releases whose operations had no `ttlSeconds`. */
-function withTtl(put: PutRequest, ttlSeconds: number | undefined | null, warnOnce: WarnOnce): ExpiringPut {
+function withTtl(put: PutRequest, ttlSeconds: number | undefined | null): ExpiringPut {
   if (ttlSeconds === undefined || ttlSeconds === null) return put
-  if (put.lease !== 0n || put.ignoreLease) {
-    warnOnce('operationIgnoresTtl')
-    return put
-  }
+  if (put.lease !== 0n || put.ignoreLease)
+    refuseMistake(
+      'option-ignored',
+      'a put has ttlSeconds beside lease or ignoreLease: pass only one of them, or keepTtl with ttlSeconds',
+    )
   checkTtl(ttlSeconds)
   return { ...put, ttlSeconds }
 }

@@ -8,7 +8,7 @@
  *
  * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
-import { EMPTY, refuse, text } from '../../platform/base/index.ts'
+import { EMPTY, refuse, refuseMistake, text } from '../../platform/base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../base/codec.ts'
@@ -17,7 +17,6 @@ import { Deadline, type DeadlineHost } from './deadline.ts'
 import type { Entry } from './entry.ts'
 import type { Operation } from './operation.ts'
 import { combineSubjects, hasSubjects } from './shared-subjects.ts'
-import type { WarnOnce } from '../base/pitfalls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
 /** A transaction compare, built by `view.when(key)`. */
@@ -60,11 +59,11 @@ export type NestedOutcome<Done, Otherwise> =
 export interface Transaction<Done = readonly [], Otherwise = readonly []> {
   /** Adds conditions. All of them must hold. Without any, `do` always runs. */
   if(...comparisons: readonly Comparison[]): Transaction<Done, Otherwise>
-  /** Sets the operations to run if all conditions hold. A second call replaces the first, with a warning. */
+  /** Sets the operations to run if all conditions hold. A second call that would drop any of the first throws. */
   do<const Operations extends readonly Operation<unknown>[]>(
     ...operations: Operations
   ): Transaction<ResultsOf<Operations>, Otherwise>
-  /** Sets the operations to run if a condition fails. A second call replaces the first, with a warning. */
+  /** Sets the operations to run if a condition fails. A second call that would drop any of the first throws. */
   else<const Operations extends readonly Operation<unknown>[]>(
     ...operations: Operations
   ): Transaction<Done, ResultsOf<Operations>>
@@ -94,12 +93,9 @@ type Steps = {
   readonly otherwise: readonly Operation<unknown>[]
 }
 
-/** The space in which views and transactions work, and where their warnings go. */
+/** The space in which views and transactions work. */
 export type SpaceContext = {
   readonly space: string
-  readonly warnOnce: WarnOnce
-  /** Missing in a sharded space, which has no queues. */
-  readonly hasQueue?: (name: Uint8Array, options: CallOptions | undefined) => Promise<boolean>
   /** Times the attempts to change a job, so a sharded space does not need it. */
   readonly transactions?: DeadlineHost
 }
@@ -108,8 +104,8 @@ export type SpaceContext = {
 export const spaceOfTransactions = (client: { txn(): Transaction }): string => client.txn().nested().space
 
 export function createTransaction(call: TxnCall, context: SpaceContext): Transaction {
-  const { space, warnOnce, hasQueue, transactions } = context
-  const host = { call, space, warnOnce, ...(hasQueue && { hasQueue }), ...(transactions && { transactions }) }
+  const { space, transactions } = context
+  const host = { call, space, ...(transactions && { transactions }) }
   return transactionOf(host, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
 }
 
@@ -117,11 +113,14 @@ export function createTransaction(call: TxnCall, context: SpaceContext): Transac
 const IS_COMMITTED: unique symbol = Symbol.for('skein.isCommitted')
 type Tracked = { readonly [IS_COMMITTED]: () => boolean }
 
+const DISCARDED_STEP =
+  'a transaction lacks an if(), do() or else() that was called on it: they return a new transaction, so commit that one'
+
 type TransactionHost = SpaceContext & { readonly call: TxnCall }
 
 /** `onUse` is called when this transaction, or one that was built from it, is committed or nested. */
 function transactionOf(host: TransactionHost, given: Steps, onUse: () => void): Transaction<unknown, unknown> {
-  const { call, space, warnOnce } = host
+  const { call, space } = host
   const steps = combined(given)
   const request: TxnRequest = {
     compare: steps.compare.map(({ compare }) => compare),
@@ -145,30 +144,27 @@ function transactionOf(host: TransactionHost, given: Steps, onUse: () => void): 
   let isCommitted = false
   const use = (): void => {
     for (const parts of [steps.compare, steps.done, steps.otherwise]) for (const part of parts) checkSpace(host, part)
-    const isRefused = warnOnce.isStrict === true && steps.done.length + steps.otherwise.length === 0
-    if (isExtended && !isExtensionUsed) warnOnce(isRefused ? 'emptyCommit' : 'discardedStep')
+    if (isExtended && !isExtensionUsed) refuseMistake('operation-dropped', DISCARDED_STEP)
     onUse()
   }
   const transaction: Transaction<readonly unknown[], readonly unknown[]> & Tracked = {
     if: (...more) => extend({ compare: [...steps.compare, ...more] }),
     do(...done) {
-      if (dropsAny(given.done, done)) warnOnce('secondDo')
+      checkReplacement('do', given.done, done)
       return extend({ done })
     },
     else(...otherwise) {
-      if (dropsAny(given.otherwise, otherwise)) warnOnce('secondElse')
+      checkReplacement('else', given.otherwise, otherwise)
       return extend({ otherwise })
     },
     nested() {
       use()
-      const queues = queuesIn(steps)
       const readNested = (response: ResponseOp | undefined): never => read(expected(response, 'txn').txn) as never
       return {
         request: { type: 'txn', txn: request },
         read: readNested,
         space,
         ...partsIn(host, given, readNested),
-        ...(queues.length > 0 && { queues }),
         ...(needsPreparation(steps) && {
           prepare: async (options, whole) => prepareAll(steps, options, whole),
           guards: () => guardsOf(steps),
@@ -179,7 +175,6 @@ function transactionOf(host: TransactionHost, given: Steps, onUse: () => void): 
     async commit(options) {
       use()
       isCommitted = true
-      if (space !== 'default') for (const queue of queuesIn(steps)) await checkQueue(host, queue, options)
       const response = await (needsPreparation(steps)
         ? commitPrepared(host, steps, request, options)
         : call(request, options))
@@ -214,19 +209,11 @@ export function isUncommitted(given: unknown): given is Transaction {
   }
 }
 
-/**
- * A step from another space would act on this space's key of the same name. The space `default` only warns, because a
- * program may use its views to build the steps of any space.
- */
-function checkSpace({ space, warnOnce }: SpaceContext, { space: origin }: Comparison | Operation<unknown>): void {
+/** A step from another space would act on this space's key of the same name. */
+function checkSpace({ space }: SpaceContext, { space: origin }: Comparison | Operation<unknown>): void {
   if (origin === undefined || origin === space) return
-  if (origin === 'default') return warnOnce('foreignSpace')
   const message = `a transaction cannot span spaces: this one is in ${space}, and has an operation or condition from ${origin}`
-  refuse('invalid-request', message)
-}
-
-function queuesIn({ done, otherwise }: Steps): readonly Uint8Array[] {
-  return [...done, ...otherwise].flatMap(({ queues }) => queues ?? [])
+  refuse('invalid-request', message, `Build it with a view or a queue of ${space}, or commit it separately.`)
 }
 
 const needsPreparation = ({ done, otherwise }: Steps): boolean =>
@@ -287,18 +274,10 @@ async function commitPrepared(
   })
 }
 
-/** A job of `default` would be written into this space, where it is lost unless a queue has the same name. */
-async function checkQueue(host: SpaceContext, queue: Uint8Array, options: CallOptions | undefined): Promise<void> {
-  if ((await host.hasQueue?.(queue, options)) === true) return
-  refuse(
-    'invalid-request',
-    `a transaction cannot span spaces: this one is in ${host.space}, and pushes to the queue ${text(queue)} of default`,
-    'Keep the queue in the space of its data, or push the job after the transaction, with an id.',
-  )
-}
-
-function dropsAny(before: readonly Operation<unknown>[], after: readonly Operation<unknown>[]): boolean {
-  return before.some((operation) => !after.includes(operation))
+function checkReplacement(method: 'do' | 'else', before: Steps['done'], after: Steps['done']): void {
+  if (before.every((operation) => after.includes(operation))) return
+  const message = `a second ${method}() would drop the operations of the first: pass them all to one ${method}(a, b)`
+  refuseMistake('operation-dropped', message)
 }
 
 const KINDS: Readonly<Record<RequestOp['type'], true>> = {
@@ -382,7 +361,7 @@ export interface When<T> {
   readonly lease: Relations<bigint>
 }
 
-export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string, warnOnce?: WarnOnce): When<T> {
+export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string): When<T> {
   const compare = (result: number, target: number, operand: Compare['operand']): Comparison => ({
     compare: { result, key, rangeEnd: EMPTY, target, operand },
     space,
@@ -408,7 +387,11 @@ export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string, warnOn
       const bytes = encodeValue(codec, key, value)
       // A codec with a fixed width may keep the order of numbers, but plain digits do not.
       const isNumber = typeof value === 'number' || typeof value === 'bigint'
-      if (isOrdered === true && isNumber && text(bytes) === String(value)) warnOnce?.('numbersByBytes')
+      if (isOrdered === true && isNumber && text(bytes) === String(value))
+        refuseMistake(
+          'byte-order',
+          'value.greaterThan and value.lessThan compare bytes, by which 9 is greater than 10: read and compare numbers in transact',
+        )
       return { type: 'value', value: bytes }
     }),
     version,

@@ -16,6 +16,7 @@ export type TtlOptions = {
   /**
    * An existing key keeps its TTL or lease, like Redis's `KEEPTTL`; `ttlSeconds` and `lease` then apply only if the key
    * is created. Except in `update`, the value counts twice towards the request's size limit.
+   * `update`, and a transaction function that has read the key, keep it by default unless they name another.
    */
   readonly keepTtl?: boolean
 }

@@ -1,5 +1,4 @@
 /** The offline client's public API: registers, counters and sets with synchronous reads, and the status of writes. */
-import type { Warn } from '../../platform/base/index.ts'
 import {
   assertNotPromise,
   describeLoss,
@@ -7,6 +6,7 @@ import {
   isWellFormedText,
   jsonLossIn,
   refuse,
+  refuseMistake,
   text,
   toBase64,
   utf8,
@@ -146,8 +146,8 @@ function rejectLoneSurrogate(name: string): void {
   return refuse('invalid-request', why)
 }
 
-/** Encodes a value. Rejects promises and warns of lossy JSON, before the write is applied. */
-function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): string {
+/** Encodes a value. Rejects promises and lossy JSON, before the write is applied. */
+function encodeValue<T>(codec: TextCodec<T>, value: T): string {
   assertNotPromise('the value', value)
   const written: unknown = codec.stringify(value)
   if (typeof written !== 'string')
@@ -155,8 +155,7 @@ function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): 
   const loss = codec.stringify === JSON.stringify || written === '{}' ? jsonLossIn(value) : undefined
   if (loss === undefined) return written
   assertNotPromise(`the field ${loss.field} of the value`, loss.found)
-  warn?.('value-incomplete', describeLoss(loss))
-  return written
+  return refuseMistake('value-incomplete', describeLoss(loss))
 }
 
 /**
@@ -185,7 +184,6 @@ export function createEdge(
   client: SharedOfflineClient,
   store: Pick<Store, 'kept'>,
   listeners: Set<() => void>,
-  warn?: Warn,
   bind?: (subscriber: () => void) => () => void,
 ): Edge {
   const handles = createWriteHandles(client)
@@ -244,7 +242,7 @@ export function createEdge(
         put(value: T) {
           // The application may have modified the object that it read, which must not reappear if the write fails.
           for (const key of [latestKey, entryKey]) reads.forget(key)
-          return write(entryKey, 'put', { value: toBase64(utf8(encodeValue(codec, value, warn))) }, [name])
+          return write(entryKey, 'put', { value: toBase64(utf8(encodeValue(codec, value))) }, [name])
         },
         delete: () => write(entryKey, 'remove', {}),
       }

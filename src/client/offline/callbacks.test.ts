@@ -76,12 +76,8 @@ test('a value that JSON would lose is rejected or warned about', async () => {
   assert.throws(() => account.put(undefined), { code: 'invalid-request' })
   assert.throws(() => edge.set('a').add(promise as unknown as string), { code: 'invalid-request' })
   assert.deepEqual(account.value, { balance: 100 })
-  account.put({ items: new Map([['a', 1]]) })
-  assert.deepEqual(account.value, { items: {} })
-  assert.match(
-    warnings.at(-1) ?? '',
-    /^value-incomplete: the field items of a value is of the type Map.*stores as \{\}/,
-  )
+  assert.throws(() => account.put({ items: new Map([['a', 1]]) }), /the field items of a value is of the type Map/)
+  assert.deepEqual([account.value, warnings], [{ balance: 100 }, []])
   await edge.close()
 })
 

@@ -215,8 +215,7 @@ test('names and numbers that would not round-trip are rejected before writing', 
   edge.register<unknown>('a', { ...own, stringify: () => 'its own way' }).put(new Map([['a', 1]]))
   edge.register<unknown>('a', JSON).put({ plain: true })
   assert.deepEqual(warnings, [])
-  edge.register<unknown>('a', own).put(new Map([['a', 1]]))
-  assert.deepEqual(warnings, ['value-incomplete'])
+  assert.throws(() => edge.register<unknown>('a', own).put(new Map([['a', 1]])), /of the type Map/)
 })
 
 test('close keeps unsent writes, forget needs force to drop them, and both block new writes', async () => {

@@ -1,13 +1,5 @@
 /** Opens an offline client on a given platform and returns its public API. */
-import {
-  callback,
-  failure,
-  messageOf,
-  refuse,
-  SkeinError,
-  throttleWarnings,
-  type Warn,
-} from '../../platform/base/index.ts'
+import { callback, failure, messageOf, refuse, SkeinError, type Warn } from '../../platform/base/index.ts'
 import { withPolling } from './polling.ts'
 import { openOfflineClient, type SharedOfflineClient } from './device.ts'
 import { createEdge, type Edge } from './api.ts'
@@ -64,8 +56,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   void keptLater?.then(changed)
   return new Promise((resolve, reject) => {
     const opened = (client: SharedOfflineClient | 'other-person' | 'unreadable'): void => {
-      if (typeof client !== 'string')
-        return resolve(createEdge(client, store, listeners, throttleWarnings(platform.warn), platform.bind))
+      if (typeof client !== 'string') return resolve(createEdge(client, store, listeners, platform.bind))
       store.close(() => undefined)
       const isOtherUser = client === 'other-person'
       const why = isOtherUser ? 'this store has another person’s writes' : 'the stored data cannot be read'

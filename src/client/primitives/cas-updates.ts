@@ -255,10 +255,8 @@ async function write(
       .if(isSame, ...(known === undefined ? onlyIf : []))
       .do(view.op.put('', value, options), ...operations)
       .else(view.op.get(''))
-    // Only `commit` prepares operations, and checks that this space has the queue of a job from `default`.
-    const needsCommit = operations.some(
-      ({ queues, prepare }) => prepare !== undefined || (queues !== undefined && isSame.space !== 'default'),
-    )
+    // Only `commit` prepares operations.
+    const needsCommit = operations.some(({ prepare }) => prepare !== undefined)
     if (!needsCommit && keysOf(operations) !== undefined) return merged(client).write(change.nested())
     const result = await change.commit()
     return { result, revision: result.revision }

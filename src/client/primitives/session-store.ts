@@ -3,7 +3,7 @@ import { callback, type OptionNames } from '../../platform/base/index.ts'
 import { merged } from '../keys/coalescing.ts'
 import { advisedKeysOf } from '../keys/refused-deletes.ts'
 import { createSessionRecords, dataOf, type SessionEntry } from './session-records.ts'
-import { warnUnknownOptions } from '../base/unknown-options.ts'
+import { refuseUnknownOptions } from '../base/unknown-options.ts'
 import type { StoreCalls } from '../store-calls/store-calls.ts'
 
 /** The subset of `express-session`'s session data that the store reads. */
@@ -72,7 +72,7 @@ export function sessionStore<Store extends object>(
   options: SessionStoreOptions = {},
 ): Store & SessionStore {
   const { prefix = 'session/', ttlSeconds = DAY_SECONDS } = options
-  warnUnknownOptions(merged(client).warn, 'sessionStore', options, OPTIONS)
+  refuseUnknownOptions('sessionStore', options, OPTIONS)
   const sessions = client.with({ prefix })
   const records = createSessionRecords(client, prefix)
   /**

@@ -7,7 +7,7 @@ import { codecs, findJob } from '../index.ts'
 import { waitingIds } from './workers.testkit.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { DEFAULT_METADATA } from './job-metadata.ts'
-import { recordsOf } from './key-layout.ts'
+import { recordsOf, queueView } from './key-layout.ts'
 import { secondsOf, settingsOf } from './settings.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 import { jobsIn } from './listing.testkit.ts'
@@ -29,7 +29,7 @@ clusterTest(
   'updating settings keeps unknown fields, and never overwrites application data',
   async ({ clients: [client] }) => {
     const queue = queueOf(client)
-    const keys = client.with({ codec: codecs.text, prefix: 'q/' })
+    const keys = queueView(client, { codec: codecs.text, prefix: 'q/' })
     await keys.put('settings', 'blue')
     assert.deepEqual([await codeOf(queue.pause()), (await keys.get('settings'))?.value], ['invalid-request', 'blue'])
     await keys.put('settings', '{"later":1}')
@@ -48,7 +48,7 @@ inEveryDispatchMode(
   async ({ simulation, clients: [client] }) => {
     const queue = queueOf(client)
     await queue.configure({ keepDone: '20s' })
-    const foreign = client.with({ codec: codecs.text, prefix: 'q/done/' })
+    const foreign = queueView(client, { codec: codecs.text, prefix: 'q/done/' })
     for (const [key, value] of ['plain', 'null\n', '{\n', '{"doneMs":1}\n', '{"attempts":1}\n'].entries())
       await foreign.put(`${key}`, value)
     for (const length of [262_144, 262_145]) {

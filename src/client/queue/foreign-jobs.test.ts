@@ -52,12 +52,10 @@ clusterTest('a job for another space is refused', async ({ clients: [client] }) 
   assert.equal(await orders.queue('mails').size(), 0)
 })
 
-clusterTest('a job of default reaches a queue of the same name, with a warning', async (scene) => {
-  const [client] = scene.clients
+clusterTest('a job of default does not reach a queue of the same name', async ({ clients: [client] }) => {
   await client.spaces.create('orders')
   const orders = client.space('orders')
   await orders.queue('mails').push('first')
-  await orders.writeMany([client.queue('mails').op.push('second')])
-  assert.equal(await orders.queue('mails').size(), 2)
-  assert.match(scene.warnings.join(), /^wrong-space/)
+  await assert.rejects(orders.writeMany([client.queue('mails').op.push('second')]), REFUSAL)
+  assert.equal(await orders.queue('mails').size(), 1)
 })

@@ -1,12 +1,12 @@
 /** Reimplements the queue protocol of 0.1.0 clients, to test rolling upgrades. */
 import { codecs } from '../base/codec.ts'
 import type { Client } from '../interface.ts'
-import { orderOf } from './key-layout.ts'
+import { orderOf, queueView } from './key-layout.ts'
 
 export type OldJob = { readonly id: string; readonly value: string; complete(): Promise<boolean> }
 
 export async function oldPush(client: Client, name: string, value: string, own?: string): Promise<void> {
-  const jobs = client.with({ codec: codecs.text, prefix: `${name}/jobs/` })
+  const jobs = queueView(client, { codec: codecs.text, prefix: `${name}/jobs/` })
   const { header } = await client.range({ key: `${name}/`, countOnly: true })
   const id =
     own ?? `${orderOf(header?.revision ?? 0)}-${Math.random().toString(16).slice(2).padEnd(16, '0').slice(0, 16)}`
@@ -15,8 +15,8 @@ export async function oldPush(client: Client, name: string, value: string, own?:
 
 /** Claims the unclaimed job with the smallest id, with a new lease per job. */
 export async function oldTake(client: Client, name: string): Promise<OldJob | undefined> {
-  const jobs = client.with({ codec: codecs.text, prefix: `${name}/jobs/` })
-  const claims = client.with({ codec: codecs.text, prefix: `${name}/claims/` })
+  const jobs = queueView(client, { codec: codecs.text, prefix: `${name}/jobs/` })
+  const claims = queueView(client, { codec: codecs.text, prefix: `${name}/claims/` })
   const lease = await client.grantLease(15)
   for (;;) {
     const claimed = new Set((await claims.scan({ keysOnly: true }).all()).map(({ key }) => key))

@@ -1,7 +1,8 @@
 /** Races of claims, dead jobs and reused ids: no job is lost, run twice or overwritten. */
 import type { Job } from '../index.ts'
 import type { Side } from '../races.testkit.ts'
-import { dueKey } from './key-layout.ts'
+import { codecs } from '../base/codec.ts'
+import { dueKey, queueView } from './key-layout.ts'
 import { cancel, delayOld, has, HOUR_MS, push, pushOld, queue, queueRace, start, take } from './races.testkit.ts'
 
 const kill = async (job: Job<string>): Promise<void> => job.fail(new Error('broken'), { final: true })
@@ -53,7 +54,7 @@ queueRace('a take keeps a stale due time that gets a job', {
   given: async ({ client, name }) => client.put(`${name}/due/${dueKey(1, 'a')}`, ''),
   // The writes of a delayed push that arrives after its due time.
   async rival({ client, name }) {
-    const { op } = client.with({ prefix: `${name}/` })
+    const { op } = queueView(client, { codec: codecs.json(), prefix: `${name}/` })
     await client
       .txn()
       .do(op.put('later/a', 1), op.put(`due/${dueKey(1, 'a')}`, 0))

@@ -3,6 +3,7 @@ import { text } from '../../platform/base/index.ts'
 import { codecs, type Job, type JobQueue } from '../index.ts'
 import { raceTest, type Race, type Side } from '../races.testkit.ts'
 import { NONCE } from './producer/push-options.ts'
+import { queueView } from './key-layout.ts'
 
 export const HOUR_MS = 3_600_000
 
@@ -42,7 +43,7 @@ export async function has({ client, name }: Side, key: string): Promise<boolean>
 }
 
 async function create({ client, name }: Side, key: string, value: string): Promise<boolean> {
-  const keys = client.with({ codec: codecs.text, prefix: `${name}/` })
+  const keys = queueView(client, { codec: codecs.text, prefix: `${name}/` })
   return (await keys.txn().if(keys.when(key).missing()).do(keys.op.put(key, value)).commit()).succeeded
 }
 

@@ -2,17 +2,8 @@
  * Job results. If a job was pushed with `keepResult`, its completing transaction also writes `results/ID` with a TTL:
  * JSON that has the handler's result, or why it could not be kept.
  */
-import {
-  withStrictness,
-  concatBytes,
-  failure,
-  messageOf,
-  SkeinError,
-  text,
-  utf8,
-  type Warn,
-} from '../../platform/base/index.ts'
-import { checkedCodec, codecs } from '../base/codec.ts'
+import { concatBytes, failure, messageOf, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { codecs } from '../base/codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls/store-calls.ts'
 import { createWaitScope, nextChange, type ClientEnvironment, type WaitOptions } from '../base/wait-scope.ts'
@@ -27,11 +18,11 @@ export const MAX_RESULT_BYTES = 262_144
 export type StoredResult = { readonly result?: unknown; readonly problem?: string }
 
 /** A result that cannot be kept does not fail the job, whose side effects have already happened. */
-export function resultRecordOf(warnSparingly: Warn, result: unknown): Uint8Array {
+export function resultRecordOf(result: unknown): Uint8Array {
   const record = (stored: StoredResult): Uint8Array => utf8(JSON.stringify(stored))
   if (result === undefined) return record({})
   try {
-    const json = checkedCodec('a result', codecs.json(), withStrictness(false, warnSparingly)).encode(result)
+    const json = codecs.json().encode(result)
     if (json.length > MAX_RESULT_BYTES)
       return record({ problem: `it has ${json.length} bytes, above ${MAX_RESULT_BYTES}` })
     return concatBytes([utf8('{"result":'), json, utf8('}')])

@@ -73,13 +73,6 @@ clusterTest('the largest job can be delayed, retried and dead-lettered', async (
   assert.equal((await queue.take()).value.length, 1_572_863)
 })
 
-clusterTest('a result that JSON cannot hold causes the same warning as a value', async ({ clients, warnings }) => {
-  const queue = clients[0].queue('q', codecs.text)
-  await queue.push('sum', { keepResult: '1h' })
-  await (await queue.take()).completeWith({ totals: new Map([['a', 1]]) })
-  assert.match(warnings.join(), /value-incomplete: the field totals of a value is of the type Map/)
-})
-
 for (const isFreed of [false, true])
   clusterTest(
     `a full store keeps the delay of a requeued job${isFreed ? ', and records it later' : ''}`,

@@ -1,7 +1,7 @@
-/** Warns if an application's view lies in a queue's prefix, where workers would run its records and delete them. */
-import { reportMistake, text, type Warn } from '../../platform/base/index.ts'
+/** Refuses an application's view in a queue's prefix, where workers would run its records and delete them. */
+import { refuseMistake, text } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from '../base/bytes.ts'
-import { QUEUE_VIEW } from './key-layout.ts'
+import { QUEUE_VIEW } from '../watches/view-scope.ts'
 
 type OverlapCheck = {
   /** Returns the view's whole prefix, which is the `outer` of those nested in it. Undefined for a queue's own view. */
@@ -14,17 +14,16 @@ const MAX_TRACKED = 1_000
 
 const textOf = (name: Bytes): string => (typeof name === 'string' ? name : text(toBytes('the name', name)))
 
-/** Either may be created first. It warns once for each queue, and under `strict` refuses the second each time. */
-export function createOverlapCheck(warn: Warn): OverlapCheck {
-  const names = new Map<string, 'view' | 'queue' | 'both'>()
+/** Either may be created first. The second is refused. */
+export function createOverlapCheck(): OverlapCheck {
+  const names = new Map<string, 'view' | 'queue'>()
   const use = (name: string, user: 'view' | 'queue'): void => {
     const before = names.get(name)
     if (before === undefined && names.size < MAX_TRACKED) names.set(name, user)
-    if (before === undefined || before === user || before === 'both') return
+    if (before === undefined || before === user) return
     const danger = `workers run and delete every key under ${name}/jobs/, and other keys there are the queue's too`
     const message = `a view lies in the prefix of the queue ${name}: ${danger}; rename one of them, and restart the process`
-    reportMistake(warn, 'prefix-overlap', message)
-    names.set(name, 'both')
+    refuseMistake('prefix-overlap', message)
   }
   return {
     useView(options, outer) {

@@ -47,11 +47,8 @@ export type ClientOptions = {
    * ```
    */
   readonly onCall?: (report: CallReport) => void
-  /**
-   * Refuses likely mistakes with `invalid-request`, before they have any effect, instead of warning: a misspelt option,
-   * a view in a queue's prefix, or a direct write in a transaction function. Recommended. Default: false.
-   */
-  readonly strict?: boolean
+  /** Skein always refuses the mistakes that it detects, so this can only be true. Default: true. */
+  readonly strict?: true
   /**
    * The name of this client in `skein lock list` and in lists of active jobs: one line of at most 100 characters. The
    * default names the service, the host and the process, for instance `shop-7 (pid 41)`.

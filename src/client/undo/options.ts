@@ -24,7 +24,7 @@ function refuse(message: string): never {
   throw new SkeinError(failure('invalid-request', `nothing was reverted: ${message}`))
 }
 
-/** Other calls only warn about an unknown option. Here a misspelt `dryRun` would overwrite keys. */
+/** A misspelt `dryRun` would overwrite keys. */
 export function checkOptions(options: UndoOptions | undefined): void {
   for (const [name, value] of Object.entries(options ?? {})) {
     if (!Object.hasOwn(NAMES, name)) refuse(`undo has no option ${name}`)

@@ -4,7 +4,7 @@
  */
 import { failure, handleRejection, isAwaitable, latin1, SkeinError } from '../../platform/base/index.ts'
 import type { Bytes } from '../base/bytes.ts'
-import { checkWriteBack, type Codec } from '../base/codec.ts'
+import type { Codec } from '../base/codec.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline } from '../keys/deadline.ts'
 import type { ExpiringPut } from '../keys/expiring-puts.ts'
@@ -14,7 +14,6 @@ import { decodeCopy } from '../keys/transact/run.ts'
 import type { TransactHost } from '../keys/transact/transact.ts'
 import { writeBackOf } from '../keys/transact/write-back.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { WarnOnce } from '../base/pitfalls.ts'
 import type { ViewScope } from './view-scope.ts'
 import type { UpdateOptions, View } from './view-types.ts'
 
@@ -23,7 +22,6 @@ const COMMITS_PER_REST = 4
 
 type UpdateCall<T> = {
   readonly transactions: TransactHost
-  readonly warnOnce: WarnOnce
   readonly view: Pick<View<T>, 'get' | 'when' | 'op' | 'txn'>
   readonly scope: ViewScope<T>
   readonly codec: Codec<T>
@@ -83,7 +81,6 @@ async function compareAndSwap<T>(
     return next.modRevision !== assumed.modRevision
   }
   const action = (): string => `update ${quoted(key)}`
-  const removesTtl = ({ hasLease }: KeyState): boolean => hasLease && !decidesTtl(options)
   return retryConflicts<Updated<T>>({ deadline, action, maxAttempts }, async () => {
     const current = next ?? (await read())
     next = undefined
@@ -91,8 +88,6 @@ async function compareAndSwap<T>(
     let decision: Decision<T>
     try {
       decision = decide(call, current)
-      if (call.warnOnce.isStrict === true && decision.put !== undefined && removesTtl(current))
-        call.warnOnce('updateRemovesTtl')
     } catch (error) {
       if (await wasStale(current)) return RETRY_NOW
       throw error
@@ -106,7 +101,6 @@ async function compareAndSwap<T>(
     const outcome = await view.txn().if(unchanged).do(put).commit(deadline.limit(options))
     if (outcome.succeeded) {
       const { revision } = outcome
-      if (removesTtl(current)) call.warnOnce('updateRemovesTtl')
       locks.learn(name, { ...written, modRevision: revision, revision })
       locks.onCommitted(name, clock.monotonicMs() - startMs, COMMITS_PER_REST)
       return { value, revision }
@@ -118,20 +112,16 @@ async function compareAndSwap<T>(
   })
 }
 
-function decide<T>(
-  { view, scope, codec, key, change, options, warnOnce }: UpdateCall<T>,
-  current: KeyState,
-): Decision<T> {
+function decide<T>({ view, scope, codec, key, change, options }: UpdateCall<T>, current: KeyState): Decision<T> {
   const { key: keyBytes, value: bytes, modRevision } = current
   const before = bytes && decodeCopy(codec, keyBytes, modRevision, bytes)
   const value = change(before)
   if (isAwaitable(value)) throw asyncChange(value)
   if (value === undefined) return { value: before }
-  if (bytes !== undefined) checkWriteBack(scope.codec, { keyBytes, bytes }, value, warnOnce)
-  const put = view.op.put(key, value, putOptionsOf(bytes !== undefined, options))
-  const writeBack = writeBackOf(scope, warnOnce, 'update')
+  const put = view.op.put(key, value, putOptionsOf(current, options))
+  const writeBack = writeBackOf(scope)
   if (bytes === undefined || writeBack === undefined || put.request.type !== 'put') return { value, put }
-  const kept = { ...put.request.put, value: writeBack(bytes, put.request.put.value) }
+  const kept = { ...put.request.put, value: writeBack(keyBytes, bytes, put.request.put.value) }
   return { value, put: { ...put, request: { type: 'put', put: kept } } }
 }
 
@@ -143,8 +133,10 @@ function stateAfter(before: KeyState, { request }: Operation<unknown>): KeyState
 }
 
 /** The compare-and-swap fixes whether the key exists, so `keepTtl` needs no condition of its own. */
-function putOptionsOf(exists: boolean, options: UpdateOptions | undefined): PutOptions {
-  return options?.keepTtl === true && exists ? { ignoreLease: true } : { ...options, keepTtl: false }
+function putOptionsOf({ value, hasLease }: KeyState, options: UpdateOptions | undefined): PutOptions {
+  const namesTtl = (options?.ttlSeconds ?? options?.lease ?? undefined) !== undefined
+  const keepsTtl = options?.keepTtl ?? (hasLease && !namesTtl)
+  return keepsTtl && value !== undefined ? { ignoreLease: true } : { ...options, keepTtl: false }
 }
 
 const quoted = (key: Bytes): string => JSON.stringify(typeof key === 'string' ? key : Array.from(key))
@@ -158,11 +150,6 @@ function stalled(key: Bytes): SkeinError {
   const message = `the update of ${quoted(key)} was not sent: this client’s earlier write to it did not commit in time`
   const hint = 'Check that the cluster responds, or raise timeoutMs.'
   return new SkeinError({ ...failure('timed-out', message), retryable: true, hint })
-}
-
-/** Whether the caller has specified the key's TTL. */
-function decidesTtl(options: UpdateOptions | undefined): boolean {
-  return (options?.keepTtl ?? options?.ttlSeconds ?? options?.lease ?? options?.ignoreLease) !== undefined
 }
 
 function asyncChange(value: unknown): SkeinError {

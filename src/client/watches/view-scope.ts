@@ -9,6 +9,9 @@ import { parseConstraints, type Constraint } from '../keys/unique/constraints.ts
 import { encodeWritableName } from '../base/well-formed-names.ts'
 import type { ViewOptions } from './view-types.ts'
 
+/** Marks the options of a queue's own views. */
+export const QUEUE_VIEW: unique symbol = Symbol.for('skein.queueView')
+
 export type ViewScope<T> = {
   readonly codec: Codec<T>
   /** The prefixes as they were given, outermost first. A string is checked for lone surrogates only by writes. */
@@ -17,8 +20,8 @@ export type ViewScope<T> = {
   readonly constraints: readonly Constraint[]
   /** The defaults of its indexes. */
   readonly indexOptions: IndexOptions
-  /** Undefined leaves it to `strict`. */
-  readonly keepsUnknownFields: boolean | undefined
+  readonly keepsUnknownFields: boolean
+  readonly isOfQueue: boolean
 }
 
 /** Returns the scope of a view inside `outer`. The codec defaults to that of `outer`, and without one to JSON. */
@@ -30,9 +33,8 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   const { codec = (outer?.codec ?? codecs.json()) as Codec<T>, prefix } = options
   const own = prefix === undefined ? [] : [typeof prefix === 'string' ? prefix : toOwnBytes('the prefix', prefix)]
   const prefixes = [...(outer?.prefixes ?? []), ...own]
-  const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields
-  if (typeof (keepsUnknownFields ?? false) !== 'boolean')
-    refuse('invalid-request', 'keepUnknownFields must be true or false')
+  const keepsUnknownFields = options.keepUnknownFields ?? outer?.keepsUnknownFields ?? true
+  if (typeof keepsUnknownFields !== 'boolean') refuse('invalid-request', 'keepUnknownFields must be true or false')
   const naming = createNaming(prefixes)
   const indexOptions = {
     perPartition: options.perPartition ?? outer?.indexOptions.perPartition ?? false,
@@ -41,7 +43,7 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   checkIndexOptions(indexOptions)
   const indexed = { prefix: naming.prefix, codec, indexOptions }
   const constraints = parseConstraints(options.unique, indexed, outer?.constraints ?? [])
-  return { codec, prefixes, keepsUnknownFields, naming, constraints, indexOptions }
+  return { codec, prefixes, keepsUnknownFields, naming, constraints, indexOptions, isOfQueue: QUEUE_VIEW in options }
 }
 
 function createNaming(prefixes: readonly Bytes[]): Naming {

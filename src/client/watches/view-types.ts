@@ -22,7 +22,7 @@ export type ViewOptions<T> = {
   readonly prefix?: Bytes
   /**
    * When `update` or `transact` writes back a value that it has read through this view, keeps the stored fields that the
-   * schema strips, such as those of a newer release. Default: as in the enclosing view, and otherwise true with `strict`.
+   * schema strips, such as those of a newer release. Default: as in the enclosing view, and otherwise true.
    */
   readonly keepUnknownFields?: boolean
   /**
@@ -159,7 +159,7 @@ export interface View<T> extends TransactCalls {
    * `change` gets undefined for a missing key, and returns undefined to write nothing. Resolves with the resulting
    * value and revision. Rejects with `outcome-unknown` if the write may have been applied.
    *
-   * Like `put`, it removes the key's TTL unless it has `keepTtl` or `ttlSeconds`, and warns the first time.
+   * The key keeps its TTL or lease. `ttlSeconds` or `lease` replaces it, and `keepTtl: false` removes it.
    *
    * ```ts
    * await stock.update('apples', (count = 0) => count - 1)

@@ -27,11 +27,11 @@ clusterTest('views default to JSON and nest, inheriting their codec', async ({ c
   await assert.rejects(tenant.with({ prefix: '\ud800' }).with({ prefix: 'a/' }).put('a', 1), /prefix/)
   for (const wrong of ['user/', utf8('user/'), codecs.text, undefined, { codec: codecs.json }])
     for (const parent of [client, tenant]) assert.throws(() => parent.with(wrong as never), { code: 'invalid-request' })
-  await notes.get('1', { stale: true } as never)
-  assert.match(warnings.at(-1) ?? '', /view.get has no option "stale"/)
+  await assert.rejects(notes.get('1', { stale: true } as never), /view.get has no option "stale"/)
+  assert.deepEqual(warnings, [])
 })
 
-clusterTest('views of a sharded space nest, except as released programs chain them', async (scene) => {
+clusterTest('views of a sharded space nest, but a chain that once dropped its prefix is refused', async (scene) => {
   const [client] = scene.clients
   await client.spaces.createSharded('users', { splits: ['m/'] })
   const users = client.space('users', { kind: 'sharded' })
@@ -42,8 +42,8 @@ clusterTest('views of a sharded space nest, except as released programs chain th
   await users.with({ prefix: 'ann/', codec }).with({ prefix: 'text/' }).put('1', 'a')
   await users.with({ prefix: 'ann/' }).with({ prefix: 'text/', codec }).put('2', 'b', { keepTtl: true })
   assert.match(scene.warnings.join('\n'), /^one-partition: .*$/)
-  await users.with({ prefix: 'ann/', codec }).with({ prefix: 'zoe/', codec }).put('1', 'c')
-  assert.match(scene.warnings.slice(1).join(), /^option-ignored: .* dropped its prefix/)
+  assert.throws(() => users.with({ prefix: 'ann/', codec }).with({ prefix: 'zoe/', codec }), /name the codec only once/)
+  await users.with({ prefix: 'zoe/', codec }).put('1', 'c')
   const all = await users.scan({ reverse: true, pageSize: 2 }).all()
   assert.deepEqual(
     all.map(({ key, value }) => `${key}=${value}`),
@@ -72,7 +72,7 @@ clusterTest('a reverse scan reads one revision, from the end of its range', asyn
   assert.equal(raw.map(({ key }) => text(key)).join(), 'o,n/g')
 })
 
-clusterTest('a schema validates writes and reads, and names the field', async ({ clients: [client], warnings }) => {
+clusterTest('a schema validates writes and reads, and names the field', async ({ clients: [client] }) => {
   const schema = z.object({ name: z.string(), tags: z.array(z.string()).default([]), more: z.unknown().optional() })
   const users = client.with({ prefix: 'user/', codec: codecs.json(schema) })
   // @ts-expect-error The type is inferred from the schema.
@@ -87,8 +87,7 @@ clusterTest('a schema validates writes and reads, and names the field', async ({
   const [old, wrong] = await users.scan().all()
   assert.deepEqual(old?.value, { name: 'Old', tags: [] })
   assert.throws(() => wrong?.value, { code: 'codec-failed', message: /: tags\.0: .*; and 2 more$/ })
-  await users.put('map', { name: 'Map', tags: [], more: new Map() })
-  assert.match(warnings.join(), /^value-incomplete: the field more/)
+  await assert.rejects(users.put('map', { name: 'Map', tags: [], more: new Map() }), /the field more .* Map/)
 })
 
 test('a schema accepts only what can be read back, and transforms once', () => {
@@ -110,7 +109,7 @@ test('a schema may be a function, and must be synchronous', () => {
 })
 
 clusterTest(
-  'update refuses to repeat a transform, and other writes warn of it',
+  'update and transact refuse to repeat a transform, and a put warns of it',
   async ({ clients: [client], warnings }) => {
     // A field that differs on every read must not hide the others.
     let reads = 0
@@ -124,6 +123,10 @@ clusterTest(
       const { revision } = await posts.put('post', { field: input, likes: 0 })
       const liked = posts.update('post', (post) => post && { ...post, likes: 1 })
       await assert.rejects(liked, { code: 'codec-failed', message: /"post": .* not idempotent/ })
+      const rewritten = client.transact(async (tx) =>
+        tx.do(posts.op.put('post', (await tx.get(posts, 'post')) as never)),
+      )
+      await assert.rejects(rewritten, { code: 'codec-failed', message: /not idempotent/ })
       assert.equal((await posts.get('post'))?.modRevision, revision)
     }
     assert.match(warnings[0] ?? '', /^transform-repeats: /)
@@ -131,7 +134,7 @@ clusterTest(
 )
 
 clusterTest(
-  'update accepts idempotent transforms, and warns of stripped fields',
+  'update accepts idempotent transforms, and keeps stripped fields',
   async ({ clients: [client], warnings }) => {
     let reads = 0
     const schema = z.object({ name: z.string().trim(), born: z.coerce.date(), tags: z.array(z.string()).default([]) })
@@ -144,7 +147,7 @@ clusterTest(
       .update('ann', (ann) => ann)
     assert.equal(warnings.length, 0)
     await users.update('ann', (ann) => ann)
-    assert.match(warnings.join(), /^value-incomplete: update drops stored fields/)
+    assert.match(text((await client.get('ann'))?.value ?? utf8('')), /"read":/)
   },
 )
 
@@ -155,16 +158,15 @@ test('a schema with Yup’s interface is validated synchronously', () => {
   assert.throws(() => codecs.json(schema).encode('7'), /expected number/)
 })
 
-clusterTest(
-  'update takes a field in the schema’s input form, with a warning',
-  async ({ clients: [client], warnings }) => {
-    const prices = client.with({ codec: codecs.json(z.number().transform((euros) => euros * 100)) })
-    await client.put('tea', '1')
-    await prices.update('tea', (cents = 0) => cents / 100 + 1)
-    assert.equal((await prices.get('tea'))?.value, 200)
-    assert.match(warnings.join(), /transform-repeats: update/)
-  },
-)
+clusterTest('update refuses a new value that the next read would transform', async ({ clients: [client] }) => {
+  const prices = client.with({ codec: codecs.json(z.number().transform((euros) => euros * 100)) })
+  await client.put('tea', '1')
+  await assert.rejects(
+    prices.update('tea', (cents = 0) => cents + 1),
+    { hint: /Apply the transform before the write/ },
+  )
+  assert.equal((await prices.get('tea'))?.value, 100)
+})
 
 clusterTest('update refuses to repeat a transform on items that it moves', async ({ clients: [client] }) => {
   const prices = client.with({ codec: codecs.json(z.array(z.number().transform((euros) => euros * 100))) })

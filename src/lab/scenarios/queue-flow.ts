@@ -132,9 +132,9 @@ async function observe(
   job: Job<string>,
   claim: ObservedClaim,
 ): Promise<void> {
-  const keys = client.with({ codec: codecs.text, prefix: 'jobs/' })
+  const keys = client.with({ codec: codecs.text })
   const lone = flow.loneJobs.slice(-4)
-  const reads = [keys.op.get(`claims/${job.id}`), ...lone.map((one) => keys.op.get(`about/${one.job}`))]
+  const reads = [keys.op.get(`jobs/claims/${job.id}`), ...lone.map((one) => keys.op.get(`jobs/about/${one.job}`))]
   const outcome = await client
     .txn()
     .if(job.held)

@@ -58,7 +58,7 @@ function lossAt(found: unknown, field: string | number | undefined, pending: obj
   return undefined
 }
 
-/** Builds the warning about a value that JSON loses: what gets stored, and what to store instead. */
+/** Builds the message about a value that JSON loses: what gets stored, and what to store instead. */
 export function describeLoss({ name, field, found, keptFields }: JsonLoss): string {
   const where = field === undefined ? 'a value is' : `the field ${field} of a value is`
   if (becomesNull(found))

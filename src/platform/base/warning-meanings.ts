@@ -3,34 +3,15 @@
 type WarningKind = {
   readonly meaning: string
   readonly hint: string
-  /** What `strict` refuses instead, before it has any effect. That set is frozen with 0.11.0 (STRICT-1). */
-  readonly strict?: string
 }
 
-/** The warnings that report a mistake in the program. */
-export type MistakeCode =
-  | 'data-in-build-output'
-  | 'data-not-on-volume'
-  | 'lost-update'
-  | 'operation-dropped'
-  | 'option-ignored'
-  | 'plain-bounds'
-  | 'prefix-overlap'
-  | 'step-delayed'
-  | 'ttl-removed'
-  | 'unguarded-query'
-  | 'unknown-option'
-  | 'value-incomplete'
-  | 'wrong-space'
-
 export type WarningCode =
-  | MistakeCode
   | 'backup-behind'
   | 'backup-incomplete'
   | 'backup-missing'
   | 'backup-stopped'
-  | 'byte-order'
   | 'callback-failed'
+  | 'data-not-on-volume'
   | 'disk-filling'
   | 'error'
   | 'event-ignored'
@@ -38,10 +19,12 @@ export type WarningCode =
   | 'history-shortened'
   | 'limit-near'
   | 'live-query-failed'
+  | 'lost-update'
   | 'no-thread'
   | 'not-reloaded'
   | 'index-per-tenant'
   | 'one-partition'
+  | 'operation-dropped'
   | 'quorum-lost'
   | 'quota-filling'
   | 'replay-diverged'
@@ -56,12 +39,12 @@ export type WarningCode =
   | 'snapshot-too-large'
   | 'stale-current'
   | 'step-abandoned'
+  | 'step-delayed'
   | 'tick-skipped'
   | 'transform-repeats'
+  | 'unknown-option'
 
-type Registry = { readonly [Code in WarningCode]: Code extends MistakeCode ? Required<WarningKind> : WarningKind }
-
-export const WARNINGS: Registry = {
+export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
   'backup-behind': {
     meaning:
       'The archive of continuous backup lacks writes that are over 30 seconds old, or the server stops without them.',
@@ -79,23 +62,14 @@ export const WARNINGS: Registry = {
     meaning: 'The server is no longer backed up, as after another server has taken its archive.',
     hint: 'Stop one of the two. skein backup adopt makes a stopped server’s directory the writer.',
   },
-  'byte-order': {
-    meaning: 'A condition orders numbers by their bytes, by which 9 is greater than 10.',
-    hint: 'Read and compare numbers in a transaction function.',
-  },
   'callback-failed': {
     meaning: 'An application callback threw, such as `onError` or `onCall`. Skein continued.',
     hint: 'Catch the error in the callback.',
   },
-  'data-in-build-output': {
-    meaning: 'A data directory is inside a build’s output, which the next build deletes.',
-    hint: 'Stop the application, move the directory, and give its absolute path.',
-    strict: 'the start',
-  },
   'data-not-on-volume': {
-    meaning: 'A production store of `Skein.open` has neither a volume nor `backup`, so a deploy erases it.',
-    hint: 'Put it on a volume, or give `backup`. If the data may be lost, set `allowEphemeral: true`.',
-    strict: 'the start',
+    meaning:
+      'An existing production store has neither a volume nor `backup`, so a deploy erases it. Skein creates no store there.',
+    hint: 'Take a backup now, and restore it on a volume. If the data may be lost, set `allowEphemeral: true`.',
   },
   'disk-filling': {
     meaning: 'An embedded server has less than a fifth of its disk left, and less than 1 GiB.',
@@ -126,9 +100,9 @@ export const WARNINGS: Registry = {
     hint: 'Give it `onError`, and follow the query again.',
   },
   'lost-update': {
-    meaning: 'Parallel branches of a transaction function overwrite each other’s change of a key.',
-    hint: 'Await one change before the next.',
-    strict: 'the commit, if the reads of the key have overlapped',
+    meaning:
+      'A transaction function has read a key several times in a row and then written it several times, so only its last write counts.',
+    hint: 'If each change should count, read the key again after each.',
   },
   'no-thread': {
     meaning: 'An embedded server runs in the application’s thread, because its own cannot start.',
@@ -147,25 +121,8 @@ export const WARNINGS: Registry = {
     hint: 'If the keys should be spread over shards, use a prefix without a slash.',
   },
   'operation-dropped': {
-    meaning:
-      'A transaction lacks an operation that it was given, for example after a second `do`, or a job may drop steps: it has not awaited them, or `afterActive` can replace it.',
-    hint: 'Pass all operations to one `do`, commit the transaction that it returns, and await every step.',
-    strict: 'a second `do` or `else`, an empty commit that lacks a later step, and a push with its cancellation',
-  },
-  'option-ignored': {
-    meaning: 'A call has two options that exclude each other, such as `lease` and `ttlSeconds`.',
-    hint: 'Pass only one of them.',
-    strict: 'the call',
-  },
-  'plain-bounds': {
-    meaning: 'A query has a plain object for its bounds, which parsed JSON can supply in place of a value.',
-    hint: 'Use the functions `gt`, `gte`, `lt`, `lte` and `startsWith`.',
-    strict: 'the query',
-  },
-  'prefix-overlap': {
-    meaning: 'A view lies in a queue’s prefix, where workers may run its keys as jobs and delete them.',
-    hint: 'Rename the queue or the view.',
-    strict: 'whichever of the two a client creates second',
+    meaning: 'A job may drop steps or writes: it has not awaited them, or `afterActive` can replace it.',
+    hint: 'See the message, and await every step.',
   },
   'quorum-lost': {
     meaning: 'The stop of an embedded server costs a space its quorum.',
@@ -229,41 +186,18 @@ export const WARNINGS: Registry = {
     meaning:
       'A job with steps waits longer than it should: an event came without `op.wake`, I/O is outside a step, or names change between replays.',
     hint: 'See the message for the call to change.',
-    strict: 'a timestamp for `job.sleep`, and a duration or seconds for `job.sleepUntil`',
   },
   'tick-skipped': {
     meaning: 'A schedule has skipped a tick, because its last job is a run that sleeps or waits for an event.',
     hint: 'Give the schedule `overlap: true` if every tick needs a job.',
   },
   'transform-repeats': {
-    meaning: 'A schema’s transform changes a value each time it is read and written back.',
+    meaning:
+      'A value was stored through a schema whose transform is not idempotent. `update` and `transact` refuse to write it back.',
     hint: 'Apply the transform before the write, and give the codec a schema without it.',
   },
-  'ttl-removed': {
-    meaning: '`update` removed the TTL or lease of a key, and had no option that says so.',
-    hint: 'Pass `keepTtl` or `ttlSeconds`.',
-    strict: 'the update',
-  },
-  'unguarded-query': {
-    meaning:
-      'A transaction function runs a query directly, or so reads a key that it writes. Its commit does not check the result.',
-    hint: 'Read through `tx.first`, `tx.range`, `tx.count` or `tx.get`.',
-    strict: 'the query',
-  },
   'unknown-option': {
-    meaning: 'A call has no option of this name, and ignored it.',
+    meaning: 'A call of `stop` has no option of this name. It stops nevertheless.',
     hint: 'Correct the name, or remove the option.',
-    strict: 'any call but `stop`',
-  },
-  'value-incomplete': {
-    meaning:
-      'A value contains something that JSON cannot store, such as a Map or a Set, or a schema strips stored fields.',
-    hint: 'Convert it to plain data, or give the view `keepUnknownFields`.',
-    strict: 'the write of a key or job. A job’s result is stored',
-  },
-  'wrong-space': {
-    meaning: 'A transaction has a step that was built in the space `default`, and acts on its own space.',
-    hint: 'Build the step with a view of the transaction’s space.',
-    strict: 'the transaction',
   },
 }

@@ -37,7 +37,7 @@ export interface SharedDirectory {
 export type Callee =
   | { readonly type: 'job' }
   /** `stops` collects what ends the workers that the hook starts. */
-  | { readonly type: 'onStart'; readonly isNamed: boolean; readonly stops: (() => void)[] }
+  | { readonly type: 'onStart'; readonly stops: (() => void)[] }
   | { readonly type: 'onDrain' }
   /** What a request starts inherits its context, and may outlive its response. */
   | { readonly type: 'request'; readonly hasResponded: () => boolean }

@@ -58,7 +58,7 @@ export async function startLifeCycle(
   given: StartOptions | SingleServerOptions,
   listeners: Listeners,
 ): Promise<EmbeddedServer> {
-  const options = resolveStartOptions(given, runtime.warn)
+  const options = resolveStartOptions(given)
   // Invalid options of the client must not leave a server running. It does not connect before its first call.
   if (given.client !== undefined) runtime.connect({ endpoints: ['127.0.0.1:1'], ...options.client }).close()
   return (await launchServer(runtime, options, listeners)).server

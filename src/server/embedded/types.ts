@@ -28,8 +28,8 @@ export type StartOptions = Omit<
    * not write first. Default: false.
    */
   readonly awaitRestore?: boolean
-  /** Refuses likely mistakes instead of warning: in these options, and in the calls of `client`. Default: false. */
-  readonly strict?: boolean
+  /** Skein always refuses the mistakes that it detects, so this can only be true. Default: true. */
+  readonly strict?: true
 }
 
 /**

@@ -1,4 +1,4 @@
-// What applications do with better-auth, on a strict store. `better-auth.long.test.ts` runs this under vitest.
+// What applications do with better-auth. `better-auth.long.test.ts` runs this under vitest.
 import { betterAuth } from 'better-auth'
 import { admin, magicLink, organization, twoFactor, username } from 'better-auth/plugins'
 import { Skein } from 'skein'
@@ -6,7 +6,7 @@ import { skeinAdapter } from 'skein/better-auth'
 import { afterAll, afterEach, expect, test } from 'vitest'
 
 const { DATA_DIRECTORY, STORE_ADDRESS } = process.env
-const skein = Skein.open({ dataDirectory: DATA_DIRECTORY, listen: STORE_ADDRESS, strict: true })
+const skein = Skein.open({ dataDirectory: DATA_DIRECTORY, listen: STORE_ADDRESS })
 const { client } = skein
 const BASE_URL = 'http://127.0.0.1:3000'
 const password = 'correct horse battery'

@@ -4,7 +4,7 @@ import { Skein } from 'skein'
 import { skeinAdapter } from 'skein/better-auth'
 
 const { DATA_DIRECTORY, STORE_ADDRESS } = process.env
-const skein = Skein.open({ dataDirectory: DATA_DIRECTORY, listen: STORE_ADDRESS, strict: true })
+const skein = Skein.open({ dataDirectory: DATA_DIRECTORY, listen: STORE_ADDRESS })
 
 const suites = await published.testAdapter({
   adapter: () => skeinAdapter(skein.client),

@@ -12,15 +12,10 @@ export function errorsPage(): string {
     'The library throws `SkeinError`, with a stable `code`, a `retryable` flag and a `hint`. The command line prints the same fields with `--json`, and `skein explain CODE` prints an entry of this table. An error is retryable if the same request may succeed later.',
     table(['Code', 'Meaning', 'What to do', 'Retryable', 'Exit code'], rows),
     '## Warnings',
-    "Problems that no call can report become process warnings, for `process.on('warning', …)`. An error in the background, as in a worker without `onError`, has its own code. With [`strict`](../rules/strict.md), a call that is a mistake throws `invalid-request` instead.",
+    "Problems that no call can report become process warnings, for `process.on('warning', …)`. An error in the background, as in a worker without `onError`, has its own code.",
     table(
-      ['Code', 'Meaning', 'What to do', '`strict` refuses'],
-      Object.entries(WARNINGS).map(([name, { meaning, hint, strict = '' }]) => [
-        code(name),
-        prose(meaning),
-        prose(hint),
-        strict,
-      ]),
+      ['Code', 'Meaning', 'What to do'],
+      Object.entries(WARNINGS).map(([name, { meaning, hint }]) => [code(name), prose(meaning), prose(hint)]),
     ),
   ])
 }

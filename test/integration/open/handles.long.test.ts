@@ -61,7 +61,7 @@ for (const framework of [{}, NEXT])
     assert.deepEqual(await run('production'), ['ran 1', 'drain 1', 'down 1'])
   })
 
-test('strict demands names only under a framework, and warnings use them', async (t) => {
+test('hooks need names only under a framework, and warnings use them', async (t) => {
   const site = await createSite(t)
   const code = `
     for (const given of [[() => {}], ['twice', () => {}], ['twice', () => {}], ['', () => {}], ['no function']])
@@ -69,7 +69,7 @@ test('strict demands names only under a framework, and warnings use them', async
     skein.onDrain('flush', () => { throw new Error('oops') })
     await skein.stop()`
   for (const env of [{}, NEXT]) {
-    const app = site.run(code, { options: { strict: true }, env })
+    const app = site.run(code, { env })
     assert.equal(await app.exits(), 0)
     const refusals = Array(3).fill('invalid-request')
     assert.deepEqual(linesOf(app).slice(0, 5), [env === NEXT ? 'invalid-request' : 'taken', 'taken', ...refusals])
@@ -97,11 +97,8 @@ test('stop releases a handle that has not started, and ends only what is its own
   await assert.rejects(helper.start(), { code: 'stopping' })
 
   await Promise.all([app.client.put('a', 'x'), app.client.queue('jobs').push(1)])
-  const steps = await Promise.all([kept, ended].map(async (watch) => watch[Symbol.asyncIterator]().next()))
-  assert.deepEqual(
-    steps.map(({ done }) => done),
-    [false, true],
-  )
+  assert.equal((await kept[Symbol.asyncIterator]().next()).done, false)
+  await assert.rejects(ended[Symbol.asyncIterator]().next(), { code: 'stopping' })
   await untilTrue('the job runs', () => events.length === 4)
   const bystander = site.open()
   await app.stop()

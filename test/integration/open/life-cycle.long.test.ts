@@ -46,7 +46,7 @@ test('a build needs no valid options, starts nothing, and its requests name the 
   assert.ok(!existsSync(site.options.dataDirectory))
 })
 
-test('no store is created in the output of a build, and one that is there warns', async (t) => {
+test('no store is created or opened in the output of a build', async (t) => {
   const site = await createSite(t)
   const dataDirectory = join(site.root, '.next/standalone/data')
   await assert.rejects(site.open({ dataDirectory }).start(), { code: 'invalid-request', message: /next build deletes/ })
@@ -55,12 +55,8 @@ test('no store is created in the output of a build, and one that is there warns'
   mkdirSync(join(dataDirectory, '..'), { recursive: true })
   renameSync(site.options.dataDirectory, dataDirectory)
   const options = { ...site.options, dataDirectory, thread: false }
-  const app = site.run(
-    `await skein.start(); await skein.stop(); await (await Skein.start(${JSON.stringify(options)})).stop()`,
-    { options },
-  )
-  assert.equal(await app.exits(), 0, app.output)
-  assert.equal(app.output.match(/data-in-build-output/g)?.length, 2)
+  await assert.rejects(site.open(options).start(), /next build deletes/)
+  await assert.rejects(Skein.start(options), /next build deletes/)
 })
 
 test('a weak lock needs the promise of a single process', async (t) => {
@@ -120,10 +116,10 @@ test('an edit replaces hooks and workers, and a second bundle repeats none', asy
   const site = await createSite(t)
   const code = `
     const version = new URL(import.meta.url).search
-    skein.onStart(() => (console.log('up', version), () => console.log('down', version)))
-    skein.onStart(() => client.queue('jobs').work(async () => console.log('ran', version)))
-    skein.onStart(() => process.emit('loaded'))
-    skein.onDrain(() => console.log('drain', version))`
+    skein.onStart('log', () => (console.log('up', version), () => console.log('down', version)))
+    skein.onStart('worker', () => client.queue('jobs').work(async () => console.log('ran', version)))
+    skein.onStart('loaded', () => process.emit('loaded'))
+    skein.onDrain('log', () => console.log('drain', version))`
   const [module, bundle] = [site.write(code, HERE.options), site.write(code, HERE.options)]
   const run = async (NODE_ENV: string, second: string): Promise<string[]> => {
     const app = site.run(
@@ -147,8 +143,9 @@ test('an edit replaces hooks and workers, and a second bundle repeats none', asy
 
 test('a module that only imports the store replaces its own hooks', async (t) => {
   const site = await createSite(t)
-  const store = site.write("skein.onStart(() => () => console.log('store down'))", HERE.options)
-  const hook = "skein.onStart(() => (process.emit('loaded'), () => console.log('down', import.meta.url.at(-1))))"
+  const store = site.write("skein.onStart('store', () => () => console.log('store down'))", HERE.options)
+  const hook =
+    "skein.onStart('route', () => (process.emit('loaded'), () => console.log('down', import.meta.url.at(-1))))"
   writeFileSync(join(site.root, 'route.mjs'), `import { skein } from '${store}'\n${hook}`)
   const app = site.run(
     `await skein.start()

@@ -53,7 +53,7 @@ const statfsAs = (type: number): string => `import fs from 'node:fs'
 const STORES =
   "await client.put('a', 'x').then(() => console.log('stored'), ({ code, hint }) => console.log(code, hint))"
 
-test('a production store that a deploy would erase warns, and strict refuses it', async (t) => {
+test('a production store that a deploy would erase is not created, but opens', async (t) => {
   const site = await createSite(t)
   const [EXT4, OVERLAY, TMPFS] = [0xef_53, 0x79_4c_76_30, 0x01_02_19_94]
   const run = async (type: number, options: object, env: object = {}): Promise<string> => {
@@ -66,14 +66,14 @@ test('a production store that a deploy would erase warns, and strict refuses it'
     assert.equal(await app.exits(), 0, app.output)
     return app.output
   }
-  assert.match(await run(OVERLAY, { strict: true }), /^invalid-request .*allowEphemeral/)
+  assert.match(await run(OVERLAY, {}), /^invalid-request .*allowEphemeral/)
   assert.ok(!existsSync(site.options.dataDirectory))
+  assert.equal(await run(OVERLAY, { allowEphemeral: true }), 'stored\n')
   assert.match(await run(OVERLAY, {}), /data-not-on-volume.*container's own layer[^]*stored/)
   assert.match(await run(TMPFS, {}), /in memory/)
   assert.match(await run(EXT4, {}, { FLY_MACHINE_ID: '1' }), /own layer/)
-  assert.equal(await run(EXT4, { strict: true }), 'stored\n')
-  assert.equal(await run(OVERLAY, { strict: true, allowEphemeral: true }), 'stored\n')
-  assert.equal(await run(OVERLAY, { strict: true }, { NODE_ENV: 'development' }), 'stored\n')
+  assert.equal(await run(EXT4, {}), 'stored\n')
+  assert.equal(await run(OVERLAY, {}, { NODE_ENV: 'development' }), 'stored\n')
 })
 
 /** A FUSE mount. No socket of another `device` accepts, and the abstract ones have other names. */

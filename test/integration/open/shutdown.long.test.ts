@@ -141,12 +141,12 @@ test('a repeated signal leaves the store to a handler that was added with once',
   assert.equal(await app.exits(), 3)
 })
 
-test('with strict, a background loop that a call of stop ends does not cut off a job', async (t) => {
+test('a background loop that a call of stop ends does not cut off a job', async (t) => {
   const loop = `const watch = client.watch({ key: 'news' })
     void (async () => { for await (const _ of watch); })()
     await watch.started
     process.on('SIGHUP', () => void skein.stop().then(() => process.exit(3)))`
-  const app = (await createSite(t)).run(`${loop}; ${BUSY}`, { options: { strict: true } })
+  const app = (await createSite(t)).run(`${loop}; ${BUSY}`)
   await app.prints('began 1')
   app.child.kill('SIGHUP')
   await app.prints('stopping')
@@ -385,8 +385,8 @@ test('a stream that the stop ends throws in a request, and ends quietly in an ev
   assert.match(app.output, /loop quiet/)
 })
 
-test('with strict, any stream that the stop ends throws, unless its owner has closed it', async (t) => {
-  const skein = (await createSite(t)).open({ strict: true })
+test('any stream that the stop ends throws, unless its owner has closed it', async (t) => {
+  const skein = (await createSite(t)).open()
   const [ended, closed] = [skein.client.watch({ key: 'a' }), skein.client.watch({ key: 'a' })]
   await ended.started
   skein.signal.addEventListener('abort', () => closed.close())

@@ -43,10 +43,16 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'update-repeats-transform',
     bug: 'each update applies a schema’s transform again',
-    edits: [{ file: 'src/client/base/codec.ts', text: 'has(path) === true', replacement: 'has(path) === false' }],
+    edits: [
+      {
+        file: 'src/client/base/codec.ts',
+        text: 'readsDifferently.has(path))',
+        replacement: 'readsDifferently.has(`${path}.`))',
+      },
+    ],
     test: {
       file: 'src/client/watches/views.test.ts',
-      name: 'update refuses to repeat a transform, and other writes warn of it',
+      name: 'update and transact refuse to repeat a transform, and a put warns of it',
     },
   },
   {

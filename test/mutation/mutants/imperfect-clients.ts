@@ -14,8 +14,8 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/keys/transaction.ts',
-        text: '(await host.hasQueue?.(queue, options)) === true',
-        replacement: '(await host.hasQueue?.(queue, options)) !== undefined',
+        text: 'origin === undefined || origin === space',
+        replacement: "origin === undefined || origin === space || origin === 'default'",
       },
     ],
     scenario: 'mixed',

@@ -23,8 +23,8 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/embedded/open/hooks.ts',
-        text: 'predecessor.source === hook.source',
-        replacement: 'predecessor === hook',
+        text: '=> name === hook.name',
+        replacement: '=> name === hook.label',
       },
     ],
     test: {
@@ -208,17 +208,6 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'open-guesses-without-framework',
-    bug: 'a second hook that reads alike is dropped',
-    edits: [
-      { file: 'src/server/embedded/open/hooks.ts', text: '!opening.host.hasFramework || place', replacement: 'place' },
-    ],
-    test: {
-      file: 'test/integration/open/handles.long.test.ts',
-      name: 'hooks and workers that read alike all run in production',
-    },
-  },
-  {
     name: 'open-helper-stops-store',
     bug: "a helper's stop ends the application's store",
     edits: [
@@ -260,7 +249,7 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'test/integration/open/places.long.test.ts',
-      name: 'a production store that a deploy would erase warns, and strict refuses it',
+      name: 'a production store that a deploy would erase is not created, but opens',
     },
   },
   {

@@ -49,12 +49,6 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
     test: CURSORS,
   },
   {
-    name: 'query-beside-transaction-unnoticed',
-    bug: 'without strict, a direct query in a transaction function does not warn',
-    edits: [{ file: 'src/client/keys/transact/direct-queries.ts', text: 'this.#isTracking = true', replacement: '' }],
-    test: inQueries('a query beside a transaction warns, and strict refuses it'),
-  },
-  {
     name: 'query-merges-past-horizon',
     bug: 'a merge yields items before those that another source has not read yet',
     edits: [

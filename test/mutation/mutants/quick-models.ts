@@ -190,16 +190,16 @@ export const QUICK_MODEL_MUTANTS: readonly Mutant[] = [
     ),
   },
   {
-    name: 'strict-misses-write-in-else',
-    bug: 'strict lets a function write directly in the failure branch of a transaction',
+    name: 'direct-write-in-else-unnoticed',
+    bug: 'a function may write directly in the failure branch of a transaction',
     edits: edit(
-      'client/keys/transact/direct-writes.ts',
+      'client/keys/transact/direct-calls.ts',
       '[...request.txn.success, ...request.txn.failure].map',
       'request.txn.success.map',
     ),
     test: testIn(
-      'client/keys/transact/direct-writes',
-      'a function records what its own client has written while it ran, and strict refuses whatever may write',
+      'client/keys/transact/direct-calls',
+      'whatever may write is refused, if a running function sends it through its own client',
     ),
   },
   {
@@ -273,11 +273,7 @@ export const QUICK_MODEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'replaced-running-hook-not-closed',
     bug: 'what a hook has started stays open if it was replaced while it ran',
-    edits: edit(
-      'server/embedded/open/start-hooks.ts',
-      'if (this.#runs.get(hook) !== run) this.#cleanUp(run, true)',
-      '',
-    ),
+    edits: edit('server/embedded/open/start-hooks.ts', 'if (this.#runs.get(hook) !== run) this.#cleanUp(run)', ''),
     test: testIn(
       'server/embedded/open/start-hooks',
       'hooks run one at a time, each after the clean-up of its predecessor, and are closed in reverse',

@@ -8,7 +8,6 @@ const ORACLE = {
 const COMBINATORS = 'src/client/queue/steps/combinators.long.test.ts'
 const LONG_RUNS = 'src/client/queue/steps/long-runs.long.test.ts'
 const STARTED_RUNS = 'src/client/queue/steps/started-runs.long.test.ts'
-const PITFALLS = 'src/client/keys/transact/pitfalls.long.test.ts'
 
 const edit = (file: string, text: string, replacement: string) => [{ file: `src/client/${file}`, text, replacement }]
 
@@ -133,16 +132,6 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     bug: 'an interrupted cancellation spares the grandchildren',
     edits: edit('queue/steps/cancel-run.ts', 'isResumed: true', 'isResumed: false'),
     test: { file: STARTED_RUNS, name: 'a second call finishes an interrupted cancellation' },
-  },
-  {
-    name: 'workflow-direct-write-repeats',
-    bug: 'a transaction function repeats its direct write until the timeout',
-    edits: edit(
-      'keys/transact/transact.ts',
-      'direct.overlaps(spanOf(compare))',
-      'direct.overlaps(spanOf(compare)) && compare.key.length < 0',
-    ),
-    test: { file: PITFALLS, name: 'a function that conflicts with its own direct write is not repeated' },
   },
   {
     name: 'workflow-context-shared',

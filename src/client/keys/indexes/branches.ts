@@ -1,7 +1,6 @@
 /** Turns the argument of `where` into branches: one interval of entries for each combination of its `oneOf` values. */
-import { refuse, utf8 } from '../../../platform/base/index.ts'
+import { refuse, refuseMistake, utf8 } from '../../../platform/base/index.ts'
 import { parseIndexedRecord, type IndexDefinition, type IndexLayout } from '../../../protocol/wire/index.ts'
-import type { WarnOnce } from '../../base/pitfalls.ts'
 import { isPlain, planQuery, type QueryPlan } from './conditions.ts'
 import { BOUND_NAMES, boundsIn, isOneOf, oneOf, withBound } from './operators.ts'
 import type { IndexConditions, IndexScalar } from './types.ts'
@@ -21,7 +20,6 @@ type Conditions = Readonly<Record<string, unknown>>
 export function planBranches(
   { definition, layout }: { readonly definition: IndexDefinition; readonly layout: IndexLayout },
   given: unknown,
-  warnOnce: WarnOnce,
 ): PlannedBranches {
   if (!isPlain(given)) refuse('invalid-request', "where takes conditions, such as { status: 'open' }")
   if (Object.values(given).every((condition) => typeof condition !== 'object'))
@@ -37,7 +35,11 @@ export function planBranches(
     combinations = combinations.flatMap((fixed) => some.map((value) => fixed.concat([[name, value]])))
   }
   const planned = combinations.map((conditions) => planQuery(definition, layout, Object.fromEntries(conditions)))
-  if (Object.values(given).some(hasPlainBounds)) warnOnce('plainBounds')
+  if (Object.values(given).some(hasPlainBounds))
+    refuseMistake(
+      'plain-bounds',
+      'where takes no plain object as a condition, because a parsed request in place of a value could match any record: use gt, gte, lt, lte or startsWith, as in gte(1).lt(5)',
+    )
 
   if (choices.some(({ values }) => values.length === 0))
     return { plans: planned.slice(0, 1).map(withoutEntries), mayOverlap: false }

@@ -21,7 +21,7 @@ const BOUNDS = [
 
 function plansOf(fields: readonly string[], conditions: unknown) {
   const definition = { prefix: utf8('r/'), fields }
-  return planBranches({ definition, layout: layoutOfIndex(definition) }, conditions, () => {}).plans
+  return planBranches({ definition, layout: layoutOfIndex(definition) }, conditions).plans
 }
 
 const lowerAscii: Fold = (value) => (typeof value === 'string' ? value.replaceAll('A', 'a') : value)

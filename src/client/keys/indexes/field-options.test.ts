@@ -4,6 +4,7 @@ import { utf8 } from '../../../platform/base/index.ts'
 import { checkIndexDefinition } from '../../../protocol/wire/index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { lower, withDefault } from './field-options.ts'
+import { startsWith } from './operators.ts'
 import { keysOf } from './tickets.testkit.ts'
 
 type User = { email: string; role?: string | null; tags?: string[] }
@@ -40,7 +41,7 @@ clusterTest('servers apply lower and defaults, and conditions are folded', async
   assert.equal(keysOf(await byEmail.where().page()), '2,1,3')
   assert.equal(keysOf(await byEmail.where({ email: 'zOE@example.COM' }).page()), '1')
   assert.equal(keysOf(await byEmail.where({ email: 'émile@example.com' }).page()), '')
-  assert.equal(keysOf(await byEmail.where({ email: { startsWith: 'AN' } }).page()), '2')
+  assert.equal(keysOf(await byEmail.where({ email: startsWith('AN') }).page()), '2')
   assert.equal(
     await users
       .index([lower('tags[]')])

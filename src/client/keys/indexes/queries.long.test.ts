@@ -1,33 +1,16 @@
 /** What queries refuse, and the limits of `oneOf` and `filter`, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  connectClient,
-  gt,
-  gte,
-  lt,
-  lte,
-  oneOf,
-  parseConditions,
-  startsWith,
-  type Client,
-  type Query,
-  type Tx,
-} from '../../index.ts'
-import { clusterTest, runScene, type Scene } from '../../simulated.testkit.ts'
+import { gt, gte, lt, lte, oneOf, parseConditions, startsWith, type Query, type Tx } from '../../index.ts'
+import { clusterTest, runScene } from '../../simulated.testkit.ts'
 import { deskOf, fill, keysOf, type Ticket } from './tickets.testkit.ts'
 
 const INVALID = { code: 'invalid-request' }
 
-const strictClientOf = ({ simulation, cluster: { endpoints } }: Scene): Client =>
-  connectClient(simulation.process('strict').world, { endpoints, strict: true })
-const codesOf = (warnings: readonly string[]): string[] => warnings.map((warning) => warning.split(':')[0] ?? '')
-
-clusterTest('a query beside a transaction warns, and strict refuses it', async (scene) => {
+clusterTest('a query beside a transaction is refused', async (scene) => {
   const [ann, bob] = scene.clients
   await fill(ann, 4)
-  const strict = strictClientOf(scene)
-  const { open } = deskOf(strict)
+  const { open } = deskOf(ann)
   const calls: readonly ((query: Query<Ticket>) => unknown)[] = [
     async (query) => query.first(),
     async (query) => query.page(),
@@ -37,15 +20,13 @@ clusterTest('a query beside a transaction warns, and strict refuses it', async (
   ]
   for (const call of calls)
     await assert.rejects(
-      strict.transact(() => call(open)),
+      ann.transact(() => call(open)),
       { ...INVALID, message: /tx\.first/ },
     )
   const [ofAnn, ofBob] = [deskOf(ann).open, deskOf(bob).open]
   const running = ann.transact(async (tx) => (await tx.first(ofAnn, { reverse: true }))?.key)
   assert.deepEqual([await ofAnn.count(), await running, await ann.transact(async () => ofBob.count())], [2, '2', 2])
   assert.deepEqual(scene.warnings, [])
-  await ann.transact(async () => ofAnn.first())
-  assert.deepEqual(codesOf(scene.warnings), ['unguarded-query'])
   await assert.rejects(
     ann.transact(async (tx) => tx.first(deskOf(ann).tickets as never)),
     INVALID,
@@ -56,27 +37,7 @@ clusterTest('a query beside a transaction warns, and strict refuses it', async (
   )
 })
 
-clusterTest('a function warns if it writes a key that it has read only directly', async ({ clients, warnings }) => {
-  const reads = [
-    async ({ tickets }: ReturnType<typeof deskOf>) => tickets.get('1'),
-    async ({ tickets }: ReturnType<typeof deskOf>) => tickets.getMany(['1']),
-  ]
-  for (const [i, client] of clients.entries()) {
-    const desk = deskOf(client)
-    const write = async (key: string, guardedKey: string): Promise<void> =>
-      client.transact(async (tx) => {
-        await Promise.all([reads[i]?.(desk), tx.get(desk.tickets, guardedKey)])
-        tx.do(desk.tickets.op.put(key, { status: 'open', n: 1 }))
-      })
-    await write('2', '3')
-    await write('1', '1')
-    assert.equal(warnings.length, i)
-    await write('1', '3')
-    assert.match(warnings[i] ?? '', /use tx\.get/)
-  }
-})
-
-clusterTest('concurrent changes of one queried record warn, and successive ones do not', async (scene) => {
+clusterTest('concurrent changes of one queried record are refused, and successive ones are not', async (scene) => {
   const [ann] = scene.clients
   const { tickets, open } = deskOf(ann)
   await fill(ann, 1)
@@ -90,8 +51,10 @@ clusterTest('concurrent changes of one queried record warn, and successive ones 
     await increment(tx)
   })
   assert.deepEqual([(await open.first())?.value.n, scene.warnings], [2, []])
-  await ann.transact(async (tx) => Promise.all([increment(tx), increment(tx)]))
-  assert.match(scene.warnings.join(), /^lost-update/)
+  await assert.rejects(
+    ann.transact(async (tx) => Promise.all([increment(tx), increment(tx)])),
+    /in parallel/,
+  )
 })
 
 test('an import parses each of its own puts once, however often it queries', async (t) =>
@@ -111,10 +74,10 @@ test('an import parses each of its own puts once, however often it queries', asy
     })
   }))
 
-clusterTest('parsed JSON is never an operator under strict, and warns without it', async (scene) => {
+clusterTest('parsed JSON is never an operator', async (scene) => {
   const [ann] = scene.clients
   await fill(ann, 10)
-  const { byStatus } = deskOf(strictClientOf(scene))
+  const { byStatus } = deskOf(ann)
   const bodies = ['{"gte":""}', '{"startsWith":""}', '{"values":["open"]}', '["open"]', '{"__proto__":{"gte":""}}']
   for (const body of [...bodies, JSON.stringify(gte('')), JSON.stringify(oneOf('open'))]) {
     const status = JSON.parse(body) as never
@@ -131,12 +94,9 @@ clusterTest('parsed JSON is never an operator under strict, and warns without it
   byStatus.where({ status: oneOf('open', 'opened') })
   assert.throws(() => gte(1).gte(2), INVALID)
 
-  const lenient = deskOf(ann).byStatus
-  assert.equal(keysOf(await lenient.where({ status: 'open', n: { gt: 2, lte: 6 } }).page()), '4,6')
-  assert.deepEqual(codesOf(scene.warnings), ['plain-bounds'])
-  for (const status of [{ gt: null }, { gte: null }, { lt: null }, gt(null as never)])
-    assert.throws(() => lenient.where({ status } as never), /null cannot bound status/)
-  assert.equal(await lenient.where({ status: { gte: null, lte: null } } as never).count(), 0)
+  for (const status of [gt(null as never), gte(null as never), lt(null as never)])
+    assert.throws(() => byStatus.where({ status } as never), /null cannot bound status/)
+  assert.equal(await byStatus.where({ status: gte(null as never).lte(null as never) } as never).count(), 0)
 })
 
 clusterTest('a cursor belongs to its index and fixed fields, but not to its bounds', async ({ clients: [ann] }) => {

@@ -51,7 +51,7 @@ function searchOf<T>(query: SearchedQuery<T>, search: RankedSearch): Search<T> {
     filter: (predicate) => searchOf(query, { ...search, selection: withFilter(selection, indexed, predicate) }),
     async best(options = {}) {
       checkOptionNames('search.best', options, ['limit', ...CALL_OPTIONS])
-      host.directQueries.check()
+      host.directCalls.checkQuery()
       const { limit = DEFAULT_BEST } = options
       if (!Number.isInteger(limit) || limit < 1 || limit > MAX_BEST)
         refuse('invalid-request', `limit must be a whole number from 1 to ${MAX_BEST}, not ${limit}`)

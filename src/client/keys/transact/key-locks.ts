@@ -15,6 +15,7 @@ export type KeyState = {
   readonly key: Uint8Array
   readonly value: Uint8Array | undefined
   readonly modRevision: number
+  /** Also true if that is unknown. */
   readonly hasLease: boolean
   readonly revision: number
 }

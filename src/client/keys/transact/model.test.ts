@@ -11,7 +11,7 @@ import { failure, SkeinError } from '../../../platform/base/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { createSignals, type Tx } from '../../index.ts'
 import type { Calls } from '../../rpc/index.ts'
-import { DirectWrites } from './direct-writes.ts'
+import { DirectCalls } from './direct-calls.ts'
 import { MemoryStore, space, table } from './memory-store.testkit.ts'
 import { drawProgram, interpret, KEYS, runProgram, Thrown, type Program, type Report } from './programs.testkit.ts'
 import type { Store } from './store.ts'
@@ -56,7 +56,7 @@ class Rig {
         }),
     }
     const calls = { world, signals: createSignals(), deadlineOf: () => world.clock.monotonicMs() + 60_000 }
-    const context = { space, warnOnce: () => undefined, directWrites: new DirectWrites(world) }
+    const context = { space, warnOnce: () => undefined, directCalls: new DirectCalls(world) }
     return transactHostOf(calls as unknown as Calls, new AbortController().signal, context, store)
   }
 

@@ -8,7 +8,7 @@ import { clusterTest, type Scene } from '../../simulated.testkit.ts'
 const contextTest = (name: string, tell: (scene: Scene) => Promise<void>): void =>
   clusterTest(name, tell, {}, { asyncContext })
 
-contextTest('a function that conflicts with its own direct write is not repeated', async ({ clients: [client] }) => {
+contextTest('a function that writes directly writes nothing, and is not repeated', async ({ clients: [client] }) => {
   await client.spaces.createSharded('wide')
   for (const space of [client, client.space('wide', { kind: 'sharded' })]) {
     const view = space.with<number>({})
@@ -20,35 +20,31 @@ contextTest('a function that conflicts with its own direct write is not repeated
     ]) {
       let runs = 0
       const order = async (tx: Tx): Promise<void> => {
+        runs++
         await tx.get(view, 'a/left')
         await write()
-        tx.do(view.op.put('a/order', ++runs))
+        tx.do(view.op.put('a/order', runs))
       }
       await assert.rejects(view.transact(order), { code: 'invalid-request', retryable: false, message: /tx\.do/ })
-      assert.deepEqual([runs, await view.get('a/order')], [2, undefined])
+      assert.deepEqual([runs, await view.scan().all()], [1, []])
     }
   }
 })
 
-contextTest(
-  'direct writes that cause no conflict are not blamed for those of others',
-  async ({ clients, warnings }) => {
-    const increments = clients.flatMap((client) => {
-      const view = client.with<number>({})
-      const increment = async (tx: Tx): Promise<void> => {
-        const count = (await tx.get(view, 'count')) ?? 0
-        await view.txn().if(view.when('count').missing()).do(view.op.put('count', 0)).commit()
-        await client.counter('runs').add(1)
-        tx.do(view.op.put('count', count + 1))
-      }
-      return Array.from({ length: 10 }, async () => client.transact(increment))
-    })
-    await Promise.all(increments)
-    assert.deepEqual([(await clients[0].with({}).get('count'))?.value, warnings], [20, []])
-  },
-)
+contextTest('the writes of other callers are not blamed on a function', async ({ clients, warnings }) => {
+  const calls = clients.flatMap((client) => {
+    const view = client.with<number>({})
+    const increment = async (tx: Tx): Promise<void> =>
+      tx.do(view.op.put('count', ((await tx.get(view, 'count')) ?? 0) + 1))
+    return Array.from({ length: 10 }, async () =>
+      Promise.all([client.transact(increment), client.counter('runs').add(1), client.queue('q').push(1)]),
+    )
+  })
+  await Promise.all(calls)
+  assert.deepEqual([(await clients[0].with({}).get('count'))?.value, warnings], [20, []])
+})
 
-contextTest('an awaited operation warns, unless it is committed', async ({ clients, warnings }) => {
+contextTest('an awaited operation is refused, unless it is committed', async ({ clients }) => {
   for (const [i, client] of clients.entries()) {
     const view = client.with<number>({})
     const build = async (): Promise<Operation<unknown>> =>
@@ -63,13 +59,14 @@ contextTest('an awaited operation warns, unless it is committed', async ({ clien
       client.transact(async () => build().then(() => assert.fail('sold out'))),
       /sold out/,
     )
-    assert.equal(warnings.length, i)
-    await client.transact(async () => void (await build()))
-    assert.match(warnings[i] ?? '', /^operation-dropped: .*tx\.do/)
+    await assert.rejects(
+      client.transact(async () => void (await build())),
+      /pass it to tx\.do/,
+    )
   }
 })
 
-contextTest('parallel changes of one key warn', async ({ clients: [client], warnings }) => {
+contextTest('parallel changes of one key are refused', async ({ clients: [client], warnings }) => {
   const view = client.with<number>({})
   const add = async (tx: Tx, key: string): Promise<void> =>
     tx.do(view.op.put(key, ((await tx.get(view, key)) ?? 0) + 1))
@@ -79,13 +76,16 @@ contextTest('parallel changes of one key warn', async ({ clients: [client], warn
     tx.do(view.op.put('a', 0))
   })
   assert.equal(warnings.length, 0)
-  await client.transact(async (tx) => Promise.all([add(tx, 'a'), add(tx, 'a')]))
-  assert.match(warnings.join(), /^lost-update: /)
+  await assert.rejects(
+    client.transact(async (tx) => Promise.all([add(tx, 'a'), add(tx, 'a')])),
+    /in parallel/,
+  )
+  assert.equal((await view.get('a'))?.value, 0)
 })
 
 for (const keepUnknownFields of [false, true])
   contextTest(
-    `a newer release’s field ${keepUnknownFields ? 'is kept' : 'is dropped with a warning'}`,
+    `a newer release’s field ${keepUnknownFields ? 'is kept' : 'is dropped on request'}`,
     async ({ clients: [client], warnings }) => {
       const codec = codecs.json(z.object({ status: z.string(), note: z.string().optional() }))
       const [older, newer] = [
@@ -105,7 +105,7 @@ for (const keepUnknownFields of [false, true])
         await close()
         assert.deepEqual((await newer.get('1'))?.value, keepUnknownFields ? { ...closed, priority: 'high' } : closed)
       }
-      assert.match(warnings.join(), keepUnknownFields ? /^$/ : /transact drops.*update drops/)
+      assert.deepEqual(warnings, [])
       await client.transact(async (tx) =>
         tx.get(older, '1').then(() => tx.do(older.op.delete('1'), older.op.put('1', closed))),
       )
@@ -113,11 +113,8 @@ for (const keepUnknownFields of [false, true])
     },
   )
 
-contextTest('a value that JSON stores as null warns', async ({ clients: [client], warnings }) => {
-  for (const value of [null, new Date(0), Number.NaN, { left: [-Infinity] }, { due: new Date('soon') }])
-    await client.with({}).put('a', value)
-  assert.deepEqual(
-    warnings.map((warning) => /is (.*), which JSON stores as null/.exec(warning)?.[1]),
-    ['NaN', '-Infinity', 'Invalid Date'],
-  )
+contextTest('a value that JSON would store as null is refused', async ({ clients: [client] }) => {
+  for (const value of [null, new Date(0)]) await client.with({}).put('a', value)
+  for (const value of [Number.NaN, { left: [-Infinity] }, { due: new Date('soon') }])
+    await assert.rejects(client.with({}).put('a', value), /is (NaN|-Infinity|Invalid Date), which JSON stores as null/)
 })

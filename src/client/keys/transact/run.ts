@@ -1,5 +1,15 @@
 /** One run of a transaction function, and the `Tx` that it gets. */
-import { handleRejection, latin1, refuse, text, unknownOption } from '../../../platform/base/index.ts'
+import {
+  excerpt,
+  fromLatin1,
+  handleRejection,
+  latin1,
+  mistake,
+  refuse,
+  text,
+  unknownOption,
+  type SkeinError,
+} from '../../../platform/base/index.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { decodeValue, type Codec } from '../../base/codec.ts'
 import { checkOptionNames, positionAmong } from '../indexes/conditions.ts'
@@ -8,9 +18,10 @@ import { isCountedByServers, plansOf } from '../indexes/selection.ts'
 import { countQuery, queryPartsOf, readQuery, type QueryParts } from '../indexes/transact-queries.ts'
 import type { Query } from '../indexes/types.ts'
 import { keysAfter } from '../view-pages.ts'
-import { contains, spanOf } from '../footprint.ts'
+import { contains, spanOf, type KeySpan } from '../footprint.ts'
 import type { Naming, ViewRange } from '../operations.ts'
 import { checkOperations, isOperation, isUncommitted, type Operation } from '../transaction.ts'
+import type { SideCalls } from './direct-calls.ts'
 import type { KeyState, LockHolder } from './key-locks.ts'
 import type { Pair, ReadSet } from './read-set.ts'
 import type { TransactionFunction, Tx, TxRange, TxView } from './types.ts'
@@ -42,12 +53,15 @@ export type RunOutcome<R> =
 export class Run {
   readonly reads: ReadSet
   readonly writes: WriteBuffer = new WriteBuffer()
-  /** Whether one read-modify-write of a key has overwritten another. */
-  hasLostUpdate = false
-  /** Whether its reads also overlapped. After reads in sequence, the last write may be meant to win. */
-  hasParallelUpdate = false
-  /** The keys that the function has read beside the transaction, in Latin-1. */
-  readonly directReads: Set<string> = new Set()
+  readonly sideCalls: SideCalls = { reads: [], unusedOperations: new Set() }
+  /** Whether one read-modify-write of a key has overwritten another. After reads in sequence, that may be meant. */
+  hasRepeatedWrite = false
+  /** A key for which those reads have overlapped. */
+  #lostUpdate: string | undefined
+  /** The keys that were read with a TTL or lease, or from the run's own put, which may have one. */
+  readonly #keptTtls = new Set<string>()
+  /** The records that queries have returned. */
+  readonly #queried = new Set<string>()
   readonly #accesses = new Map<string, KeyAccess>()
   /** For the keys that were read through a schema. */
   readonly #writeBacks = new Map<string, (next: Uint8Array) => Uint8Array>()
@@ -91,10 +105,39 @@ export class Run {
     this.#isOver = true
   }
 
-  /** A read-modify-write whose read the commit does not compare. */
-  overwritesDirectRead(): boolean {
-    if (this.directReads.size === 0 || this.reads.ranges.length > 0) return false
-    return [...this.directReads].some((name) => this.writes.keys.has(name) && !this.reads.keys.has(name))
+  /** Why a run that has returned must not commit. */
+  findMistake(): SkeinError | undefined {
+    const quoted = (name: string): string => excerpt(text(fromLatin1(name)))
+    if (this.#lostUpdate !== undefined)
+      return mistake(
+        'lost-update',
+        `a transaction function changes ${quoted(this.#lostUpdate)} in parallel, as with Promise.all, so only the last change would count: await one change before the next`,
+      )
+    if (this.sideCalls.unusedOperations.size > 0)
+      return mistake(
+        'operation-dropped',
+        'a transaction function has awaited an operation, which writes nothing by itself: pass it to tx.do',
+      )
+    const unguarded = this.#overwrittenDirectRead()
+    if (unguarded === undefined) return undefined
+    return mistake(
+      'unguarded-query',
+      `a transaction function writes ${quoted(unguarded)}, which it has read beside its transaction, so it could overwrite a concurrent change: use tx.get(view, key) or tx.range(view)`,
+    )
+  }
+
+  /** The key of a read-modify-write whose read the commit does not compare. */
+  #overwrittenDirectRead(): string | undefined {
+    const { reads } = this.sideCalls
+    if (reads.length === 0) return undefined
+    const keys = new Set(reads.filter(({ end }) => end === '').map(({ key }) => key))
+    const ranges = reads.filter(({ end }) => end !== '')
+    // A query or a count has a compare of its own, which does not cover the other values in its range.
+    const guarded = this.reads.ranges.flatMap(({ compare, covered }) => (compare === undefined ? spanOf(covered) : []))
+    const isRead = (name: string): boolean => keys.has(name) || ranges.some((span) => contains(span, name))
+    const isGuarded = (name: string): boolean =>
+      this.reads.keys.has(name) || this.#queried.has(name) || guarded.some((span) => contains(span, name))
+    return [...this.writes.keys.keys()].find((name) => isRead(name) && !isGuarded(name))
   }
 
   #checkReturn(result: unknown): void {
@@ -122,12 +165,19 @@ export class Run {
     const current = { reads: (before?.reads ?? 0) + 1, puts: 0, isParallel, isPending: false, lastStep: ++this.#step }
     this.#accesses.set(name, current)
     const own = this.writes.get(key)
+    if (own?.put !== undefined) this.#keptTtls.add(name)
     if (own !== undefined) return own.put && this.#decode({ codec, writeBack }, key, 0, own.put.value)
     this.#locks.track(name)
     current.isPending = true
-    const { value, modRevision } = await this.reads.get(key, name)
+    const { value, modRevision, hasLease } = await this.reads.get(key, name)
     current.isPending = false
+    if (hasLease) this.#keepTtl(key)
     return value && this.#decode({ codec, writeBack }, key, modRevision, value)
+  }
+
+  /** The function may have deleted the key while its read was pending. */
+  #keepTtl(key: Uint8Array): void {
+    if (!this.writes.hasDeleted(key)) this.#keptTtls.add(latin1(key))
   }
 
   #decode<T>(
@@ -136,7 +186,7 @@ export class Run {
     modRevision: number,
     value: Uint8Array,
   ): T {
-    if (writeBack !== undefined) this.#writeBacks.set(latin1(key), (next) => writeBack(value, next))
+    if (writeBack !== undefined) this.#writeBacks.set(latin1(key), (next) => writeBack(key, value, next))
     return decodeCopy(codec, key, modRevision, value)
   }
 
@@ -153,6 +203,7 @@ export class Run {
     const startStep = this.#step
     const pairs = await this.#pairs(naming, query, range)
     if (query !== undefined) for (const { key } of pairs) this.#onQueried(latin1(key), startStep)
+    for (const { key, lease, modRevision } of pairs) if (lease !== 0n || modRevision === undefined) this.#keepTtl(key)
     return pairs.map(({ key, value, modRevision = 0 }) => ({
       key: text(key.subarray(naming.prefix.length)),
       value: this.#decode({ codec, writeBack }, key, modRevision, value),
@@ -161,6 +212,7 @@ export class Run {
 
   /** A query counts as a further read of a record only if the function has used that record while it was pending. */
   #onQueried(name: string, startStep: number): void {
+    this.#queried.add(name)
     const access = this.#accesses.get(name)
     const lastStep = ++this.#step
     if (access !== undefined && access.lastStep > startStep)
@@ -213,7 +265,7 @@ export class Run {
         this.#checkSpace(operation.space ?? this.#space, 'an operation')
         if (operation.request.type === 'range')
           refuse('invalid-request', 'tx.do returns no results: read with tx.get or tx.range')
-        const name = this.writes.add(operation)
+        const name = this.writes.add(operation, this.#keptTtls)
         if (name !== undefined) this.#onPut(name)
         else if (operation.request.type === 'deleteRange') this.#onDeleted(spanOf(operation.request.deleteRange))
       }
@@ -227,15 +279,18 @@ export class Run {
     const [access, writeBack] = [this.#accesses.get(name), this.#writeBacks.get(name)]
     if (access !== undefined) access.lastStep = ++this.#step
     if (access !== undefined && ++access.puts > 1 && access.reads > 1) {
-      this.hasLostUpdate = true
-      this.hasParallelUpdate ||= access.isParallel
+      this.hasRepeatedWrite = true
+      if (access.isParallel) this.#lostUpdate ??= name
     }
     if (writeBack !== undefined) this.writes.amend(name, writeBack)
   }
 
-  /** A later put creates a new value, which inherits no fields. */
-  #onDeleted(span: ReturnType<typeof spanOf>): void {
-    for (const name of this.#writeBacks.keys()) if (contains(span, name)) this.#writeBacks.delete(name)
+  /** A later put creates a new value, which inherits neither fields nor a TTL. */
+  #onDeleted(span: KeySpan): void {
+    for (const inherited of [this.#writeBacks, this.#keptTtls]) {
+      if (span.end === '') inherited.delete(span.key)
+      else for (const name of inherited.keys()) if (contains(span, name)) inherited.delete(name)
+    }
   }
 
   #partsOf<T>(view: TxView<T>): ViewParts<T> {

@@ -21,10 +21,7 @@ import type { WarnOnce } from '../../base/pitfalls.ts'
 import type { CallOptions, Calls } from '../../rpc/index.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts, type Attempted } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
-import { spanOf, WriteSet } from '../footprint.ts'
-import { AwaitedOperations } from './awaited-operations.ts'
-import { DirectQueries } from './direct-queries.ts'
-import type { DirectWrites } from './direct-writes.ts'
+import type { DirectCalls } from './direct-calls.ts'
 import { LockHolder, type KeyLocks } from './key-locks.ts'
 import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
 import { Run, type RunOutcome } from './run.ts'
@@ -36,17 +33,13 @@ export type TransactHost = DeadlineHost &
   HostContext & {
     readonly locks: KeyLocks
     readonly store: Store
-    readonly awaited: AwaitedOperations
-    readonly directQueries: DirectQueries
   }
 
-type HostContext = { readonly space: string; readonly warnOnce: WarnOnce; readonly directWrites: DirectWrites }
+type HostContext = { readonly space: string; readonly warnOnce: WarnOnce; readonly directCalls: DirectCalls }
 
 export function transactHostOf(calls: Calls, closed: AbortSignal, context: HostContext, store: Store): TransactHost {
   const { world, signals, deadlineOf } = calls
-  const awaited = new AwaitedOperations(() => context.warnOnce('awaitedOperation'))
-  const directQueries = new DirectQueries(world, context.warnOnce)
-  return { ...context, world, signals, deadlineOf, closed, store, awaited, directQueries, locks: new Map() }
+  return { ...context, world, signals, deadlineOf, closed, store, locks: new Map() }
 }
 
 /** How long a function may run while others wait for it. It doubles with each overrun, or a slow one would starve. */
@@ -110,12 +103,9 @@ class TransactCall<R> {
     const { space, store } = this.#host
     this.#checkTime()
     const run = new Run(space, new ReadSet(store, this.#deadline, this.#hint), this.#locks)
-    // A function may write directly once, as to create a missing key, and succeed in its second run.
-    const direct = this.#obstacle === 'contention' || this.#host.directWrites.areRefused ? new WriteSet() : undefined
-    const verdict = await this.#attempt(run, direct)
+    const verdict = await this.#attempt(run)
     if (verdict.type === 'returned') return verdict.result
     if (verdict.type === 'threw') throw verdict.error
-    if (direct !== undefined && verdict.type !== 'outage') refuseOwnConflict(run, direct)
     this.#obstacle = verdict.type === 'outage' ? verdict.error : 'contention'
     this.#lastReads = run.reads
     this.#hint = verdict.type === 'stale' ? verdict.hint : { type: 'prefetch', keys: run.reads.keys }
@@ -140,20 +130,12 @@ class TransactCall<R> {
     this.#locks.close()
   }
 
-  async #attempt(run: Run, direct: WriteSet | undefined): Promise<Verdict<R>> {
-    const { directWrites, awaited, warnOnce } = this.#host
-    let outcome: RunOutcome<R> | undefined
-    awaited.begin(run)
-    try {
-      outcome = await (direct === undefined
-        ? this.#call(run)
-        : directWrites.record(direct, async () => this.#call(run)))
-    } finally {
-      awaited.end(run, outcome?.type === 'returned')
-    }
-    const isRefusable = run.hasParallelUpdate && outcome.type === 'returned'
-    if (run.hasLostUpdate) warnOnce(warnOnce.isStrict !== true || isRefusable ? 'lostUpdate' : 'repeatedWrite')
-    if (run.overwritesDirectRead()) warnOnce('directRead')
+  async #attempt(run: Run): Promise<Verdict<R>> {
+    const outcome = await this.#call(run)
+    if (outcome.type === 'threw') return this.#conclude(run, outcome)
+    const error = run.findMistake()
+    if (error !== undefined) return this.#conclude(run, { type: 'threw', error })
+    if (run.hasRepeatedWrite) this.#host.warnOnce('repeatedWrite')
     return this.#conclude(run, outcome)
   }
 
@@ -165,7 +147,7 @@ class TransactCall<R> {
     }
     const timer = this.#locks.isHolding() ? this.#host.world.clock.setTimer(this.#holdMs, onOverrun) : undefined
     try {
-      return await this.#host.directQueries.during(run.directReads, async () => this.#wait(run.call(this.#body)))
+      return await this.#wait(this.#host.directCalls.during(run.sideCalls, () => run.call(this.#body)))
     } finally {
       timer?.cancel()
       run.end()
@@ -242,7 +224,8 @@ class TransactCall<R> {
     for (const [name, { key, put, keepsTtl }] of writes.keys) {
       this.#locks.onCommitted(name, latencyMs, COMMITS_PER_REST)
       if (!this.#host.store.hasRevisions) continue
-      const keepsLease = (keepsTtl || put?.ignoreLease === true) && this.#locks.latest(name)?.hasLease === true
+      // The kept lease is unknown after a blind write, and the next writer must not remove it.
+      const keepsLease = keepsTtl || put?.ignoreLease === true
       const hasLease = put !== undefined && (keepsLease || put.lease !== 0n || put.ttlSeconds !== undefined)
       this.#locks.learn(name, { key, value: put?.value, modRevision: put ? revision : 0, hasLease, revision })
     }
@@ -288,17 +271,6 @@ class TransactCall<R> {
     const hint = 'Check that the cluster responds, and do slow work before the transaction, or raise timeoutMs.'
     return new SkeinError({ ...timedOut, retryable: true, hint }, { cause: obstacle })
   }
-}
-
-/** Each further run would repeat the write, and conflict with it again. */
-function refuseOwnConflict({ reads: readSet }: Run, direct: WriteSet): void {
-  const read = readSet.compares().find((compare) => direct.overlaps(spanOf(compare)))
-  if (read === undefined) return
-  refuse(
-    'invalid-request',
-    `the transaction function conflicts with its own direct write to ${excerpt(text(read.key))}, which has taken effect in each run, although the transaction has not: write through tx.do(view.op.put(…))`,
-    'Pass tx to the functions that it calls, and check the key’s value.',
-  )
 }
 
 /** Rejections without effect that depend on what the run has written, and so on what it has read. */

@@ -27,8 +27,8 @@ export class WriteBuffer {
   readonly #plain = new WriteSet()
   readonly #opaque = new WriteSet()
 
-  /** Returns the key in Latin-1, if the operation is a put. */
-  add(operation: Operation<unknown>): string | undefined {
+  /** Returns the key in Latin-1, if the operation is a put. One that names no TTL keeps that of a key in `keptTtls`. */
+  add(operation: Operation<unknown>, keptTtls: ReadonlySet<string>): string | undefined {
     const { request } = operation
     const footprint = footprintOf([request])
     const write = keyWriteOf(operation)
@@ -37,7 +37,7 @@ export class WriteBuffer {
     if ((isPlain ? this.#opaque : this.#plain).conflictsWith(footprint)) refuseOpaque()
     ;(isPlain ? this.#plain : this.#opaque).add(footprint)
     if (operation.guards !== undefined) this.jobKeys.push(...footprint.writes.map(({ key }) => key))
-    if (write !== undefined) this.#writeKey(write)
+    if (write !== undefined) this.#writeKey(operation.removesTtl ? write : withKeptTtl(write, keptTtls))
     else if (request.type === 'deleteRange') this.#deleteRange(request.deleteRange)
     else this.#order.add(operation)
     return write?.put && latin1(write.key)
@@ -54,8 +54,15 @@ export class WriteBuffer {
   get(key: Uint8Array): KeyWrite | undefined {
     const name = latin1(key)
     if (this.#opaque.overlaps({ key: name, end: '' })) refuseOpaque()
-    const isDeleted = this.#deletedRanges.some((range) => contains(spanOf(range), name))
-    return this.keys.get(name) ?? (isDeleted ? { key, put: undefined, keepsTtl: false } : undefined)
+    return this.keys.get(name) ?? (this.hasDeleted(key) ? { key, put: undefined, keepsTtl: false } : undefined)
+  }
+
+  hasDeleted(key: Uint8Array): boolean {
+    const name = latin1(key)
+    const write = this.keys.get(name)
+    return write === undefined
+      ? this.#deletedRanges.some((range) => contains(spanOf(range), name))
+      : write.put === undefined
   }
 
   /** Later writes do not change the result. */
@@ -141,6 +148,14 @@ function keyWriteOf({ request, prepare, putKeepingTtl }: Operation<unknown>): Ke
   // The value may be the application's own buffer, and the next transaction may start from it.
   const copy = { ...put, value: new Uint8Array(put.value), prevKv: false }
   return { key: put.key, put: copy, keepsTtl: putKeepingTtl !== undefined }
+}
+
+/** The commit compares the key's read, so the key exists, and `ignoreLease` needs no condition of its own. */
+function withKeptTtl(write: KeyWrite, keptTtls: ReadonlySet<string>): KeyWrite {
+  const { key, put, keepsTtl } = write
+  if (keptTtls.size === 0 || put === undefined || keepsTtl) return write
+  const namesTtl = put.lease !== 0n || put.ttlSeconds !== undefined
+  return namesTtl || !keptTtls.has(latin1(key)) ? write : { ...write, put: { ...put, ignoreLease: true } }
 }
 
 /** A put that keeps the key's lease keeps that of the earlier write. */

@@ -8,6 +8,7 @@ import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { codecs, connectClient, type Client } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { oldTake } from '../legacy-worker.testkit.ts'
+import { queueView } from '../key-layout.ts'
 
 const queueOf = (client: Client) => client.queue('q', codecs.text)
 
@@ -89,7 +90,7 @@ clusterTest(
 )
 
 clusterTest('a take waits while the servers build the index of a backlog', async ({ clients: [ann], callsOf }) => {
-  const jobs = ann.with({ codec: codecs.text, prefix: 'q/jobs/' })
+  const jobs = queueView(ann, { codec: codecs.text, prefix: 'q/jobs/' })
   for (let first = 0; first < 11_000; first += 1_000) {
     const puts = Array.from({ length: 1_000 }, (_, i) => jobs.op.put(`z${first + i}`, `${first + i}`))
     await ann

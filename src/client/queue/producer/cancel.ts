@@ -1,5 +1,5 @@
 /** Cancels a waiting or delayed job, or the follow-up of an active one. */
-import { reportMistake, equalBytes, refuse } from '../../../platform/base/index.ts'
+import { equalBytes, refuse, refuseMistake } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -65,7 +65,7 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
     // Like its push, a handler's cancellation of its own id yields to a follow-up, which gets the job's metadata.
     if (isCompletedBy(siblings, change))
       return { guards: [], operation: { ...branch(records, [], []), read: () => false } }
-    checkPushes(host, change, siblings)
+    checkPushes(change, siblings)
     const [{ results }, packed] = await Promise.all([
       commitUnconditionally(client, [observe(host, id)], options),
       planPackedCancellations(client, change, siblings, options),
@@ -99,14 +99,10 @@ function isCompletedBy(siblings: readonly Sibling[], { records, id }: Cancellati
 }
 
 /** Servers reject a push after the cancellation. One before it is valid, but hardly meant. */
-function checkPushes({ warnSparingly }: CancelHost, change: Cancellation, siblings: readonly Sibling[]): void {
+function checkPushes(change: Cancellation, siblings: readonly Sibling[]): void {
   const place = siblings.findIndex(({ request }) => changeIn(request) === change)
   if (siblings.slice(place).some(({ request }) => isPushOf(change, request)))
     refuse('invalid-request', `a transaction cannot cancel the job ${change.id} and push it again`, USE_REPLACE)
   if (siblings.some(({ request, isInSameBranch }) => isInSameBranch && isPushOf(change, request)))
-    reportMistake(
-      warnSparingly,
-      'operation-dropped',
-      `a transaction pushes a job and cancels it, which leaves none. ${USE_REPLACE}`,
-    )
+    refuseMistake('operation-dropped', `a transaction pushes a job and cancels it, which leaves none. ${USE_REPLACE}`)
 }

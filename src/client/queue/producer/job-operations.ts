@@ -83,12 +83,9 @@ export function withoutRedundantOwn(
 }
 
 function plainPush(host: JobOperationHost, { value, options }: PushCall): Operation<PushOutcome> {
-  const { records, time, pusher } = host
+  const { time, pusher } = host
   if (options.replace === true) return replaceOperation(host, value, options)
-  return {
-    ...datedPush(time, pusher, value, options),
-    ...(records.space === 'default' && { queues: [records.nameBytes] }),
-  }
+  return datedPush(time, pusher, value, options)
 }
 
 function withSubject<R>(
@@ -167,7 +164,6 @@ function sequenceOperation(
   const operation: Operation<unknown> = {
     space: records.space,
     request: { type: 'txn', txn: { compare: [], success, failure: [] } },
-    ...(records.space === 'default' && { queues: [records.nameBytes] }),
     prepare,
     guards: () => [...plan.guards.map(({ compare }) => compare), ...(plan.change?.guards?.() ?? [])],
     excludes: () => plan.change?.excludes?.() ?? [],

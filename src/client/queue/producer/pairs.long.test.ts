@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { codecs, type Client, type JobQueue, type Operation } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
+import { queueView } from '../key-layout.ts'
 
 type Queue = JobQueue<string>
 const id = 'a'
@@ -38,8 +39,7 @@ const STATES: Record<string, (queue: Queue) => Promise<unknown>> = {
 /** What is stored under the id, and in how many days it is due. One that is due counts as ready. */
 async function contentsOf({ clients: [client], simulation }: Scene, name: string) {
   const nowMs = simulation.process('clock').world.clock.wallMs()
-  const entries = await client
-    .with({ prefix: `${name}/`, codec: codecs.text })
+  const entries = await queueView(client, { prefix: `${name}/`, codec: codecs.text })
     .scan()
     .all()
   const valueOf = (section: string) => entries.find(({ key }) => key === `${section}/${id}`)?.value

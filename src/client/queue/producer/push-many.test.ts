@@ -26,7 +26,7 @@ clusterTest('pushMany deduplicates, checks all jobs first, and says how far it c
   assert.deepEqual(await queue.pushMany(['a', 'b', 'a'], { priority: 1, each: (id) => ({ id }) }), ['a', 'b', 'a'])
   assert.equal((await queue.get('b'))?.value, 'earlier')
   await assert.rejects(queue.pushMany(['x', 'y'], { each: (_, i) => ({ attempts: 1 - i }) }), /at least one attempt/)
-  await assert.rejects(queue.pushMany(['x'], { id: 'x' } as never), /cannot share an id/)
+  await assert.rejects(queue.pushMany(['x'], { id: 'x' } as never), /has no option "id"/)
   await assert.rejects(queue.pushMany('xy' as never), /takes an array/)
   assert.equal(await queue.size(), 2)
   await assert.rejects(

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { codecs, connectClient, type PushOptions } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
+import { queueView } from '../key-layout.ts'
 
 const numbers = (length: number): readonly number[] => Array.from({ length }, (_, i) => i)
 
@@ -82,7 +83,7 @@ clusterTest('a job can be cancelled until it is claimed', async ({ simulation, c
     assert.equal(await others.cancel(id), true, JSON.stringify(option))
     assert.equal(await others.cancel(id), false)
   }
-  assert.deepEqual(await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all(), [])
+  assert.deepEqual(await queueView(ann, { codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all(), [])
 
   // A job that has failed waits for its next attempt.
   await queue.push('b', { id: 'failing', backoffMs: 60_000 })
@@ -95,7 +96,7 @@ clusterTest('a job can be cancelled until it is claimed', async ({ simulation, c
   await job.requeue()
   assert.equal(await others.cancel('taken'), true)
   await simulation.sleep(2_000)
-  const left = await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all()
+  const left = await queueView(ann, { codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all()
   assert.deepEqual(
     left.map(({ key }) => key),
     ['settings'],

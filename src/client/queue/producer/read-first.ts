@@ -71,7 +71,7 @@ export function readFirst<R>(
   plan: (options: CallOptions | undefined, siblings: readonly Sibling[]) => Promise<Plan<R>>,
 ): Operation<R> {
   const { records, id } = change
-  const { space, nameBytes } = records
+  const { space } = records
   if (typeof id !== 'string' || id === '') refuse('invalid-request', 'the id of a job is a non-empty string')
   const value = change.type === 'replace' ? change.value : undefined
   // Replaced in place, because enclosing transactions already refer to it.
@@ -80,7 +80,6 @@ export function readFirst<R>(
   return {
     space,
     request,
-    ...(space === 'default' && { queues: [nameBytes] }),
     async prepare(options, whole = { compare: [], success: [request], failure: [] }) {
       const siblings = siblingsOf(request, whole)
       // Without any, a completion has turned this push into its job's successor.

@@ -4,6 +4,7 @@ import { messageOf } from '../../../platform/base/index.ts'
 import { codecs, connectClient, type Client, type JobQueue, type StoredSchedule, type Worker } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, watched } from '../workers.testkit.ts'
+import { queueView } from '../key-layout.ts'
 
 const SECOND = { everyMs: 1_000 }
 const SLOW = { everyMs: 10_000 }
@@ -205,8 +206,7 @@ clusterTest('a schedule that cannot fire is reported, and holds up no other', as
   await ticks(scene, 3)
   assert.deepEqual([runs, errors.length], [['good', 'good', 'good'], 1])
   assert.match(errors.join(), /the schedule bad cannot push its job: there is no time zone "Mars\/Gale"/)
-  const left = await ann
-    .with({ codec: codecs.text, prefix: `q/timetable/${time}-` })
+  const left = await queueView(ann, { codec: codecs.text, prefix: `q/timetable/${time}-` })
     .scan()
     .all()
   assert.deepEqual(

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 import { StepError, type Operation, type Tx } from '../../index.ts'
 import { stepsTest, type Handler } from './steps.testkit.ts'
+import { codecs } from '../../base/codec.ts'
+import { queueView } from '../key-layout.ts'
 
 stepsTest('a worker that has lost its claim commits no step', async ({ client, data, ran, errors, run }) => {
   await run(async (job) =>
@@ -150,7 +152,11 @@ for (const [title, isOlder] of [
     })
     await push({ attempts: 2 })
     await reaches('dead')
-    if (isOlder) await client.with<object>({ prefix: 'q/why/' }).update('a', (why) => ({ ...why, run: undefined }))
+    if (isOlder)
+      await queueView<object>(client, { codec: codecs.json(), prefix: 'q/why/' }).update('a', (why) => ({
+        ...why,
+        run: undefined,
+      }))
     await queue.dead.retry('a')
     await result()
     assert.deepEqual([ran, await keysOfRuns()], [['one', 1, 2, 1, 2], []])

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import type { Operation } from '../../index.ts'
 import { numbers } from '../workers.testkit.ts'
 import { stepsTest, type Handler } from './steps.testkit.ts'
+import { codecs } from '../../base/codec.ts'
+import { queueView } from '../key-layout.ts'
 
 stepsTest('a call that drops a run warns, unless it was asked to', async (scene) => {
   const { client, queue, warnings, work, push, reaches } = scene
@@ -170,7 +172,7 @@ stepsTest('a child’s result lasts while its parent waits', async (scene) => {
   await (await children.take()).completeWith('early')
   await simulation.sleep(10_000)
   // The map is made a day old, and the result is deleted as after thirty.
-  const steps = client.with<{ startedMs: number }>({ prefix: 'q/steps/' })
+  const steps = queueView<{ startedMs: number }>(client, { codec: codecs.json(), prefix: 'q/steps/' })
   for await (const { key, value } of steps.scan())
     await steps.put(key, { ...value, startedMs: value.startedMs - 86_400_000 })
   await queue.promote('a')

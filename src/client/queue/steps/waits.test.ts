@@ -1,6 +1,7 @@
 /** A sleep through replays that pass other times, on a worker whose clock is not the cluster's. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { isMistake } from '../../../platform/base/index.ts'
 import { checkCases } from '../../../platform/base/cases.testkit.ts'
 import type { Execution } from './execution.ts'
 import type { StepRecord } from './format.ts'
@@ -52,8 +53,8 @@ test('a time that is none, or beyond the year 9999, is refused', () => {
       assert.throws(() => plan(time as never), { code: 'invalid-request' })
 })
 
-test('a timestamp for a duration warns, as does a duration for a timestamp', async () => {
-  const warned: string[] = []
+test('a timestamp for a duration is refused, as is a duration for a timestamp', async () => {
+  const refused: string[] = []
   const plans = {
     timestamp: planSleep(1e12),
     long: planSleep(1e12 - 1),
@@ -62,8 +63,10 @@ test('a timestamp for a duration warns, as does a duration for a timestamp', asy
   }
   for (const [name, plan] of Object.entries(plans)) {
     const clocks = { world: { clock: { wallMs: () => -1 } }, time: { clusterMs: Number } }
-    const session = { ...clocks, records: { name: 'q' }, warnSparingly: () => warned.push(name) }
-    await plan.execute({ record: { state: 'waiting', startedMs: 0 }, attempt: { session, claim: {} } } as never)
+    const session = { ...clocks, records: { name: 'q' } }
+    const execute = async () =>
+      plan.execute({ record: { state: 'waiting', startedMs: 0 }, attempt: { session, claim: {} } } as never)
+    await execute().catch((error: unknown) => isMistake(error) && refused.push(name))
   }
-  assert.deepEqual(warned, ['timestamp', 'seconds'])
+  assert.deepEqual(refused, ['timestamp', 'seconds'])
 })

@@ -1,5 +1,5 @@
 /** `job.sleep` and `job.sleepUntil`, and what `job.waitFor` shares with them. Each stores its deadline when it first waits, for all replays. */
-import { reportMistake, durationMs, refuse } from '../../../platform/base/index.ts'
+import { durationMs, refuse, refuseMistake } from '../../../platform/base/index.ts'
 import { parseIsoDate } from '../../../protocol/http/index.ts'
 import { MAX_DELAY_MS } from '../producer/push-options.ts'
 import { completedRecord, conclude, isDue, timerAt, type Execution, type Progress, type StepPlan } from './execution.ts'
@@ -25,7 +25,7 @@ export function planSleep(time: Parameters<JobSteps['sleep']>[1]): StepPlan {
   if (isDate) return planSleepUntil(time)
   return sleeping((execution) => {
     if (typeof time === 'number' && time >= TIMESTAMP_MS)
-      reportTime(execution, 'job.sleep', 'has a timestamp for its duration, and lasts decades: use job.sleepUntil')
+      refuseTime(execution, 'job.sleep', 'has a timestamp for its duration, and lasts decades: use job.sleepUntil')
     return execution.record.startedMs + ms
   })
 }
@@ -39,7 +39,7 @@ export function planSleepUntil(time: Parameters<JobSteps['sleepUntil']>[1]): Ste
     )
   return sleeping((execution) => {
     if (typeof time === 'number' && time > 0 && time < TIMESTAMP_MS)
-      reportTime(
+      refuseTime(
         execution,
         'job.sleepUntil',
         'has a time that is decades past: pass Unix milliseconds, not seconds or a duration',
@@ -59,8 +59,8 @@ function sleeping(deadlineOf: (execution: Execution) => number): StepPlan {
   }
 }
 
-function reportTime({ attempt: { session } }: Execution, method: string, problem: string): void {
-  reportMistake(session.warnSparingly, 'step-delayed', `${method} in the queue ${session.records.name} ${problem}`)
+function refuseTime({ attempt: { session } }: Execution, method: string, problem: string): never {
+  return refuseMistake('wrong-time', `${method} in the queue ${session.records.name} ${problem}`)
 }
 
 export function withDeadline(execution: Execution, proposedMs: number): { execution: Execution; deadlineMs: number } {

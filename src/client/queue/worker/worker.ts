@@ -2,10 +2,9 @@
  * Starts and stops a worker. Its slots (`slot.ts`) get claims from the dispatcher, run a handler for each attempt
  * (`attempt.ts`), and pass the outcomes to the committer.
  */
-import { callback, failure, refuse, SkeinError, type OptionNames } from '../../../platform/base/index.ts'
+import { callback, failure, refuse, unknownOption, SkeinError, type OptionNames } from '../../../platform/base/index.ts'
 import { createErrorReporter } from '../../base/background-errors.ts'
 import { checkTypes } from '../../rpc/index.ts'
-import { warnUnknownOptions } from '../../base/unknown-options.ts'
 import type { HoldOptions } from '../../base/wait-scope.ts'
 import { metadataOf } from '../claims.ts'
 import { createGroupCommit } from '../commit/group-commit.ts'
@@ -118,7 +117,9 @@ export function startWork(
     // `Worker.stop` is often passed as a callback, so its options may be null.
     const how: StopOptions = given ?? {}
     const withinMs = how.withinMs ?? Number.POSITIVE_INFINITY
-    warnUnknownOptions(world.warn, 'worker.stop', how, STOP)
+    // Not refused: the worker would keep claiming jobs, and a listener's argument is no option at all.
+    const unknown = unknownOption('worker.stop', how, Object.keys(STOP))
+    if (unknown !== undefined) world.warn?.('unknown-option', unknown)
     checkTypes({ withinMs })
     if (withinMs < 0) refuse('invalid-request', `withinMs is 0 or more, not ${withinMs}`)
     stopClaiming()

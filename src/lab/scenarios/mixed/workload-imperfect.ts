@@ -131,7 +131,7 @@ async function pushDelayed({ id, fraction, passedMs }: OperationContext, client:
 async function pushElsewhere({ id, integer }: OperationContext, client: Client, state: State): Promise<void> {
   const spaces = [client, client.space(OTHER_SPACE), client.space('default')]
   const [from = client, to = client] = [spaces[integer(5, 3)], spaces[integer(6, 2)]]
-  // Nobody works in `default`, and a job of its queue `errands` is meant for the transaction's space.
+  // Nobody works in `default`, so all its jobs must be refused.
   const name = from === spaces[2] && integer(7, 2) === 0 ? 'unknown' : QUEUE
   const commit = to.txn().do(from.queue<string>(name).op.push(id)).commit()
   await commit.catch((error: unknown) => {

@@ -37,9 +37,9 @@ export function clientOfCopy(clients: Map<object, Client>, copy: object, connect
   return client
 }
 
-/** Also validates the options. Only the first start warns about them. */
+/** Also validates the options. */
 export function settingsOf(given: StartOptions | SingleServerOptions, dataDirectory: string): Settings {
-  const { server, ...others } = resolveStartOptions(given, () => undefined)
+  const { server, ...others } = resolveStartOptions(given)
   // The default of `cluster` repeats other options.
   const { cluster }: Partial<StartOptions> = given
   const options = Object.entries({ ...server, ...others, cluster, dataDirectory })

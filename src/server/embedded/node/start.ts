@@ -1,5 +1,5 @@
 /** The `Runtime` of `Skein.start`. */
-import { reportMistake, withStrictness } from '../../../platform/base/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
 import { bindContext } from '../../../platform/world/index.ts'
 import {
   asyncContext,
@@ -43,11 +43,6 @@ export async function startOnNode(
   const options = currentSandbox()?.adapt(given) ?? given
   const isOnDisk = currentSandbox() === undefined && typeof options?.dataDirectory === 'string'
   const output = isOnDisk ? buildOutputOf(options.dataDirectory) : undefined
-  if (output !== undefined)
-    reportMistake(
-      withStrictness(options.strict === true, warn),
-      'data-in-build-output',
-      `${output.message}. ${output.hint}`,
-    )
+  if (output !== undefined) throw new SkeinError(output)
   return startEmbedded(runtime, options, onEvent)
 }

@@ -1,12 +1,5 @@
 /** Links a process to its directory's server, and starts that server if no other process does. */
-import {
-  reportMistake,
-  withStrictness,
-  failure,
-  refuse,
-  SkeinError,
-  type Result,
-} from '../../../platform/base/index.ts'
+import { failure, refuse, SkeinError, type Result } from '../../../platform/base/index.ts'
 import { parseAddress, type Address, type Place, type SharedDirectory } from '../../../platform/world/index.ts'
 import { startError, type Runtime } from '../runtime.ts'
 import { waitFor, type Obstacle } from '../waiting.ts'
@@ -42,28 +35,21 @@ export async function prepareDirectory(
     })
   return waitFor(host.runtime, 'creating the data directory', {}, async ({ world: { disk } }) => {
     const output = host.buildOutputOf(dataDirectory)
-    if (output !== undefined) {
-      const names = await new Promise<Result<readonly string[]>>((done) => disk.list(dataDirectory, done))
-      if (!names.ok || !names.value.includes('identity.json')) throw new SkeinError(output)
-      reportMistake(
-        withStrictness(options.strict, host.runtime.warn),
-        'data-in-build-output',
-        `${output.message}. ${output.hint}`,
-      )
-    }
+    if (output !== undefined) throw new SkeinError(output)
     const place = await host.placeOf(dataDirectory)
-    checkPersistence(host, options, place)
+    const names = await new Promise<Result<readonly string[]>>((done) => disk.list(dataDirectory, done))
+    checkPersistence(host, options, place, names.ok && names.value.includes('identity.json'))
     const created = await new Promise<Result<void>>((done) => disk.makeDirectory(dataDirectory, done))
     if (!created.ok) throw startError(created.error)
     return options.singleProcess ? undefined : host.openSharedDirectory?.(dataDirectory, place)
   })
 }
 
-function checkPersistence(host: OpenHost, options: ResolvedOpenOptions, { ephemeral }: Place): void {
+function checkPersistence(host: OpenHost, options: ResolvedOpenOptions, { ephemeral }: Place, hasStore: boolean): void {
   if (ephemeral === undefined || host.mode !== 'production' || options.hasBackup || options.allowEphemeral) return
   const message = `the data directory ${options.server.dataDirectory} is ${ephemeral}, so a deploy or a restart erases the store`
   const hint = 'Put `dataDirectory` on a volume, or give `backup`. If the data may be lost, set `allowEphemeral: true`.'
-  if (options.strict) refuse('invalid-request', message, hint)
+  if (!hasStore) refuse('invalid-request', message, hint)
   host.runtime.warn('data-not-on-volume', `${message}. ${hint}`)
 }
 

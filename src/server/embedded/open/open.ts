@@ -38,7 +38,7 @@ export function openSkein(
     isInStartModule: () => host.mode !== 'development' || directory.isStartingUp || isInOwnModule(),
   })
   const listeners = { onEvent: host.bind(onEvent), onCall: host.bind(options.client.onCall) }
-  const opening = { host, evaluation, listeners, isRepetition: !directory.isGuest, isInOwnModule }
+  const opening = { host, evaluation, listeners, isInOwnModule }
   directory.addHandle(opening)
   evaluation.retired.addEventListener(
     'abort',
@@ -101,7 +101,7 @@ function trackingOf(directory: OpenedDirectory, { host, evaluation }: Opening, s
     add(activity) {
       const callee = host.callContext.getStore()
       const hook = callee?.type === 'onStart' ? callee : undefined
-      const remove = evaluation.add({ ...activity, isIndependent: !host.hasFramework || hook?.isNamed === true })
+      const remove = evaluation.add({ ...activity, isIndependent: !host.hasFramework || hook !== undefined })
       hook?.stops.push(activity.stop)
       return remove
     },
@@ -109,7 +109,7 @@ function trackingOf(directory: OpenedDirectory, { host, evaluation }: Opening, s
     onStreamEnded() {
       const callee = host.callContext.getStore()
       const isInRequest = callee?.type === 'request' && !callee.hasResponded()
-      if (stopping.aborted && (isInRequest || outlastsDrain() || directory.options.strict)) throw endOfStream()
+      if (stopping.aborted) throw endOfStream()
       // An unhandled rejection in a background loop would end the development server.
       if (evaluation.retired.aborted && isInRequest) throw endOfStream()
     },

@@ -15,7 +15,7 @@ import { within } from '../waiting.ts'
 import type { Deferred } from './deferred-queue.ts'
 import { checkPort, findServer, NO_SERVER, prepareDirectory } from './find-server.ts'
 import { Gate } from './gate.ts'
-import { Hooks, isOfOwnModule, type Hook, type HookArguments, type Opening } from './hooks.ts'
+import { Hooks, type Hook, type HookArguments, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import type { CloseLimits, Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
@@ -87,8 +87,8 @@ export class OpenedDirectory {
       whileStarted: () => (isStandby(this.#state) ? this.signal : undefined),
     }
     this.#gate = new Gate(host.runtime, links, this.#address)
-    this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn, options.strict)
-    this.#drainHooks = new Hooks('onDrain', options.strict)
+    this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn)
+    this.#drainHooks = new Hooks('onDrain')
   }
 
   get signal(): AbortSignal {
@@ -110,8 +110,7 @@ export class OpenedDirectory {
 
   /** Whether the running code is that of `start`, or a hook of the module that has opened the store. */
   get isStartingUp(): boolean {
-    const hook = this.#startHooks.running
-    return this.#state.phase.type === 'starting' || (hook !== undefined && isOfOwnModule(hook))
+    return this.#state.phase.type === 'starting' || this.#startHooks.running?.isOfOwnModule === true
   }
 
   get #address(): string {
@@ -144,7 +143,7 @@ export class OpenedDirectory {
 
   onStart(opening: Opening, given: HookArguments): void {
     const { type } = this.#state.phase
-    const hook = this.#startHooks.hooks.add(opening, given, type === 'started')
+    const hook = this.#startHooks.hooks.add(opening, given)
     if (hook === undefined || type === 'guest' || hasBegunToStop(this.#state)) return
     const report = exceptionReporter(this.#host.runtime.warn, hook.label)
     const runHook = async (): Promise<void> => this.#startHooks.run([hook])
@@ -154,8 +153,7 @@ export class OpenedDirectory {
   }
 
   onDrain(opening: Opening, given: HookArguments): void {
-    // An application may add these at any time, so a later one is no sign of a reload.
-    this.#drainHooks.add(opening, given, false)
+    this.#drainHooks.add(opening, given)
   }
 
   /** Drops the hooks of code that a hot reload has replaced. */

@@ -7,9 +7,7 @@ import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '.
 import type { OpenHost } from './host.ts'
 import type { OpenOptions } from './types.ts'
 
-type OwnOptions = Required<
-  Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'strict' | 'allowEphemeral'>
->
+type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'allowEphemeral'>>
 export type ResolvedOpenOptions = ResolvedOptions &
   OwnOptions & {
     readonly settings: Settings
@@ -27,20 +25,19 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
     gracePeriodMs = host.gracePeriodMs,
     handleSignals = true,
     singleProcess = false,
-    strict = false,
     allowEphemeral = false,
     ...rest
   } = given
-  const own = { gracePeriodMs, handleSignals, singleProcess, strict, allowEphemeral }
+  const own = { gracePeriodMs, handleSignals, singleProcess, allowEphemeral }
   const unknown = unknownOption('Skein.open', given, Object.keys({ ...START_OPTION_NAMES, ...own }))
   if (unknown !== undefined) refuse('invalid-request', unknown)
-  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess, strict, allowEphemeral }))
+  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess, allowEphemeral }))
     if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
   if (typeof gracePeriodMs !== 'number' || !(gracePeriodMs > 0 && gracePeriodMs <= MAX_GRACE_PERIOD_MS))
     refuse('invalid-request', `the option gracePeriodMs must be a number from 1 to ${MAX_GRACE_PERIOD_MS}`)
   // The working directory may change before a takeover.
   const dataDirectory = host.absolutePath(given.dataDirectory)
-  const resolved = resolveStartOptions({ ...rest, dataDirectory, strict }, host.runtime.warn)
+  const resolved = resolveStartOptions({ ...rest, dataDirectory })
   // Otherwise a new version would fail only at its takeover, when the old one is gone.
   const checked = resolveOptions(resolved.server)
   if (!checked.ok) throw startError(checked.error)

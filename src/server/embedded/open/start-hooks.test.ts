@@ -15,14 +15,13 @@ const HOST = {
   mayBeReload: true,
   bind: (body: unknown) => body,
   callContext: { run: (_callee: unknown, body: () => unknown) => body() },
-  callers: () => ['importer.ts'],
 } as unknown as OpenHost
 
 const openingOf = (host: Partial<OpenHost> = {}, more: Partial<Opening> = {}): Opening =>
-  ({ host: { ...HOST, ...host }, isRepetition: true, isInOwnModule: () => true, ...more }) as Opening
+  ({ host: { ...HOST, ...host }, isInOwnModule: () => true, ...more }) as Opening
 
 async function checkLifeCycle(dice: Dice, reach: Reach): Promise<void> {
-  const started = new StartHooks(async (steps) => steps(), assert.fail, false)
+  const started = new StartHooks(async (steps) => steps(), assert.fail)
   const waiting: (() => void)[] = []
   const later = async (): Promise<void> => new Promise((resolve) => void waiting.push(resolve))
   /** What the hooks have started, oldest first. */
@@ -47,7 +46,7 @@ async function checkLifeCycle(dice: Dice, reach: Reach): Promise<void> {
       return dice.pick(close, { close })
     }
     newest.set(name, version)
-    started.hooks.add(openingOf(), [name, run], true)
+    started.hooks.add(openingOf(), [name, run])
   }
   const finish = async (work: Promise<unknown>): Promise<void> => {
     const settled = Promise.allSettled([work]).then(() => true)
@@ -78,41 +77,33 @@ test('hooks run one at a time, each after the clean-up of its predecessor, and a
   await checkCases({ word: WORD, count: 60, reaches: ['replaced while running', 'failed'] }, checkLifeCycle)
 })
 
-test('a hook replaces that of its name, and under a framework the unnamed one at its place', async () => {
-  const bodies = [() => 'first version', () => 'second version'] as const
-  await checkCases({ word: WORD, count: 300, reaches: ['added', 'replaced', 'ignored'] }, async (dice, reach) => {
-    const host = {
-      mode: dice.pick('development', 'production'),
-      hasFramework: dice.chance(0.7),
-      mayBeReload: dice.chance(0.5),
+test('a hook replaces that of its name, and needs one under a framework', async () => {
+  const reaches = ['added', 'replaced', 'ignored', 'refused']
+  await checkCases({ word: WORD, count: 100, reaches }, async (dice, reach) => {
+    const host = { mode: dice.pick('development', 'production'), hasFramework: dice.chance(0.5) }
+    const isNamed = dice.chance(0.5)
+    const hooks = new Hooks('onStart')
+    const add = () => hooks.add(openingOf(host), isNamed ? ['mail', () => {}] : [() => {}])
+    if (!isNamed && host.hasFramework) {
+      reach('refused')
+      return assert.throws(add, { code: 'invalid-request', hint: /onStart\('mail worker', hook\)/ })
     }
-    const [isNamed, isEdited, isRepetition] = [dice.chance(0.3), dice.chance(0.5), dice.chance(0.8)]
-    const hooks = new Hooks('onStart', false)
-    const add = (opening: Opening, run: () => unknown) => hooks.add(opening, isNamed ? ['mail', run] : [run], true)
-    const first = add(openingOf(host, { isRepetition: false }), bodies[0])
-    await setImmediate()
-    const second = add(openingOf(host, { isRepetition }), bodies[isEdited ? 1 : 0])
-
-    const isSameHook = isNamed || (host.hasFramework && isRepetition && (host.mayBeReload || !isEdited))
-    const outcome = !isSameHook
-      ? 'added'
-      : host.mode === 'production' && (isNamed || !isEdited)
-        ? 'ignored'
-        : 'replaced'
+    const [first, second] = [add(), add()]
+    const outcome = !isNamed ? 'added' : host.mode === 'production' ? 'ignored' : 'replaced'
     reach(outcome)
     assert.deepEqual([...hooks.all], { added: [first, second], replaced: [second], ignored: [first] }[outcome])
-    assert.equal(second === undefined, outcome === 'ignored')
+    return assert.equal(second === undefined, outcome === 'ignored')
   })
 })
 
 test('a reload retires only the hooks of the module that has opened the store', () => {
   let isInOwnModule = true
-  const [hooks, opening] = [new Hooks('onStart', false), openingOf({}, { isInOwnModule: () => isInOwnModule })]
-  const unrelated = hooks.add(openingOf(), ['unrelated', () => {}], false)
-  hooks.add(opening, ['own', () => {}], false)
+  const [hooks, opening] = [new Hooks('onStart'), openingOf({}, { isInOwnModule: () => isInOwnModule })]
+  const unrelated = hooks.add(openingOf(), ['unrelated', () => {}])
+  hooks.add(opening, ['own', () => {}])
   isInOwnModule = false
-  const imported = hooks.add(opening, ['imported', () => {}], false)
-  assert.throws(() => hooks.add(opening, ['own', () => {}], false), /registered twice/)
+  const imported = hooks.add(opening, ['imported', () => {}])
+  assert.throws(() => hooks.add(opening, ['own', () => {}]), /registered twice/)
   hooks.retire(opening)
   assert.deepEqual([...hooks.all], [unrelated, imported])
   assert.deepEqual([hooks.release(opening), [...hooks.all]], [[imported], [unrelated]])
@@ -136,39 +127,5 @@ test('a deferred worker runs from the start of the store until it is stopped, in
     const counts = (isStoppedFirst ? steps.toReversed() : steps).map((step) => (step(), runningCount))
     assert.deepEqual(counts, [Number(!isStoppedFirst), 0])
     await activity.stopped
-  })
-})
-
-test('a replaced hook’s workers stop, unless it has no name and its successor is of another bundle', async () => {
-  await checkCases({ word: WORD, count: 40 }, async (dice) => {
-    const [isNamed, isSameOpening] = [dice.chance(0.5), dice.chance(0.5)]
-    let stopCount = 0
-    const startWorker = ({ stops }: { readonly stops: (() => void)[] }): number => stops.push(() => stopCount++)
-    const open = (): Opening =>
-      openingOf({ callContext: { run: startWorker } as never }, { isInOwnModule: () => false })
-    const [started, first] = [new StartHooks(async (steps) => steps(), assert.fail, false), open()]
-    for (const opening of [first, isSameOpening ? first : open()]) {
-      started.hooks.add(opening, isNamed ? ['mail', () => {}] : [() => {}], true)
-      await started.run(started.hooks.all)
-    }
-    assert.deepEqual([started.hooks.all.size, stopCount], [1, Number(isNamed || isSameOpening)])
-  })
-})
-
-test('only in development, after the start, does an importing module repeat its hooks without opening the store', async () => {
-  await checkCases({ word: WORD, count: 100, reaches: ['repeats'] }, async (dice, reach) => {
-    const [mode, isStarted, isOwn, awaits] = [
-      dice.pick('development', 'test'),
-      dice.chance(0.7),
-      dice.chance(0.3),
-      dice.chance(0.7),
-    ]
-    const [hooks, opening] = [new Hooks('onStart', false), openingOf({ mode }, { isInOwnModule: () => isOwn })]
-    hooks.add(opening, [() => 1], isStarted)
-    if (awaits) await setImmediate()
-    hooks.add(opening, [() => 2], isStarted)
-    const isRepeated = mode === 'development' && isStarted && !isOwn && awaits
-    if (isRepeated) reach('repeats')
-    assert.equal(hooks.all.size, isRepeated ? 1 : 2)
   })
 })

@@ -22,8 +22,8 @@ export class StartHooks {
   #queue: Promise<unknown> = Promise.resolve()
   running: Hook | undefined
 
-  constructor(setUp: SetUp, warn: Warn, isStrict: boolean) {
-    this.hooks = new Hooks('onStart', isStrict, (hook, successor) => this.#end(hook, successor))
+  constructor(setUp: SetUp, warn: Warn) {
+    this.hooks = new Hooks('onStart', (hook) => this.#end(hook))
     this.#setUp = setUp
     this.#warn = warn
   }
@@ -75,7 +75,6 @@ export class StartHooks {
     try {
       run.result = await hook.run(run.cancel.signal, {
         type: 'onStart',
-        isNamed: hook.name !== undefined,
         stops: run.stops,
       })
     } catch (error) {
@@ -83,21 +82,20 @@ export class StartHooks {
       throw error
     } finally {
       this.running = undefined
-      if (this.#runs.get(hook) !== run) this.#cleanUp(run, true)
+      if (this.#runs.get(hook) !== run) this.#cleanUp(run)
     }
   }
 
-  #end(hook: Hook, successor?: Hook): void {
+  #end(hook: Hook): void {
     const run = this.#runs.get(hook)
     if (run === undefined) return
     this.#runs.delete(hook)
     run.cancel.abort()
-    // Another bundle may have other hooks, so without a name its workers replace only those of the same queue.
-    this.#cleanUp(run, successor === undefined || successor.opening === hook.opening || hook.name !== undefined)
+    this.#cleanUp(run)
   }
 
-  #cleanUp({ hook, stops, result }: HookRun, stopsActivities: boolean): void {
-    if (stopsActivities) for (const stop of stops.splice(0)) stop()
+  #cleanUp({ hook, stops, result }: HookRun): void {
+    for (const stop of stops.splice(0)) stop()
     const done = close(result)
       .catch(exceptionReporter(this.#warn, `the clean-up of ${hook.label}`))
       .finally(() => this.#cleanUps.delete(done))

@@ -17,11 +17,6 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
      * exclude one, as in some shared folders of virtual machines. Default: false.
      */
     readonly singleProcess?: boolean
-    /**
-     * Turns likely mistakes into errors: those of `Skein.connect`, and more. A stream that the stop ends throws, hooks need names under Next.js, Nuxt and
-     * Vite, and a production store needs a volume or `backup`. Recommended. Default: false.
-     */
-    readonly strict?: boolean
     /** Accepts that a production store is erased with its container, as for a cache. Default: false. */
     readonly allowEphemeral?: boolean
   }
@@ -44,7 +39,8 @@ export interface OpenedSkein {
    */
   onStart(hook: (signal: AbortSignal) => unknown): void
   /**
-   * The same with a name, which identifies the hook across hot reloads and bundles, and in warnings.
+   * The same with a name, which identifies the hook across hot reloads and bundles, and in warnings. Under Next.js, Nuxt
+   * and Vite, a hook must have one.
    *
    * ```ts
    * const skein = Skein.open({ dataDirectory: 'data' })
