@@ -69,7 +69,8 @@ async function startSide(hosts: Hosts, name: 'Skein' | 'etcd', first: number): P
   const layout = { directory, endpoints: at(CLIENT_PORT), peers: at(PEER_PORT) }
   if (name === 'Skein') writeClusterKey(directory)
   for (const [i, host] of members.entries()) {
-    const command = name === 'Skein' ? skeinCommand(layout, i, ['--insecure']) : etcdCommand(layout, i)
+    const command =
+      name === 'Skein' ? skeinCommand(layout, i, ['--insecure', '--allow-anonymous']) : etcdCommand(layout, i)
     const [program, ...args] = hosts.on(host, command)
     startProcess(program, args, 'ignore')
   }

@@ -6,7 +6,8 @@
 #
 # backup.env sets AWS_ENDPOINT_URL (or AWS_REGION), AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and with authentication
 # SKEIN_USER=root:PASSWORD. The secret db-backup-tls has ca.crt and a client certificate, tls.crt and tls.key. Without mTLS,
-# delete --tls-cert and --tls-key. Without TLS, also delete --tls-ca and the volume.
+# delete --tls-cert and --tls-key, and without users set SKEIN_KEY to the output of `skein auth key`. Without TLS,
+# also delete --tls-ca and the volume.
 #
 # To encrypt, mount a secret with the key into both containers, and give both --encryption-key-file.
 apiVersion: batch/v1

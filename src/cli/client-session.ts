@@ -11,6 +11,7 @@ import { openNodeWorld, variable, type PemPart } from '../platform/world/node/in
 import { restartHint } from './up/restart-hint.ts'
 import { shortReason } from '../ops/doctor/index.ts'
 import { sendControlRequest } from '../ops/node/supervisor/index.ts'
+import { KEY_OPTION, keyOf } from './client-key.ts'
 import { brief, DATA_OPTION, findEndpoints, type Endpoints } from './endpoints.ts'
 import { refuse, usage } from './exit.ts'
 import { commandLine, howToStart } from './command-name.ts'
@@ -31,6 +32,7 @@ export const CLIENT_OPTIONS: OptionSpecs = {
   // The Helm chart of 0.11.0 passes it. Its script would take a usage error for "no cluster runs", and found another.
   'timeout-ms': { ...option('N', '--timeout in milliseconds'), hidden: true },
   ...USER_OPTION,
+  ...KEY_OPTION,
   'tls-ca': option('FILE', 'use TLS, and verify the servers with this CA certificate (default: SKEIN_TLS_CA)'),
   'tls-cert': option('FILE', 'client certificate for mTLS (default: none)'),
   'tls-key': option('FILE', 'private key (required with --tls-cert)'),
@@ -66,6 +68,7 @@ export async function withSession(parsed: Parsed, use: (session: CommandSession)
   const connectOptions = {
     ...clientTls(parsed, endpoints),
     ...(await userOf(parsed)),
+    ...(await keyOf(parsed)),
     ...(timeoutMs !== undefined && { timeoutMs }),
   }
   return withWorld(async (connect, world) => {

@@ -3,7 +3,7 @@ import { quote } from '../platform/base/index.ts'
 import { commandName } from './command-name.ts'
 import type { Parsed } from './options.ts'
 
-const CONNECTION = ['endpoints', 'data', 'space', 'tls-ca', 'tls-cert', 'tls-key', 'user'] as const
+const CONNECTION = ['endpoints', 'data', 'space', 'tls-ca', 'tls-cert', 'tls-key', 'user', 'key-file'] as const
 
 type Overrides = Partial<Record<(typeof CONNECTION)[number], string>>
 

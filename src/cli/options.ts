@@ -83,6 +83,7 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
     const [, name = '', inline] = match
     const spec = Object.hasOwn(all, name) ? all[name] : undefined
     if (spec === undefined) {
+      if (name === 'console') usage('there is no option --console: enable users, or pass --allow-anonymous')
       const suggestion = nearest(name, visible(all))
       usage(
         `skein ${command} has no option --${name}${suggestion === undefined ? '' : `; did you mean --${suggestion}?`}`,

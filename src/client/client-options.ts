@@ -1,5 +1,5 @@
 /** Validates a client's options, so that misconfiguration fails fast with a clear cause. */
-import { checkStrictOption, refuse } from '../platform/base/index.ts'
+import { checkStrictOption, clientKeyIn, refuse } from '../platform/base/index.ts'
 import { checkTypes, type ClientOptions } from './rpc/index.ts'
 
 const MAX_NAME_LENGTH = 100
@@ -14,6 +14,8 @@ export function checkOptions(options: ClientOptions): void {
     reject("a client needs a list of endpoints, for instance endpoints: ['127.0.0.1:7701']")
   if (auth !== undefined && (typeof auth.username !== 'string' || typeof auth.password !== 'string'))
     reject('the option auth needs a username and a password, both strings')
+  if (options.key !== undefined && (typeof options.key !== 'string' || clientKeyIn(options.key) === undefined))
+    reject('the option key must be the client key that `skein auth key` prints, not the cluster key or a TLS key')
   for (const [name, value] of Object.entries<unknown>(metadata)) {
     if (!/^[\w.-]+$/.test(name))
       reject(`${JSON.stringify(name)} is not a valid metadata name: use letters, digits, "-", "_" and "."`)

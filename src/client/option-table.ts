@@ -398,6 +398,7 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
   timeoutMs: true,
   tls: true,
   auth: true,
+  key: true,
   resendWrites: true,
   hedgeReads: true,
   dialLeaders: true,

@@ -164,6 +164,7 @@ type ServerState = {
 export function createSimServer(shared: SharedCluster, name: string, beginning: Partial<ServerOptions>): SimServer {
   const { simulation } = shared
   const process = simulation.process(name, {
+    origin: 'other-machine',
     // Continuous backup awaits its target.
     callbacksOnly: shared.options.backup === undefined,
     onFail: (finding) => {

@@ -9,8 +9,8 @@ import { withChecksummedDials } from '../api/listener/index.ts'
 import { peerTlsOf, type ServerOptions } from '../cluster/member/index.ts'
 import type { Address, Timer, World } from '../platform/world/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
-import { MEMBER_METADATA } from '../protocol/wire/index.ts'
-import { memberToken } from '../replication/transport/index.ts'
+import { KEY_METADATA, MEMBER_METADATA } from '../protocol/wire/index.ts'
+import { clientKeyOf, memberToken } from '../replication/transport/index.ts'
 
 const DIAL_MS = 2_000
 /** A connection closes after one to two such intervals without a call. */
@@ -36,10 +36,12 @@ type PooledConnection = {
   isUsed: boolean
 }
 
-/** Adds the members' token to every call, as a peer URL requires (`peer-port.ts`). */
-export function asMember(connection: ServerConnection, clusterKey: Uint8Array): ServerConnection {
-  const token = memberToken(clusterKey)
-  const withToken = (metadata: Metadata): Metadata => new Map(metadata).set(MEMBER_METADATA, token)
+/** Adds to every call what the other server requires: the members' token at a peer URL, otherwise the client key. */
+export function asMember(connection: ServerConnection, clusterKey: Uint8Array, hasPeerUrls = true): ServerConnection {
+  const [name, token] = hasPeerUrls
+    ? [MEMBER_METADATA, memberToken(clusterKey)]
+    : [KEY_METADATA, clientKeyOf(clusterKey)]
+  const withToken = (metadata: Metadata): Metadata => new Map(metadata).set(name, token)
   return {
     ...connection,
     call(request, done) {
@@ -80,7 +82,7 @@ export function createPool(
 
   const connect = (address: Address, siblings: PooledConnection[]): PooledConnection => {
     const plain = createServerConnection(dialer, address, tls, DIAL_MS)
-    const connection = options.listeners?.peers === undefined ? plain : asMember(plain, clusterKey)
+    const connection = asMember(plain, clusterKey, options.listeners?.peers !== undefined)
     const added = { connection, calls: 0, isUsed: true }
     siblings.push(added)
     return added

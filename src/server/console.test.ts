@@ -111,7 +111,7 @@ test('/ redirects browsers to the console, and other clients get the usual respo
 
 test('DNS rebinding is rejected', async () => {
   for (const listen of [LOCAL, 'S1:7701'])
-    await withServer(listen, { httpHosts: ['skein.example'], console: true }, async ({ get, upgrade }) => {
+    await withServer(listen, { httpHosts: ['skein.example'] }, async ({ get, upgrade }) => {
       const evil = { host: 'evil.example:7701', origin: 'http://evil.example:7701' }
       for (const path of ['/', '/console/', '/console/main.js']) {
         const { status, body } = await get(path, { ...BROWSER, ...evil })
@@ -132,23 +132,5 @@ test('only member and --cors origins may open a WebSocket', async () => {
       assert.equal(await statusFor(origin), 101, origin)
     for (const origin of ['http://127.0.0.1:7702', 'http://evil.example', 'null', '*', '', 'file://'])
       assert.equal(await statusFor(origin), 403, origin)
-  })
-})
-
-test('a public server without auth keeps the console off', async () => {
-  await withServer('S1:7701', {}, async ({ get, upgrade, client }) => {
-    const { status, body } = await get('/console/')
-    assert.equal(status, 403)
-    assert.match(body, /auth enable.*--client-cert-auth.*--console/)
-    assert.equal((await upgrade()).status, 403)
-    // Auth can be enabled at runtime.
-    await client.users.add('root', 'a long password')
-    await client.users.grant('root', 'root')
-    await client.users.enable()
-    assert.equal((await get('/console/')).status, 200)
-    assert.equal((await upgrade()).status, 101)
-  })
-  await withServer('S1:7701', { console: true }, async ({ get, upgrade }) => {
-    assert.deepEqual([(await get('/console/')).status, (await upgrade()).status], [200, 101])
   })
 })

@@ -1,11 +1,11 @@
 /**
- * Serves the web console's static files with security headers, and decides who may use it. The page fetches its data by
- * RPC like any other client.
+ * Serves the web console's static files with security headers. The page fetches its data by RPC like any other
+ * client.
  */
 import { crc32, EMPTY, text, utf8 } from '../platform/base/index.ts'
 import { NO_SNIFFING, type ConsolePage, type HttpResponse } from '../api/listener/index.ts'
 import type { Requests, ServerOptions } from '../cluster/member/index.ts'
-import { isLoopback, type Address, type TlsOptions } from '../platform/world/index.ts'
+import type { Address, TlsOptions } from '../platform/world/index.ts'
 import { memberAddresses } from './known-hosts.ts'
 
 /** A page's static files, by base name. */
@@ -26,21 +26,15 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
 const NO_FILES =
   'This server has no console, because its files are missing. If `skein` was bundled, leave it out of the bundle (`external`).\n'
 
-const UNPROTECTED_CONSOLE =
-  'The console is off, because this server is reachable from other machines and has no authentication. Enable it (skein user add root, then skein auth enable), require client certificates (--client-cert-auth), or start the server with --console if its network is trusted.'
-
 /**
  * Creates the web console's HTTP handler. Without static `files`, consoles loaded from other servers can still connect.
  */
 export function consoleOf(
-  options: Pick<ServerOptions, 'listen' | 'console' | 'httpHosts'>,
+  options: Pick<ServerOptions, 'httpHosts'>,
   tls: TlsOptions | undefined,
-  requests: Pick<Requests, 'members' | 'users'>,
+  requests: Pick<Requests, 'members'>,
   files: PageFiles = new Map(),
 ): ConsolePage {
-  const isGuarded = isLoopback(options.listen) || tls?.requestClientCert === true || options.console === true
-  const refusal = (): string | undefined =>
-    isGuarded || requests.users.refusal('user', { metadata: new Map() }) !== undefined ? undefined : UNPROTECTED_CONSOLE
   const addresses = (): readonly Address[] => memberAddresses(requests)
 
   return {
@@ -54,11 +48,8 @@ export function consoleOf(
       // A relative redirect also works behind a proxy with a path prefix.
       if (!path.startsWith(CONSOLE_PATH))
         return { status: 303, contentType: PLAIN_TEXT, body: EMPTY, fields: [['location', 'console/']] }
-      const why = refusal()
-      if (why !== undefined) return { status: 403, contentType: PLAIN_TEXT, body: utf8(`${why}\n`) }
       return pageFile(files, path.slice(CONSOLE_PATH.length), addresses(), tls === undefined ? 'ws' : 'wss')
     },
-    refusal,
     addresses,
     names: options.httpHosts ?? [],
   }

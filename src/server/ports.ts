@@ -3,9 +3,10 @@ import { ok, utf8, type Result } from '../platform/base/index.ts'
 import { openPort, type HttpResponse, type Port, type PortOptions, type Services } from '../api/listener/index.ts'
 import type { ListenUrl, ServerOptions } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { isLoopback, type Address, type TlsOptions, type World } from '../platform/world/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 import { detectPeer } from '../replication/transport/index.ts'
 import { consoleOf, type PageFiles } from './console.ts'
+import type { OwnerGate } from './owner-gate.ts'
 import { peerServices } from './peer-port.ts'
 import { closeAll } from './space-ports.ts'
 
@@ -18,6 +19,7 @@ export type PortsContext = {
   /** Everything that the server serves, except the console. */
   readonly services: Services
   readonly page: PageFiles | undefined
+  readonly guard: OwnerGate['guard']
 }
 
 type PortPlan = { readonly options: PortOptions; readonly services: Services }
@@ -51,20 +53,23 @@ function groupByTls(urls: readonly ListenUrl[], tls: TlsOptions | undefined): re
   })
 }
 
-function clientPorts({ options, server, port, services, page }: PortsContext): readonly PortPlan[] {
+function clientPorts({ options, server, port, services, page, guard }: PortsContext): readonly PortPlan[] {
   const { clients = [], peers } = options.listeners ?? {}
   const own = options.sharing === undefined ? [options.listen] : [options.listen, options.sharing.clients]
   const urls = [...own.map((address) => ({ address, hasTls: port.tls !== undefined })), ...clients]
   return groupByTls(urls, port.tls).map((group, index) => {
-    // The most exposed address decides whether the console is served.
-    const listen = group.alsoListen.find((address) => !isLoopback(address)) ?? group.listen
-    const console = consoleOf({ ...options, listen }, group.tls, server.requests, page)
+    const console = consoleOf(options, group.tls, server.requests, page)
     const peer = index === 0 && peers === undefined ? services.peer : undefined
     // As in etcd, the host whitelist guards only requests without TLS.
     const { hostWhitelist: _, ...withoutWhitelist } = services
     return {
       options: { ...port, ...group },
-      services: { ...(group.tls === undefined ? services : withoutWhitelist), console, peer },
+      services: {
+        ...(group.tls === undefined ? services : withoutWhitelist),
+        ...guard(services, group.tls),
+        console,
+        peer,
+      },
     }
   })
 }

@@ -12,6 +12,7 @@ import { MEMBER_LIST_RESPONSE } from '../protocol/etcd/index.ts'
 import { SPACE_METADATA } from '../protocol/wire/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import { formatAddress, parseAddress, type Address, type Timer, type World } from '../platform/world/index.ts'
+import type { OwnerGate } from './owner-gate.ts'
 import type { SpaceServices } from './space-lookup.ts'
 
 const MEMBER_LIST = '/etcdserverpb.Cluster/MemberList'
@@ -27,6 +28,7 @@ export type SpacePortsContext = {
   /** Handlers that route each call to the space in its metadata. */
   readonly routes: Pick<SpaceServices, 'unary' | 'streaming'>
   readonly http: Pick<Services, 'http' | 'isProbe' | 'gateway' | 'cors' | 'hosts' | 'hostWhitelist'>
+  readonly guard: OwnerGate['guard']
 }
 
 export type SpacePorts = {
@@ -106,7 +108,7 @@ function openSpacePort(
   listen: Address,
   done: (result: Result<Port>) => void,
 ): void {
-  const services = { ...context.http, ...servicesOf(context, name), peer: undefined }
+  const services = { ...context.http, ...context.guard(servicesOf(context, name), context.port.tls), peer: undefined }
   openPort(context.world, { ...context.port, listen }, services, () => 'no', done)
 }
 

@@ -22,8 +22,9 @@ async function main() {
   const client = Skein.connect({ endpoints: [address] })
   console.log(await client.get('key').catch((error) => error.code))
   client.close()
-  const running = await Skein.start({ ...server, ...JSON.parse(options) })
-  if (JSON.parse(options).console) console.log(await (await fetch('http://' + address + '/console/')).text())
+  const { fetchesConsole, ...given } = JSON.parse(options)
+  const running = await Skein.start({ ...server, ...given })
+  if (fetchesConsole) console.log(await (await fetch('http://' + address + '/console/')).text())
   const saving = running.client.put('key', 'value')
   await saving.then(({ revision }) => console.log(revision)).finally(running.stop)
 }
@@ -94,7 +95,7 @@ for (const [format, file] of [
       mkdirSync(join(directory, 'dist', 'console'), { recursive: true })
       writeFileSync(join(directory, 'dist', 'console', 'index.html'), 'private')
       writeFileSync(join(directory, 'package.json'), '{ "name": "application" }')
-      assert.match((await run({ console: true }))[1] ?? '', /no console.*bundled/)
+      assert.match((await run({ fetchesConsole: true }))[1] ?? '', /no console.*bundled/)
     })
 
     test('gets a hint if it requires a server thread', async () => {

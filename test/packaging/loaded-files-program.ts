@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { Skein, type SingleServerOptions } from 'skein'
 
 const options = JSON.parse(process.argv[2] ?? '') as SingleServerOptions
-const server = await Skein.start({ ...options, listen: '127.0.0.1:0', console: true })
+const server = await Skein.start({ ...options, listen: '127.0.0.1:0' })
 await server.ready()
 await server.client.put('key', 'value')
 assert.match(await (await fetch(`http://${server.address}/console/`)).text(), /<html/)

@@ -1,6 +1,6 @@
 /** Shows an error's message and hint. */
 import type { JSX } from 'preact'
-import { type FailureCode, SkeinError } from '../../src/platform/base/index.ts'
+import { type FailureCode, PHRASE, SkeinError } from '../../src/platform/base/index.ts'
 import { escapeLines } from './escape.ts'
 
 export function ErrorMessage({ why }: { readonly why: unknown }): JSX.Element {
@@ -24,7 +24,7 @@ function capitalize(text: string): string {
 }
 
 export function needsLogin(why: unknown): boolean {
-  return why instanceof SkeinError && why.code === 'authentication-failed'
+  return why instanceof SkeinError && why.code === 'authentication-failed' && !why.message.includes(PHRASE.ownerOnly)
 }
 
 const LOST: readonly FailureCode[] = ['unreachable', 'connection-lost', 'timed-out']

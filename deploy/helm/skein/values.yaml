@@ -32,7 +32,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Servers listen on all addresses of their pod. Without TLS anybody who reaches them reads and writes everything, so one of
+# Servers listen on all addresses of their pod. Without TLS the network can read data, keys and passwords, so one of
 # the two must be said: a secret with tls.crt, tls.key and ca.crt, whose names are those that NOTES.txt lists; or insecure.
 tls:
   secretName: ''
@@ -41,6 +41,8 @@ tls:
   # [--client-cert-allowed-cn, 'app,ops'], or [--tls-crl, /etc/skein/tls/ca.crl] if the secret has ca.crl.
   clientCertAuth: false
 insecure: false
+# Until users or clientCertAuth are enabled, clients need the key that skein auth key prints. True admits every client instead.
+allowAnonymous: false
 
 # A secret whose entry cluster-key has 64 hex digits. If empty, the chart makes one and keeps it, which only helm install and
 # helm upgrade can do: Argo CD and helm template need a name here.

@@ -55,8 +55,6 @@ export function serveConsole(
   if (!isOwnHost(request.fields.get('host'), hosts)) return rejectHost(connection, logRejection)
   if (response.status !== 101) return response
   if (version === 2) return forbidden('WebSockets need HTTP/1.1 on this server.')
-  const reason = page.refusal()
-  if (reason !== undefined) return forbidden(reason)
   // Browsers send the user's client certificate with any page's requests. So with mTLS, ignore the CORS list and
   // require an HTTPS origin.
   const knownOrigins = {

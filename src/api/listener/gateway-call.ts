@@ -15,7 +15,7 @@ import type { GatewayRoute, HttpOutput } from './types.ts'
 const JSON_SIZE = 2
 
 export function openGatewayCall(
-  { world, limits, services, methods, counters }: Omit<SessionContext, 'connection'>,
+  { world, limits, services, methods, counters, origin }: Omit<SessionContext, 'connection'>,
   route: GatewayRoute,
   request: HttpRequest,
   out: HttpOutput,
@@ -38,6 +38,7 @@ export function openGatewayCall(
     nowMs: () => world.clock.monotonicMs(),
     // As in etcd, a client certificate does not authenticate gateway requests; they need a token.
     commonName: undefined,
+    origin,
     tracing: world.tracing,
     mark() {},
     onOver() {

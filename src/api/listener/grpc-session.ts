@@ -19,6 +19,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
   readonly handlers: ConnectionHandlers
   readonly machine: GrpcServerConnection
   readonly commonName: CallHost['commonName']
+  readonly origin: CallHost['origin']
   readonly tracing: CallHost['tracing']
   readonly hasRoom: CallHost['hasRoom']
   private readonly context: SessionContext
@@ -35,6 +36,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
   constructor(context: SessionContext) {
     this.context = context
     this.commonName = context.commonName
+    this.origin = context.origin
     this.tracing = context.world.tracing
     this.machine = createGrpcServer(context.limits, this.receiving())
     // Only complete responses count toward the unread-output limit: one unread stream must not block other calls.

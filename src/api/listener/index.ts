@@ -11,6 +11,7 @@
  * Source: RFC 9113 section 3.4 (connection preface).
  */
 export { overrideCall, overrideStream } from './call-overrides.ts'
+export type { ClientOrigin } from './client-origin.ts'
 export { NO_SNIFFING } from './http-router.ts'
 export { openPort } from './listener.ts'
 export { withChecksummedDials } from './checksummed-connection.ts'

@@ -8,6 +8,7 @@ import { isLoopback } from '../../platform/world/index.ts'
 import { type DetectedProtocol, detectProtocol } from '../../protocol/http/index.ts'
 import { detectChecksumPreamble, CHECKSUM_PREAMBLE } from '../../protocol/wire/index.ts'
 import { Backlog } from './output-backlog.ts'
+import { ClientOrigin } from './client-origin.ts'
 import { createFlusher } from './flusher.ts'
 import { GrpcSession } from './grpc-session.ts'
 import { Http1Session } from './http1-session.ts'
@@ -143,6 +144,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
   }
   let handlers: ConnectionHandlers | undefined
   let prefix: Uint8Array = EMPTY
+  const origin = new ClientOrigin(connection)
   evictOldestUndetected(port)
   undetected.add(connection)
   const timer = world.clock.setTimer(options.recogniseTimeoutMs, () => {
@@ -158,7 +160,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
       // Ignore data from a connection that was evicted before its protocol was detected.
       if (!undetected.has(connection)) return
       prefix = prefix.length === 0 ? bytes : concatBytes([prefix, bytes])
-      handlers = dispatchByProtocol(port, connection, prefix)
+      handlers = dispatchByProtocol(port, connection, origin, prefix)
       if (handlers === undefined) return
       prefix = EMPTY
       timer.cancel()
@@ -168,6 +170,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
       handlers?.onDrain()
     },
     onClose(reason) {
+      origin.isConnected = false
       timer.cancel()
       undetected.delete(connection)
       handlers?.onClose(reason)
@@ -209,13 +212,14 @@ function rejectTls(port: PortState, connection: Connection): ConnectionHandlers 
 function dispatchByProtocol(
   port: PortState,
   connection: Connection,
+  origin: ClientOrigin,
   bytes: Uint8Array,
 ): ConnectionHandlers | undefined {
   const { options, services, sessions, untrustedSessions, untrustedClients } = port
   const peer = services.peer === undefined ? 'no' : port.recognisePeer(bytes)
   if (peer === 'yes' && services.peer !== undefined) return servePeer(port, connection, bytes, services.peer)
   const summed = detectChecksumPreamble(bytes)
-  if (summed === 'yes') return beginChecksummed(port, connection, bytes)
+  if (summed === 'yes') return beginChecksummed(port, connection, origin, bytes)
   const protocol = detectProtocol(bytes)
   if (peer === 'need-more' || summed === 'need-more' || protocol === 'need-more') {
     return bytes.length < MAX_PREFIX_BYTES
@@ -230,19 +234,24 @@ function dispatchByProtocol(
     const [oldest] = untrustedSessions
     if (untrustedSessions.size >= MAX_UNTRUSTED) oldest?.end()
     const served = untrustedClients.servicesFor(connection.remoteAddress, problem)
-    return begin(port, connection, protocol, bytes, { served, among: untrustedSessions })
+    return begin(port, connection, protocol, bytes, { served, among: untrustedSessions, origin })
   }
   if (sessions.size >= options.maxConnections) return reject(port, connection, 'there are too many connections')
-  return begin(port, connection, protocol, bytes, { served: services, among: sessions })
+  return begin(port, connection, protocol, bytes, { served: services, among: sessions, origin })
 }
 
 /** Starts an HTTP/2 session inside the checksummed stream that servers use without TLS. */
-function beginChecksummed(port: PortState, connection: Connection, bytes: Uint8Array): ConnectionHandlers {
+function beginChecksummed(
+  port: PortState,
+  connection: Connection,
+  origin: ClientOrigin,
+  bytes: Uint8Array,
+): ConnectionHandlers {
   const { world, options, services, sessions } = port
   if (options.tls !== undefined)
     return reject(port, connection, 'the peer connected without TLS, which this port requires')
   if (sessions.size >= options.maxConnections) return reject(port, connection, 'there are too many connections')
-  const kind = { served: services, among: sessions }
+  const kind = { served: services, among: sessions, origin }
   const handlers =
     wrapChecksummed(world, connection, (inner) => begin(port, inner, 'http2', EMPTY, kind)) ?? NOOP_HANDLERS
   const rest = bytes.subarray(CHECKSUM_PREAMBLE.length)
@@ -250,7 +259,7 @@ function beginChecksummed(port: PortState, connection: Connection, bytes: Uint8A
   return handlers
 }
 
-type SessionKind = { readonly served: Services; readonly among: Set<PortSession> }
+type SessionKind = { readonly served: Services; readonly among: Set<PortSession>; readonly origin: ClientOrigin }
 
 function begin(
   port: PortState,
@@ -267,6 +276,7 @@ function begin(
     // Trust the client certificate's common name only if the listener requires certificates; otherwise it is
     // unverified.
     commonName: namesUser ? connection.tlsIdentity?.commonName : undefined,
+    origin: kind.origin,
     services: kind.served,
     counters: counters[protocol],
     openWebSocket(rest) {

@@ -8,6 +8,7 @@ import type { GrpcCall, GrpcServerConnection, GrpcStatus, Metadata } from '../..
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { FORWARDED_METADATA } from '../../protocol/wire/index.ts'
 import type { CallStats } from './call-stats.ts'
+import type { ClientOrigin } from './client-origin.ts'
 import type { MethodCounters } from './method-counters.ts'
 import type { Method } from './methods.ts'
 import type { Call, SlicedResponse, StreamCall, StreamHandler, StreamHandlers, UnaryHandler } from './types.ts'
@@ -24,6 +25,7 @@ export interface CallHost {
   nowMs(): number
   /** The common name in the client's certificate. */
   readonly commonName: string | undefined
+  readonly origin: ClientOrigin
   isFromServerAt?(host: string): boolean
   readonly tracing: Tracing | undefined
   /** Schedules the session's output flush for the end of the turn. */
@@ -67,6 +69,10 @@ class CallBase {
 
   get commonName(): string | undefined {
     return this.host.commonName
+  }
+
+  get origin(): ClientOrigin {
+    return this.host.origin
   }
 
   get cancelled(): boolean {

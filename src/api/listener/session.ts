@@ -2,6 +2,7 @@
 import type { GrpcLimits } from '../../protocol/http/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { Backlog } from './output-backlog.ts'
+import type { ClientOrigin } from './client-origin.ts'
 import type { Flusher } from './flusher.ts'
 import type { Method } from './methods.ts'
 import type { LogRejection } from './rejection-log.ts'
@@ -24,6 +25,7 @@ export type SessionContext = {
   readonly connection: Connection
   /** The common name of the client certificate, if the listener requires one. */
   readonly commonName: string | undefined
+  readonly origin: ClientOrigin
   readonly limits: GrpcLimits
   readonly times: SessionTimes
   readonly services: Services

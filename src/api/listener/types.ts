@@ -11,12 +11,15 @@ import type {
 } from '../../protocol/http/index.ts'
 import type { JsonWriter } from '../../protocol/etcd/index.ts'
 import type { CallStatsSample, CallKind } from './call-stats.ts'
+import type { ClientOrigin } from './client-origin.ts'
 
 /** The properties of a gRPC call and its client that a handler can read. */
 interface CallContext {
   readonly metadata: Metadata
   /** The common name of the client certificate, if the listener requires one. */
   readonly commonName?: string | undefined
+  /** Only on the call that the listener hands over, not on one that a handler makes of it. */
+  readonly origin?: ClientOrigin
   /** The call's deadline on the monotonic clock, or Infinity. Calls that arrive expired never reach a handler. */
   readonly deadlineMs: number
   /** True once the client is gone or the deadline has passed; the work may be abandoned. */
@@ -118,11 +121,6 @@ export type GatewayRoute = {
 export type ConsolePage = {
   /** Answers HTTP requests for `/` and for paths under `/console/`. Returns undefined if there is no such file. */
   readonly answer: (method: string, path: string, fields: HttpRequest['fields']) => HttpResponse | undefined
-  /**
-   * The reason to reject the console's WebSocket, if any. Evaluated per request, because auth can be enabled at any
-   * time.
-   */
-  readonly refusal: () => string | undefined
   /** Member addresses, which are allowed as WebSocket origins. */
   readonly addresses: () => readonly Address[]
   /** Further host names under which members serve the console. */

@@ -12,7 +12,6 @@ import { listen, makeKit, type Kit } from './listener.testkit.ts'
 const ADDRESS = 'server:7701'
 const PAGE: ConsolePage = {
   answer: () => undefined,
-  refusal: () => undefined,
   addresses: () => [ADDRESS],
   names: [],
 }

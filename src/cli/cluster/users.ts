@@ -2,6 +2,7 @@
 import { text } from '../../platform/base/index.ts'
 import type { Client, PermissionType } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
+import { KEY_VERB } from '../client-key.ts'
 import { followUp } from '../follow-up.ts'
 import { DATA_OPTIONS, withSpace } from '../client-session.ts'
 import { flag, type Parsed } from '../options.ts'
@@ -59,6 +60,7 @@ export const AUTH_COMMAND: Command = noun({
         report(output, { enabled: false }, 'Authentication is disabled.')
       }),
     },
+    KEY_VERB,
   ],
 })
 

@@ -56,13 +56,13 @@ export const SERVER_OPTIONS: OptionSpecs = {
   zone: option('NAME', 'this server’s zone; a space’s replicas are spread across zones (default: none)'),
   machine: option('NAME', 'this server’s machine, if several servers share one (default: none)'),
   insecure: flag('allow a non-loopback address without TLS'),
+  'allow-anonymous': flag('let every client read and write everything, while users are not enabled'),
   cors: option('ORIGIN,…', 'allowed CORS origins; * allows all, as in etcd (default: none)'),
   ...HOST_OPTIONS,
   ...BACKUP_OPTIONS,
   'expect-backups': flag(
     'make doctor, the console and an alert warn if there is no archive, and no backup of the cluster has ever succeeded',
   ),
-  console: flag('serve the console to everyone, even without authentication or mTLS'),
   ...TLS_OPTIONS,
   dial: option(
     'S2=HOST:PORT,…',
@@ -232,7 +232,7 @@ function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): S
     ...httpHostsOf(parsed),
     ...etcdMode,
     ...(parsed.flag('expect-backups') && { expectBackups: true }),
-    ...(parsed.flag('console') && { console: true }),
+    ...((etcdMode !== undefined || parsed.flag('allow-anonymous')) && { allowAnonymous: true }),
     ...(advertise !== undefined && { advertise }),
     ...(zone !== undefined && { zone }),
     ...(machine !== undefined && { machine }),

@@ -5,6 +5,7 @@ import {
   failure,
   FULL_METADATA,
   parseFull,
+  PHRASE,
   withTlsHint,
   type Failure,
   type FailureCode,
@@ -70,6 +71,11 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
     ? { ...details, ...(moved !== undefined && { moved }), ...whatIsFull(code, status) }
     : { ...details, maybeProxy: true }
   const mayHaveEffect = writes && !isCertain
+  if (isOwnerOnly({ code, message })) {
+    // The server on the client's own machine may admit it.
+    const error = rejectionError(code, code, message, { status, details: about, writes })
+    return { error, mayHaveEffect, retry: 'elsewhere', failsFast: true, isServerHealthy: false, isFinal: true }
+  }
   const retry = mayHaveEffect ? 'elsewhere' : retryModeOf(code, isFromServer)
   return {
     error: rejectionError(mayHaveEffect ? 'outcome-unknown' : code, code, message, { status, details: about, writes }),
@@ -82,6 +88,10 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
     isFinal: isFromServer && ENDS_STREAMS.has(code),
   }
 }
+
+/** Whether a server without users has refused this client. */
+export const isOwnerOnly = ({ code, message }: Pick<Failure, 'code' | 'message'>): boolean =>
+  code === 'authentication-failed' && message.includes(PHRASE.ownerOnly)
 
 function whatIsFull(code: FailureCode, { metadata }: GrpcStatus): Failure['details'] {
   // If the server does not say, assume that it can store nothing. Then a worker's fallback to deletions only fails too.

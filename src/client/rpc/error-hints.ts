@@ -4,6 +4,7 @@ import { KEY_TOO_LONG, PHRASE, type Failure, type FailureCode } from '../../plat
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
 const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
+  [new RegExp(PHRASE.ownerOnly), 'Give the key as --key-file FILE or SKEIN_KEY, or in code as the option `key`.'],
   [
     /user name is empty/,
     'Name a user and its password: --user NAME, or the option `auth`, which `Skein.start` takes in `client`.',

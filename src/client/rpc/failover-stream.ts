@@ -10,7 +10,7 @@ import { jitteredBackoffMs, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from './connection.ts'
-import { endsStreams, classifyFailure } from './classify-error.ts'
+import { endsStreams, classifyFailure, isOwnerOnly } from './classify-error.ts'
 
 /** Auth token refreshes before an auth error is final. Each change of users or roles can invalidate a fresh token. */
 export const MAX_NEW_TOKENS = 5
@@ -95,6 +95,8 @@ type State = {
   failures: number
   /** Auth token refreshes since the stream's last successful response. */
   newTokens: number
+  /** The servers that have refused a client which is not their owner, since that response. */
+  readonly refusedBy: Set<StreamConnection>
 }
 
 export function createFailoverStream(servers: StreamServers, handlers: FailoverHandlers): FailoverStream {
@@ -109,6 +111,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     avoid: undefined,
     failures: 0,
     newTokens: 0,
+    refusedBy: new Set(),
   }
 
   const drop = (rejection?: Failure): void => {
@@ -153,6 +156,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
 
   const reject = (cause: Failure): void => {
     state.newTokens = 0
+    state.refusedBy.clear()
     drop(cause)
   }
 
@@ -196,7 +200,8 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
   const afterEnd = (connection: StreamConnection, ended: CallResult): void => {
     state.cancel = undefined
     const { error, isFinal, isServerHealthy } = classifyFailure(connection.address, ended, false)
-    if (isFinal && state.newTokens >= MAX_NEW_TOKENS) reject(error)
+    if (isOwnerOnly(error) && state.refusedBy.add(connection).size < connections.length) failOver()
+    else if (isFinal && state.newTokens >= MAX_NEW_TOKENS) reject(error)
     else if (renew(error)) {
       if (isFinal) state.newTokens++
       reopen()
@@ -223,6 +228,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     succeeded() {
       state.failures = 0
       state.newTokens = 0
+      state.refusedBy.clear()
       state.avoid = undefined
     },
     failOver,

@@ -24,6 +24,11 @@ export type ClientOptions = {
    */
   readonly auth?: UserOptions
   /**
+   * The client key, from `skein auth key`. Until users or mTLS are enabled, a client needs it unless it runs on the
+   * server's machine, as the server's user or root. Default: none.
+   */
+  readonly key?: string | undefined
+  /**
    * Whether to retry a write with an unknown outcome, which Skein deduplicates, except for `bucket.put`. Default: true.
    * If false, and always on etcd, the call rejects with `outcome-unknown` at once.
    */

@@ -243,7 +243,7 @@ function checkOptions(options: ServerOptions): Failure | undefined {
   if (options.insecure !== true && options.tls === undefined && exposed !== undefined) {
     return failure(
       'insecure-address',
-      `${exposed} can be reached from other machines, and without TLS anybody there could read and write everything`,
+      `${exposed} can be reached from other machines, and without TLS the network could read and change its traffic`,
     )
   }
   return undefined

@@ -91,7 +91,7 @@ export function deployOnHosts(hosts: Hosts, { target, clients, directory }: Omit
   const peers = hosts.addresses.map((address) => `${address}:${PEER_PORT}`)
   if (target === 'skein') writeClusterKey(directory)
   const commandOf = (server: number): CommandLine => {
-    if (target === 'skein') return skeinCommand({ directory, endpoints }, server, ['--insecure'])
+    if (target === 'skein') return skeinCommand({ directory, endpoints }, server, ['--insecure', '--allow-anonymous'])
     if (target === 'etcd') return etcdCommand({ directory, endpoints, peers }, server)
     return redisCommand(join(directory, serverName(server)), endpoints[server] as string, ['--protected-mode', 'no'])
   }

@@ -3,6 +3,7 @@
  * followed by its `endOfTurn` callbacks. An exception kills the process and is reported.
  */
 import type { InvariantViolation, Writable } from '../../platform/base/index.ts'
+import type { Origin } from '../../platform/world/index.ts'
 import { asViolation, invariant, withLabChecks } from '../../platform/base/index.ts'
 import type { SimCpu } from './cpu.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -30,6 +31,7 @@ export interface SimCore {
 export interface SimHost {
   readonly process: Traced
   readonly alive: boolean
+  readonly origin: Origin
   /** Runs `callback` as an event-loop turn of the process: at once, or as soon as it is neither paused nor busy. */
   enter<T>(callback: (value: T) => void, value: T): void
   readonly pace: SimCpu
@@ -42,6 +44,7 @@ export interface SimHost {
 export type HostOptions = {
   /** True if the process uses no promises, so the simulator need not yield for its continuations. */
   readonly callbacksOnly: boolean
+  readonly origin: Origin
   readonly onFail: (violation: InvariantViolation) => void
   /** Optional wrapper around each event-loop turn of the process. It must call `turn`. */
   readonly within: ((turn: () => void) => void) | undefined
@@ -51,7 +54,7 @@ export function createHost(
   core: SimCore,
   process: Traced,
   pace: SimCpu,
-  { callbacksOnly, onFail, within }: HostOptions,
+  { callbacksOnly, origin, onFail, within }: HostOptions,
 ): SimHost {
   let depth = 0
   let waiting: (() => void)[] = []
@@ -107,6 +110,7 @@ export function createHost(
 
   const host: Writable<SimHost> = {
     process,
+    origin,
     alive: true,
     enter,
     pace,

@@ -1,6 +1,6 @@
 /** A simulated process: successive incarnations on one disk, each with its own `World`. */
 import { crc32, invariant, type InvariantViolation } from '../../platform/base/index.ts'
-import type { Clock, LogFields, LogLevel, ProbeName, World } from '../../platform/world/index.ts'
+import type { Clock, LogFields, LogLevel, ProbeName, World, Origin } from '../../platform/world/index.ts'
 import { createClockState, createSimClock, type SimClockState } from './clock.ts'
 import { createSimDisk, type DiskProfile, type SimDisk } from './disk.ts'
 import { drawsOf, type Seed } from './keyed-random.ts'
@@ -28,6 +28,8 @@ export type ProcessOptions = {
    * False by default.
    */
   readonly callbacksOnly?: boolean
+  /** What the servers that this process dials take it for. Default: `owner`, which needs no key. */
+  readonly origin?: Origin
   /** Wraps each turn of the process, and receives the current incarnation's `World`. */
   readonly within?: (world: World, turn: () => void) => void
   /** Called after the process has crashed on a failed assertion or an uncaught exception. */
@@ -110,7 +112,7 @@ const SILENT_ODDS = 5
 export function createSimProcess(
   around: ProcessEnvironment,
   traced: Traced,
-  { callbacksOnly = false, onFail, within }: ProcessOptions,
+  { callbacksOnly = false, origin = 'owner', onFail, within }: ProcessOptions,
 ): SimProcess {
   const { core, seed, network, onlooker, note } = around
   const { scheduler } = core
@@ -149,6 +151,7 @@ export function createSimProcess(
     }
     host = createHost(core, traced, pace, {
       callbacksOnly,
+      origin,
       onFail: failed,
       within: within && ((turn) => within(incarnation, turn)),
     })

@@ -4,7 +4,13 @@
  * flow-control window.
  */
 import { failure, type Failure } from '../../platform/base/index.ts'
-import type { CertificateRules, Connection, ConnectionHandlers, TlsIdentity } from '../../platform/world/index.ts'
+import type {
+  CertificateRules,
+  Connection,
+  ConnectionHandlers,
+  Origin,
+  TlsIdentity,
+} from '../../platform/world/index.ts'
 import type { SimCore, SimHost } from './host.ts'
 import { linkDraw, type SimLink } from './link.ts'
 import { fakeTlsProblem } from './fake-tls.ts'
@@ -19,6 +25,7 @@ const WRITE_LIMIT_BYTES = 256 * 1024
  */
 const WINDOW_BYTES = 256 * 1024
 const MAX_SEGMENT_BYTES = 64 * 1024
+const LOOK_UP_MS = 1
 const LINGER_MS = 2000
 const END: Uint8Array = new Uint8Array(0)
 
@@ -101,6 +108,13 @@ export class SimSocket implements Connection {
 
   certificateProblem(rules: CertificateRules): string | undefined {
     return fakeTlsProblem(this.tlsIdentity, rules)
+  }
+
+  lookUpOrigin(done: (origin: Origin) => void): void {
+    const { origin = 'other-machine', process } = this.other?.host ?? {}
+    if (origin === 'owner' || process === this.host.process) return done('owner')
+    const { scheduler } = this.#core
+    scheduler.at(scheduler.nowMs + LOOK_UP_MS, () => this.host.enter(done, origin))
   }
 
   bufferedBytes(): number {

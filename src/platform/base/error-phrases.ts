@@ -24,6 +24,7 @@ export const PHRASE = {
   noSpacePermission: 'has no permission on the space',
   badSpaceName: 'is no name of a space',
   hasOwnUsers: 'is strong, and has users',
+  ownerOnly: 'a server without users serves only its owner',
   notInShards: 'has keys, transactions and watches only',
   otherInstance: 'has another instance id',
   ownOtherInstance: 'this server has another instance id',

@@ -49,7 +49,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'wrong-instance': 'A member has lost its data directory, or runs on an outdated copy of it.',
   'version-mismatch': 'A server is too old for its peer, or for the cluster feature level.',
   'address-in-use': 'Another process listens on this address.',
-  'insecure-address': 'A non-loopback address without TLS would be open to the whole network.',
+  'insecure-address': 'A non-loopback address without TLS would expose data, keys and passwords to the network.',
   'unsupported-platform': 'A server cannot run on this operating system or this version of Node.js.',
   'data-in-use': 'Another process uses this data directory.',
   'data-newer': 'A newer version wrote the data, or the cluster feature level is above this version’s.',

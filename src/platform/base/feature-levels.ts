@@ -30,6 +30,8 @@ const FEATURES = {
   uniqueIndexes: 53,
   /** The restore entry `skip`. */
   revisionSkips: 53,
+  /** Servers send a key with the calls that they forward, so a cluster without users refuses other machines. */
+  ownerGate: 53,
 } as const
 
 /**

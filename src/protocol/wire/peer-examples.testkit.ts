@@ -162,7 +162,7 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
   },
   version: { type: 'version', version: '0.3.0' },
   ...LINEAGE_SAMPLES,
-  upgradeNotice: { type: 'upgradeNotice', handsOverUnlisted: true, mayFinish: false },
+  upgradeNotice: { type: 'upgradeNotice', handsOverUnlisted: true, mayFinish: false, anonymousCallers: ['10.0.0.9'] },
   backfill: { type: 'backfill', isRunning: true },
   level: { type: 'level', level: 25 },
   clock: { type: 'clock', wallMs: 1_700_000_000_000 },

@@ -1,10 +1,13 @@
-/** What only the peer URLs of `skein etcd` know: the handover of the cluster key, and the members' credential. */
+/** The credentials that derive from the cluster key, and its handover at the peer URLs of `skein etcd`. */
 import { bytesField, message, stringField, type MessageCodec } from '../etcd/index.ts'
 
 export const GET_KEY_PATH = '/skein.v1.Peer/GetClusterKey'
 
 /** The gRPC metadata by which a call to a peer URL shows that it comes from a holder of the cluster key. */
 export const MEMBER_METADATA = 'skein-member'
+
+/** The gRPC metadata that carries a client key. */
+export const KEY_METADATA = 'skein-key'
 
 /** `address` is the caller's advertised peer address. */
 type GetKeyRequest = { readonly address: string }

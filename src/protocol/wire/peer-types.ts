@@ -261,4 +261,6 @@ export type UpgradeNotice = {
   readonly handsOverUnlisted: boolean
   /** The sender consents to finishing the upgrade without an operator. */
   readonly mayFinish: boolean
+  /** The hosts of clients that the sender serves only until the upgrade is finished. */
+  readonly anonymousCallers: readonly string[]
 }

@@ -22,6 +22,7 @@ export {
   accessKeySecret,
   equalProofs,
   keyFingerprint,
+  clientKeyOf,
   memberToken,
   proveKey,
   signOfflineToken,

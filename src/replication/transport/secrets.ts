@@ -4,7 +4,7 @@
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { toHex, utf8, writeU32, writeU53 } from '../../platform/base/index.ts'
+import { CLIENT_KEY_PREFIX, toHex, utf8, writeU32, writeU53 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 export const PROOF_BYTES = 32
@@ -41,6 +41,11 @@ export function signToken(key: Uint8Array, token: Uint8Array): Uint8Array {
 /** The bearer token that members send with their gRPC calls to a peer URL. */
 export function memberToken(key: Uint8Array): string {
   return toHex(prove(key, 'skein member token', []))
+}
+
+/** Admits a client while users are not enabled. Unlike the cluster key, it makes no member and no root. */
+export function clientKeyOf(key: Uint8Array): string {
+  return CLIENT_KEY_PREFIX + toHex(prove(key, 'skein client key', []))
 }
 
 /** Signs an offline client's access token. Never valid as a user's auth token. */

@@ -39,7 +39,7 @@ export type Runtime = {
 
 /** A started server, in whichever thread. */
 export type Hosted = Pick<ServerHandle, 'address' | 'status'> &
-  Pick<RunningServer, 'onStarted'> & {
+  Pick<RunningServer, 'onStarted' | 'clientKey'> & {
     readonly clusterId: bigint
     /** Undefined once the server is stopping, or has failed. */
     condition(): Promise<ServerCondition | undefined>
@@ -94,6 +94,7 @@ export function startInProcess(
       resolve({
         address: running.address,
         clusterId: running.clusterId,
+        clientKey: running.clientKey,
         status: running.status,
         onStarted: running.onStarted,
         condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),

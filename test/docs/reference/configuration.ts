@@ -32,6 +32,7 @@ export const VARIABLES: Readonly<Record<string, string>> = {
   SKEIN_ENDPOINTS: 'Default of `--endpoints`. `--data` takes precedence.',
   SKEIN_SPACE: 'Default of `--space`.',
   SKEIN_USER: 'Default of `--user`: `NAME` or `NAME:PASSWORD`.',
+  SKEIN_KEY: 'The client key or the cluster key itself, in place of `--key-file`.',
   SKEIN_TLS_CA: 'Default of a client command’s `--tls-ca`.',
   SKEIN_OUTER_NETNS: 'Internal: `lab chaos --netns` sets it for the process that it isolates.',
   SKEIN_COMMAND: 'The command’s name in help and hints. Default: `skein`.',

@@ -92,19 +92,26 @@ repeats the present number.
 {{- if and $isApplied $isScaled }}true{{ end -}}
 {{- end }}
 
-{{/* The user of the hooks and the scaler. autoscale.userSecretName is its earlier name. */}}
+{{/* The key by which the command passes for the owner. Optional, because Argo CD runs hooks before a secret exists. */}}
+{{- define "skein.keyVariable" -}}
+- name: SKEIN_KEY
+  valueFrom: { secretKeyRef: { name: {{ include "skein.keySecret" . | quote }}, key: cluster-key, optional: true } }
+{{- end }}
+
+{{/* The credentials of the hooks and the scaler. autoscale.userSecretName is the earlier name of userSecretName. */}}
 {{- define "skein.userEnv" -}}
-{{- with .Values.userSecretName | default (.Values.autoscale | default dict).userSecretName -}}
 env:
+  {{- include "skein.keyVariable" . | nindent 2 }}
+  {{- with .Values.userSecretName | default (.Values.autoscale | default dict).userSecretName }}
   - name: SKEIN_USER
     valueFrom: { secretKeyRef: { name: {{ . | quote }}, key: user } }
-{{- end -}}
+  {{- end }}
 {{- end }}
 
 {{/* What cannot work is said before anything is installed. */}}
 {{- define "skein.check" -}}
 {{- if and (not .Values.tls.secretName) (not .Values.insecure) }}
-{{- fail "Without TLS anybody who reaches the pods reads and writes everything: set tls.secretName, or insecure=true where the network is trusted." }}
+{{- fail "Without TLS the network can read data, keys and passwords: set tls.secretName, or insecure=true where the network is trusted." }}
 {{- end }}
 {{- if and .Values.tls.clientCertAuth (not .Values.tls.secretName) }}
 {{- fail "tls.clientCertAuth needs tls.secretName: without TLS nobody shows a certificate." }}

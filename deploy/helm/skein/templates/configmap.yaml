@@ -66,4 +66,7 @@ data:
       {{- else }}
       --insecure \
       {{- end }}
+      {{- if .Values.allowAnonymous }}
+      --allow-anonymous \
+      {{- end }}
       "$@"

@@ -63,7 +63,7 @@ spec:
             - |
               {{- if eq $job.hook "pre-rollback" }}{{ include "skein.rollbackExit" . | nindent 14 }}{{ end }}
               {{- $job.script | nindent 14 }}
-          {{- with include "skein.userEnv" . }}{{ . | nindent 10 }}{{ end }}
+          {{- include "skein.userEnv" . | nindent 10 }}
           securityContext: {{- include "skein.containerSecurity" . | nindent 12 }}
           resources: {{- include "skein.helperResources" . | nindent 12 }}
           {{- if .Values.tls.secretName }}

@@ -90,7 +90,7 @@ spec:
             {{- range compact (splitList " " (include "skein.trust" .)) }}
             - {{ . }}
             {{- end }}
-          {{- with include "skein.userEnv" . }}{{ . | nindent 10 }}{{ end }}
+          {{- include "skein.userEnv" . | nindent 10 }}
           securityContext: {{- include "skein.containerSecurity" . | nindent 12 }}
           resources: {{- include "skein.helperResources" . | nindent 12 }}
           {{- if .Values.tls.secretName }}

@@ -83,6 +83,7 @@ spec:
             {{- if .Values.clusterKey.acceptSecretName }}
             - { name: ACCEPTED_KEY_FILE, value: /etc/skein/accepted-key/cluster-key }
             {{- end }}
+            {{- include "skein.keyVariable" . | nindent 12 }}
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_UID

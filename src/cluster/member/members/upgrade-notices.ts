@@ -14,7 +14,7 @@ type NoticesContext = {
   readonly identity: Pick<IdentityStore, 'current'>
 }
 
-const NO_NOTICE: UpgradeNotice = { handsOverUnlisted: false, mayFinish: false }
+const NO_NOTICE: UpgradeNotice = { handsOverUnlisted: false, mayFinish: false, anonymousCallers: [] }
 
 export class UpgradeNotices {
   readonly #context: NoticesContext
@@ -31,6 +31,12 @@ export class UpgradeNotices {
     return this.#received.get(peer) ?? NO_NOTICE
   }
 
+  /** The anonymous callers of this server, and of its connected peers. */
+  anonymousCallers(isUp: (peer: MemberId) => boolean): readonly string[] {
+    const ofPeers = Array.from(this.#received).flatMap(([peer, notice]) => (isUp(peer) ? notice.anonymousCallers : []))
+    return [...new Set([...this.#own.anonymousCallers, ...ofPeers])]
+  }
+
   announce(change: Partial<UpgradeNotice>): void {
     this.#own = { ...this.#own, ...change }
     for (const peer of this.#context.directory.peers) this.#send(peer)
@@ -43,7 +49,8 @@ export class UpgradeNotices {
   /** Call after the handshake of the control lane. The peer may have been rolled back, and then sends no notice. */
   onUp(peer: MemberId): void {
     this.#received.delete(peer)
-    if (this.#own.handsOverUnlisted || this.#own.mayFinish) this.#send(peer)
+    const { handsOverUnlisted, mayFinish, anonymousCallers } = this.#own
+    if (handsOverUnlisted || mayFinish || anonymousCallers.length > 0) this.#send(peer)
   }
 
   #send(peer: MemberId): void {

@@ -1,5 +1,5 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
-import { err, failure, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
 import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
@@ -50,7 +50,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
     confirmFeature: levels.confirm,
-    finishUpgrade: (deadlineMs, done) => levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, done),
+    finishUpgrade: (deadlineMs, done) => finishUpgrade(member, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
     proveKeys: (nonce) => keys.all.map((key) => proveKey(key, nonce, identity.current.cluster)),
@@ -69,6 +69,23 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
       return whenCompactedHistoryRemoved(world.clock, replicas, () => purgeAndDefragment(member, done))
     },
   }
+}
+
+function finishUpgrade(member: MemberState, deadlineMs: number, done: Done<void>): void {
+  const { levels, links, upgradeNotices } = member
+  const closesGate = levels.current < LEVELS.ownerGate && member.metadata()?.auth.isEnabled !== true
+  const callers = closesGate ? upgradeNotices.anonymousCallers((peer) => links.isUp(peer, 'control')) : []
+  if (callers.length === 0) return levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, done)
+  const remedy =
+    'Give them the key that `skein auth key` prints, and wait a minute. Or enable users, or restart the servers with --allow-anonymous'
+  return done(
+    err(
+      failure(
+        'invalid-request',
+        `finishing the upgrade would lock out the clients at ${callers.join(', ')}, which have no key. ${remedy}`,
+      ),
+    ),
+  )
 }
 
 const STOPPING = failure('stopping', 'the server is stopping')

@@ -12,6 +12,7 @@ import { adoptSocket } from './connection.ts'
 import type { Credentials, Loaded } from './tls-credentials.ts'
 import { listenFailure, tlsProblem } from './failures.ts'
 import { keepOwner } from './file-owner.ts'
+import { createOriginFinder } from './socket-origin.ts'
 import type { OfferListener } from './thread-listeners.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
@@ -82,6 +83,7 @@ export function createListen(
   credentialsOf: (options: TlsOptions) => Credentials,
   offer: OfferListener | undefined,
 ): Network['listen'] {
+  const findOrigin = createOriginFinder()
   return (address, { tls: tlsOptions }, accept, done) => {
     if (turns.stopped) return
     const path = socketPathOf(address)
@@ -99,7 +101,7 @@ export function createListen(
         server.close()
       })
       server.on(tlsOptions === undefined ? 'connection' : 'secureConnection', (socket: net.Socket) => {
-        adoptSocket(socket, turns, accept, current?.().revocations)
+        adoptSocket(socket, turns, accept, current?.().revocations, path === undefined ? findOrigin : undefined)
       })
       listenOn(server, where, (error) => {
         if (error !== undefined) {

@@ -101,6 +101,10 @@ export const loadCatalogueParts = (engine: EngineReader, space: SpaceId): Catalo
   userNumbers: openUserNumbers(engine, space),
 })
 
+/** Entries below this level gave a new space a copy of root's password, and must replay alike. */
+const inheritedRoot = (users: HomeUsers, level: number): string | undefined =>
+  level < LEVELS.sharedUsers ? users.rootPasswordHash() : undefined
+
 export function openCatalogue(
   engine: EngineReader,
   space: SpaceId,
@@ -121,8 +125,7 @@ export function openCatalogue(
     const number = groupId(last + 1)
     const founders = copies.map(({ id }) => id)
     const bytes = add({ number, name, ...kindOf(change), wanted, version: 1, copies, founders }, writer)
-    const rootPasswordHash = level < LEVELS.sharedUsers ? users.rootPasswordHash() : undefined
-    writeCreationRecords(space, number, change, rootPasswordHash, writer)
+    writeCreationRecords(space, number, change, inheritedRoot(users, level), writer)
     return ok(bytes)
   }
 

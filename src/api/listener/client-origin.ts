@@ -1,0 +1,30 @@
+/** Who is at the other end of a client's connection. It is looked up once, and only if a call needs it. */
+import type { Address, Connection, Origin } from '../../platform/world/index.ts'
+
+export class ClientOrigin {
+  /** Undefined until `lookUp` has called back. */
+  kind: Origin | undefined
+  isConnected = true
+  readonly #connection: Connection
+  readonly #waiting: (() => void)[] = []
+
+  /** `connection` is the accepted one, not a tunnel inside it. */
+  constructor(connection: Connection) {
+    this.#connection = connection
+    this.kind = connection.lookUpOrigin === undefined ? 'owner' : undefined
+  }
+
+  get address(): Address {
+    return this.#connection.remoteAddress
+  }
+
+  /** Calls back once `kind` is known, possibly at once. Callbacks run in the order in which they were given. */
+  lookUp(done: () => void): void {
+    if (this.kind !== undefined) return done()
+    if (this.#waiting.push(done) > 1) return
+    this.#connection.lookUpOrigin?.((kind) => {
+      this.kind = kind
+      for (const waiting of this.#waiting.splice(0)) waiting()
+    })
+  }
+}

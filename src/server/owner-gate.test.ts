@@ -1,0 +1,168 @@
+/** The owner's gate, in a simulated cluster whose servers take each other for other machines. */
+import assert from 'node:assert/strict'
+import { connectClient, type Client, type ClientOptions } from '../client/index.ts'
+import { clusterTest, type ClusterTest } from '../cluster/member/scenario.testkit.ts'
+import { SIM_CLUSTER_KEY } from '../lab/sim-server.ts'
+import { codeOf } from '../platform/base/error-code.testkit.ts'
+import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, toHex } from '../platform/base/index.ts'
+import type { Origin } from '../platform/world/index.ts'
+import { clientKeyOf } from '../replication/transport/index.ts'
+
+const key = clientKeyOf(SIM_CLUSTER_KEY)
+const OTHER_KEY = new Uint8Array(32).fill(99)
+const ROOT = { username: 'root', password: 'secret' }
+const REFUSED = 'authentication-failed'
+
+function open(it: ClusterTest, origin: Origin, options: Partial<ClientOptions> = {}): Client {
+  const endpoints = it.cluster.servers.map(({ address }) => address)
+  return connectClient(it.simulation.process(origin, { origin }).world, { endpoints, ...options })
+}
+
+const CALLS: readonly ((client: Client) => Promise<unknown>)[] = [
+  async (client) => client.get('a'),
+  async (client) => client.get('a', { serializable: true }),
+  async (client) => client.put('a', '1'),
+  async (client) => client.watch({ prefix: '' }).started,
+  async (client) => client.space('billing').put('a', '1'),
+  async (client) => client.space('billing').watch({ prefix: '' }).started,
+  async (client) => client.memberList(),
+  async (client) => client.spaces.list(),
+  async (client) => client.accessKeys.create(),
+]
+
+async function assertAll(client: Client, expected: string): Promise<void> {
+  for (const call of CALLS) assert.equal(await codeOf(call(client)), expected, String(call))
+  client.close()
+}
+
+async function withSpace(it: ClusterTest): Promise<Client> {
+  await it.leader()
+  const owner = open(it, 'owner')
+  await owner.spaces.create('billing', { replicas: 1 })
+  return owner
+}
+
+async function enableUsers({ users }: Client): Promise<void> {
+  await users.add('root', ROOT.password)
+  await users.grant('root', 'root')
+  await users.enable()
+}
+
+clusterTest('a cluster without users serves only its owner, through any server', {}, async (it) => {
+  await withSpace(it)
+  for (const origin of ['other-user', 'other-machine'] as const) {
+    await assertAll(open(it, origin), REFUSED)
+    await assertAll(open(it, origin, { key: clientKeyOf(OTHER_KEY) }), REFUSED)
+    await assertAll(open(it, origin, { auth: ROOT }), REFUSED)
+    await assertAll(open(it, origin, { metadata: { 'skein-forwarded': '1', token: 'guessed' } }), REFUSED)
+  }
+  for (const { address } of it.cluster.servers) {
+    const only = { endpoints: [address], dialLeaders: false }
+    await assertAll(open(it, 'owner', only), 'ok')
+    await assertAll(open(it, 'other-machine', { ...only, key: `\uFEFF${key}\r\n` }), 'ok')
+  }
+  await assert.rejects(open(it, 'other-user').get('a'), /skein auth key.*--allow-anonymous/)
+  assert.throws(() => open(it, 'owner', { key: toHex(SIM_CLUSTER_KEY) }), /not the cluster key/)
+})
+
+clusterTest('a new cluster is closed before all its founders have started', {}, async (it) => {
+  it.cluster.servers[2]?.crash()
+  await it.leader()
+  assert.equal(await codeOf(open(it, 'other-machine').put('a', '1')), REFUSED)
+  it.cluster.servers[2]?.start()
+})
+
+clusterTest('a server without a leader serves its owner, and no stranger', { problems: /./ }, async (it) => {
+  const [alone, ...others] = [await it.leader(), ...(await it.followers())]
+  await withSpace(it)
+  for (const other of others) other.crash()
+  await it.simulation.sleep(5_000)
+  const read = async (options: Partial<ClientOptions>) =>
+    codeOf(open(it, 'other-machine', { endpoints: [alone.address], ...options }).get('a', { serializable: true }))
+  assert.deepEqual([await read({ key }), await read({})], ['ok', 'no-leader'])
+  for (const other of others) other.start()
+})
+
+clusterTest(
+  'the port of a space has the gate too',
+  { servers: 1, server: { listenSpaces: { billing: 'S1:7801' } } },
+  async (it) => {
+    await withSpace(it)
+    const put = async (options: Partial<ClientOptions>) =>
+      codeOf(open(it, 'other-machine', { endpoints: ['S1:7801'], ...options }).put('a', '1'))
+    assert.deepEqual([await put({}), await put({ key })], [REFUSED, 'ok'])
+  },
+)
+
+clusterTest('`allowAnonymous` opens a server', { servers: 1, server: { allowAnonymous: true } }, async (it) => {
+  await withSpace(it)
+  await assertAll(open(it, 'other-machine'), 'ok')
+})
+
+clusterTest(
+  'a key that is accepted during a rotation admits',
+  { servers: 1, server: { acceptClusterKey: OTHER_KEY } },
+  async (it) => {
+    await withSpace(it)
+    await assertAll(open(it, 'other-machine', { key: clientKeyOf(OTHER_KEY) }), 'ok')
+  },
+)
+
+clusterTest('users take the place of the gate at once, and the key names no user', {}, async (it) => {
+  await enableUsers(await withSpace(it))
+  for (const { address } of it.cluster.servers)
+    await assertAll(open(it, 'other-machine', { endpoints: [address], auth: ROOT }), 'ok')
+  assert.equal(await codeOf(open(it, 'other-machine', { key }).put('a', '1')), REFUSED)
+
+  const remote = open(it, 'other-machine', { auth: ROOT })
+  await remote.watch({ key: 'a' }).started
+  await remote.users.disable()
+  await it.simulation.sleep(1_000)
+  // The second watch shares the open stream.
+  assert.equal(await codeOf(remote.watch({ key: 'b' }).started), REFUSED)
+})
+
+clusterTest('a refused client finds the server on its own machine', {}, async (it) => {
+  await withSpace(it)
+  const [near] = await it.followers()
+  const endpoints = it.cluster.servers.map(({ address }) => address)
+  // It needs no machine of its own: this server admits all.
+  const undo = near?.configure?.(() => ({ allowAnonymous: true }))
+  near?.crash({ keepWrites: true, silent: false })
+  near?.start()
+  undo?.()
+  await it.simulation.sleep(3_000)
+  for (const order of [endpoints, endpoints.toReversed()])
+    await assertAll(open(it, 'other-machine', { endpoints: order }), 'ok')
+})
+
+const UPGRADED = { beginsAsOlder: true, isEmbedded: true, tuning: { finishAfterMs: 30_000 } } as const
+
+clusterTest('an upgrade does not finish while it would lock out a client', { server: UPGRADED }, async (it) => {
+  const leader = await it.leader()
+  const [follower] = await it.followers()
+  const owner = open(it, 'owner', { endpoints: [leader.address] })
+  const remote = open(it, 'other-machine', { endpoints: [follower?.address ?? ''] })
+  await remote.put('a', '1')
+  assert.equal(await codeOf(open(it, 'other-user').get('a')), REFUSED)
+  await it.simulation.sleep(90_000)
+  await assert.rejects(owner.maintenance.finishUpgrade(), /lock out the clients at other-machine/)
+  assert.equal(leader.running?.status().level, FLOOR_LEVEL)
+
+  await remote.put('a', '2')
+  remote.close()
+  await it.simulation.sleep(30_000)
+  await assert.rejects(owner.maintenance.finishUpgrade(), /lock out/)
+  await it.simulation.sleep(40_000)
+  await owner.maintenance.finishUpgrade()
+  await it.until('all have the level', () => follower?.running?.status().level === MAX_SUPPORTED_LEVEL)
+  assert.equal(await codeOf(open(it, 'other-machine').get('a')), REFUSED)
+})
+
+clusterTest('enabling users lets the upgrade finish', { servers: 1, server: UPGRADED }, async (it) => {
+  await it.leader()
+  await enableUsers(open(it, 'other-machine'))
+  const root = open(it, 'other-machine', { auth: ROOT })
+  await root.maintenance.finishUpgrade()
+  await root.users.disable()
+})
