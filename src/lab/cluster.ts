@@ -17,6 +17,7 @@ import { createSpaceInvariants, type SpaceInvariants } from './invariants/space-
 import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
 import { createMarginInvariant } from './invariants/failure-margin.ts'
 import { trackBlobReferences, type BlobReferences } from './invariants/blob-references.ts'
+import { createQueuePrefixInvariant } from './invariants/queue-prefixes.ts'
 import { createUniqueInvariant } from './invariants/unique-values.ts'
 import { createPackInvariant, type PackCounts } from './invariants/packs.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
@@ -137,7 +138,7 @@ export function createSimCluster(
   const { engine = engineOf(simulation) } = options
   const { home, margins, deleted, homeFacts } = observeHome(report, servers)
   const objects = observeObjects(report, (space) => isObjectMetadata(home.current().spaces, space))
-  const uniqueValues = createUniqueInvariant(report)
+  const constraints = [createUniqueInvariant(report), createQueuePrefixInvariant(report)]
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const [holders, states, bucket] = [createServingReplicas(), createAppliedStates(), new SimBucket(simulation)]
@@ -195,7 +196,7 @@ export function createSimCluster(
           home.observer(),
           holder,
           states.observer(HOME_GROUP),
-          uniqueValues(HOME_GROUP),
+          ...constraints.map((observer) => observer(HOME_GROUP)),
           feed?.observer,
           simulation.onlooker?.observer(name),
         ]),
@@ -205,7 +206,7 @@ export function createSimCluster(
             margins.observer(space),
             states.observer(space),
             ...objects.observers(space),
-            uniqueValues(space),
+            ...constraints.map((observer) => observer(space)),
             moments.observer(name),
           ]),
         ...(witness && {

@@ -99,10 +99,11 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   }
 
   // The earlier kinds of `do` are only replayed.
-  const writeDo = writing('doNonces', costOfTxn)
+  const [writeDo, writeGuardedDo] = [writing('doNonces', costOfTxn), writing('doGuarded', costOfTxn)]
   const doAll: Use<TxnRequest> = (request, bytes, call, codec) => {
     if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
+    else if (requests.usesFeature('guardedQueues')) writeGuardedDo(request, bytes, call, codec)
     else writeDo(request, bytes, call, codec)
   }
 

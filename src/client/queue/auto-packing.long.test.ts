@@ -123,23 +123,27 @@ clusterTest('batched: false, and an application’s own keys, keep a queue from 
   assert.equal(text((await ann.get('themed/settings'))?.value ?? assert.fail()), '{"theme":"dark"}')
 })
 
-clusterTest('a claim of 0.2.0 keeps a queue from being packed, or unpacks it', async ({ clients: [ann] }) => {
-  const claimAsOlder = async (): Promise<void> => {
-    await ann.put('q/claims/job', '0123456789abcdef 1700000000000')
-    await ann.delete('q/claims/job')
-  }
-  const queue = await packedQueue(ann)
-  await queue.pushMany(['a', 'b'], { attempts: 2 })
-  await claimAsOlder()
-  await queue.push('c')
-  assert.deepEqual([await countOf(ann, 'segments'), await countOf(ann, 'jobs')], [0, 3])
-  assert.deepEqual(await drain(queue), ['a 1/2', 'b 1/2', 'c 1/10'])
+clusterTest(
+  'a claim of 0.2.0 keeps a queue from being packed, or unpacks it',
+  async ({ clients: [ann] }) => {
+    const claimAsOlder = async (): Promise<void> => {
+      await ann.put('q/claims/job', '0123456789abcdef 1700000000000')
+      await ann.delete('q/claims/job')
+    }
+    const queue = await packedQueue(ann)
+    await queue.pushMany(['a', 'b'], { attempts: 2 })
+    await claimAsOlder()
+    await queue.push('c')
+    assert.deepEqual([await countOf(ann, 'segments'), await countOf(ann, 'jobs')], [0, 3])
+    assert.deepEqual(await drain(queue), ['a 1/2', 'b 1/2', 'c 1/10'])
 
-  await ann.put('r/claims/job', '0123456789abcdef')
-  await ann.delete('r/claims/job')
-  await ann.queue('r').tryTake()
-  assert.equal(await ann.get('r/settings'), undefined)
-})
+    await ann.put('r/claims/job', '0123456789abcdef')
+    await ann.delete('r/claims/job')
+    await ann.queue('r').tryTake()
+    assert.equal(await ann.get('r/settings'), undefined)
+  },
+  { beginsAsOlder: true },
+)
 
 /** Turns on authentication, and connects a user who may write only some of the queue's keys. */
 async function narrowUser({ clients: [{ users }], simulation, cluster }: Scene): Promise<Client> {

@@ -78,14 +78,18 @@ stepsTest('later jobs with one id have new keys', async (scene) => {
   assert.equal(new Set(ran).size, 7)
 })
 
-stepsTest('for a push without a nonce, keys stay random', async (scene) => {
-  const { client } = scene
-  await client.put('q/jobs/old', '"old"')
-  const restore = await backUp(scene)
-  const first = await chargeAll(scene)
-  await restore()
-  assert.equal(countOf(first, await chargeAll(scene)), 2)
-})
+stepsTest(
+  'for a push without a nonce, keys stay random',
+  async (scene) => {
+    const { client } = scene
+    await client.put('q/jobs/old', '"old"')
+    const restore = await backUp(scene)
+    const first = await chargeAll(scene)
+    await restore()
+    assert.equal(countOf(first, await chargeAll(scene)), 2)
+  },
+  { beginsAsOlder: true },
+)
 
 stepsTest('a role that lacks the metadata still pushes a job with an id', async ({ client, cluster, simulation }) => {
   const { users } = client

@@ -59,6 +59,7 @@ export async function keysOf({ client, name }: Side): Promise<string> {
   return described.filter((key) => !/^(settings|workers|why|held)\b/.test(key)).join(' ')
 }
 
+/** Only below the feature `guardedQueues` can a job with a custom id be pushed without metadata. */
 export function queueRace<Given>(title: string, race: Race<Given>): void {
-  raceTest(title, { state: keysOf, ...race })
+  raceTest(title, { state: keysOf, ...race, servers: { beginsAsOlder: true, ...race.servers } })
 }

@@ -3,7 +3,7 @@
  * possibly synchronously.
  */
 import type { ClusterId, MemberId, Metric, Result, Term } from '../../platform/base/index.ts'
-import type { Failure } from '../../platform/base/index.ts'
+import type { Failure, GatedFeature } from '../../platform/base/index.ts'
 import type {
   Answer,
   Backup,
@@ -44,6 +44,7 @@ export type WriteKind =
   | 'doPacked'
   | 'doCounted'
   | 'doNonces'
+  | 'doGuarded'
   | 'index'
   | 'alarm'
   | 'leaseGrant'
@@ -215,6 +216,8 @@ export interface Requests {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   readonly confirmFeature: Levels['confirm']
+  /** Whether this server knows that the cluster uses a feature. */
+  usesFeature(name: GatedFeature): boolean
   /**
    * The cluster's current time for the timestamps of key changes.
    * `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.

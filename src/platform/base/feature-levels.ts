@@ -32,6 +32,8 @@ const FEATURES = {
   revisionSkips: 53,
   /** Servers send a key with the calls that they forward, so a cluster without users refuses other machines. */
   ownerGate: 53,
+  /** The command `doGuarded`, and the record of a queue that rejects foreign keys. */
+  guardedQueues: 53,
 } as const
 
 /**

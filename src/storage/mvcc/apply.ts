@@ -70,6 +70,8 @@ export type MvccOperation =
       readonly withCounts?: boolean
       /** Whether a job that has metadata only for its nonce may be prefetched. */
       readonly withNonces?: boolean
+      /** Whether the queue that it indexes rejects foreign keys from now on. */
+      readonly withGuard?: boolean
       /** Whether the leader has proposed it by itself, so that it has no user. */
       readonly isAutomatic?: boolean
     }
@@ -245,9 +247,9 @@ function finish(state: StoreState, write: Write): void {
 }
 
 function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
-  const problem = checkLease(request, state.leases)
-  if (problem !== undefined) return err(problem)
   const write = begin(state)
+  const problem = checkLease(request, state.leases) ?? state.queues.checkPut(write, request)
+  if (problem !== undefined) return err(problem)
   const body = write.put(request)
   if (!body.ok) return body
   finish(state, write)
@@ -256,7 +258,7 @@ function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
 
 function putConstrained(state: StoreState, request: PutRequest): Work<Result<ApplyResponse>> {
   return change(state, function* (write) {
-    const problem = checkLease(request, state.leases)
+    const problem = checkLease(request, state.leases) ?? state.queues.checkPut(write, request)
     const body = problem === undefined ? write.put(request) : err(problem)
     const violation = body.ok ? yield* write.checkUnique([request]) : undefined
     return violation === undefined ? body : err(violation)
@@ -298,6 +300,7 @@ function* runQueueTxn(
     withPacking = false,
     withCounts = false,
     withNonces = false,
+    withGuard = false,
   }: Extract<MvccOperation, { type: 'do' }>,
 ): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
@@ -312,7 +315,8 @@ function* runQueueTxn(
   const timeOf = (revision: number): number | undefined => writtenMs(state.notes, state, revision, timeMs)
   const command = { timeMs, withBatches, withFlowControl, withJobOrder, withPacking, withNonces, timeOf }
   const name = queueToIndex(request, timeMs)
-  if (name !== undefined) yield* queues.prepare(name, state, () => sliceOf(state), command)
+  const refusal = name && (yield* queues.prepare(name, state, () => sliceOf(state), { ...command, withGuard }))
+  if (refusal !== undefined) return err(refusal)
   const ops = queueOps({
     queues,
     ...command,

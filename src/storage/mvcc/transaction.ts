@@ -37,6 +37,8 @@ export type QueueOps = {
   run?(write: Write, op: QueueOp): Work<Result<Uint8Array>>
   /** Evaluates a compare on a packed job or its claim. Undefined if the key itself decides. */
   holds(write: Write, compare: Compare): boolean | undefined
+  /** The error if a put that has run has created a foreign key in a queue. */
+  checkPut?(write: Write, put: PutRequest): Failure | undefined
   /** Whether a logged compare's `count` decides. Older servers skip that field. */
   readonly withCounts?: boolean
   /** Whether its puts are checked against unique indexes. */
@@ -60,7 +62,12 @@ export function* runTransaction(
     }) ?? findProblem(decided.value, (op) => (op.type === 'range' ? checkRange(op.range, store) : undefined))
   if (problem !== undefined) return err(problem)
   const body = yield* run(write, decided.value, queues)
-  if (!body.ok || queues?.checksUnique !== true) return body
+  if (!body.ok || queues === undefined) return body
+  const intrusion = findProblem(decided.value, (op) =>
+    op.type === 'put' ? queues.checkPut?.(write, op.put) : undefined,
+  )
+  if (intrusion !== undefined) return err(intrusion)
+  if (queues.checksUnique !== true) return body
   const violation = yield* write.checkUnique(putsOf(decided.value))
   return violation === undefined ? body : err(violation)
 }

@@ -13,6 +13,9 @@ const APPLY = 'src/storage/mvcc/apply.ts'
 const UNIQUE = 'src/storage/mvcc/indexes/unique-values.ts'
 const ofWriters = (name: string): NamedTest => ({ file: 'src/client/keys/unique/other-writers.long.test.ts', name })
 const PLAIN_WRITER = ofWriters('a writer without the option cannot store a duplicate')
+const QUEUE_INDEX = 'src/storage/mvcc/queue/queue-index.ts'
+const ofPrefixes = (name: string): NamedTest => ({ file: 'src/client/queue/foreign-keys.long.test.ts', name })
+const NO_WRITER = ofPrefixes('no writer creates a key among the jobs of a queue')
 
 export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -53,5 +56,27 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
       file: 'src/ops/restore/sharded-indexes.long.test.ts',
       name: 'a restore keeps old duplicates and the constraint, and makes no new duplicate',
     },
+  ),
+  mutant(
+    'queue-guard-skips-transactions',
+    'a transaction puts an application’s record among the jobs of a queue',
+    ['src/storage/mvcc/transaction.ts', 'if (intrusion !== undefined) return err(intrusion)', 'void intrusion'],
+    NO_WRITER,
+  ),
+  mutant(
+    'queue-guard-forgotten',
+    'a queue accepts foreign keys once its record is read again',
+    [
+      'src/storage/mvcc/queue/queue-record.ts',
+      'if (queue.isGuarded) writer',
+      'if (queue.isGuarded && number < 0) writer',
+    ],
+    NO_WRITER,
+  ),
+  mutant(
+    'queue-starts-over-foreign-keys',
+    'a worker runs and deletes the records that were there before its queue',
+    [QUEUE_INDEX, 'foreign ??= found', 'void found'],
+    ofPrefixes('a queue does not start over an application’s keys, even behind a backlog'),
   ),
 ]

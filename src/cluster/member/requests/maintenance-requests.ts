@@ -33,6 +33,7 @@ type ServerMaintenance = Pick<
   | 'isDiskFull'
   | 'defragment'
   | 'confirmFeature'
+  | 'usesFeature'
   | 'finishUpgrade'
   | 'identify'
   | 'knownIdentity'
@@ -51,6 +52,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
     confirmFeature: levels.confirm,
     finishUpgrade: (deadlineMs, done) => finishUpgrade(member, deadlineMs, done),
+    usesFeature: (name) => levels.current >= LEVELS[name],
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
     proveKeys: (nonce) => keys.all.map((key) => proveKey(key, nonce, identity.current.cluster)),

@@ -6,6 +6,7 @@ import { QUEUE } from '../queue.ts'
 import { startTemplate } from '../scenario-template.ts'
 import { RESULT_PREFIX, slowWorkerOf } from './queue-backlog.ts'
 import { withDeadlines } from './queue-deadlines.ts'
+import { withIntruders } from './queue-intruders.ts'
 import { hasSchedules, unfinishedTicksAt, withSchedules } from './queue-schedules.ts'
 import type { MixedWorkload, Revertible } from './workload.ts'
 
@@ -59,7 +60,7 @@ export const JOBS: MixedWorkload = {
       kind: hooks.state.kind,
       isSmall: mix.operators.includes('quota'),
     })
-    const scheduled = withSchedules(stage, withDeadlines(stage, worked), {
+    const scheduled = withSchedules(stage, withIntruders(stage, withDeadlines(stage, worked)), {
       kind: hooks.state.kind,
       isUndone: () => reverted !== undefined,
       revivedTicks,

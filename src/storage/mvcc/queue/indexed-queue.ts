@@ -29,6 +29,8 @@ export type IndexedQueue = {
   readonly isCounted: boolean
   /** The first key that is not counted yet. Undefined once all are. */
   readonly countFrom: Uint8Array | undefined
+  /** Whether it rejects foreign keys (`foreign-keys.ts`), in every command. Only a `doGuarded` command turns this on. */
+  readonly isGuarded: boolean
 }
 
 /** Whether a backfill has keys left. */

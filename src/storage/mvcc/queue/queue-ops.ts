@@ -35,7 +35,10 @@ export function queueToIndex({ compare, success, failure }: TxnRequest, timeMs: 
 
 /** An etcd transaction has no queue operations, but may push a job. */
 export function etcdQueueOps(queues: QueueIndex): QueueOps {
-  return { holds: (write, compare) => holdsForPacked(write, queues, compare) }
+  return {
+    holds: (write, compare) => holdsForPacked(write, queues, compare),
+    checkPut: (write, put) => queues.checkPut(write, put),
+  }
 }
 
 export function queueOps(context: Context): QueueOps {
@@ -46,6 +49,7 @@ export function queueOps(context: Context): QueueOps {
       if (compare.batch === undefined) return holdsForPacked(write, queues, compare)
       return withBatches ? holdsForClaim(write, compare) : undefined
     },
+    checkPut: (write, put) => queues.checkPut(write, put),
     *run(write, op) {
       if (op.type === 'take') return takeJobs(write, queues, op.take, context)
       if (op.type === 'enqueue') {

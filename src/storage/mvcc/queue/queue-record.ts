@@ -12,9 +12,12 @@ const FLOW_STATE = 6
 const ORDER_STATE = 18
 /** The same for `countFrom`. */
 const COUNT_STATE = 21
+/** The empty record of a queue that `isGuarded`. */
+const GUARD_STATE = 35
 
 export function writeQueue(writer: EngineWriter, space: SpaceId, queue: IndexedQueue): void {
   const { prefix, number, restFrom = EMPTY, packedFrom = EMPTY, flowFrom = EMPTY, orderFrom = EMPTY } = queue
+  if (queue.isGuarded) writer.put(readyKey(space, number, GUARD_STATE, 0), EMPTY)
   if (queue.isCounted) writer.put(readyKey(space, number, COUNT_STATE, 0), queue.countFrom ?? EMPTY)
   if (queue.isOrdered) writer.put(readyKey(space, number, ORDER_STATE, 0), orderFrom)
   if (queue.seesPacked) writer.put(readyKey(space, number, PACKED_STATE, 0), packedFrom)
@@ -60,6 +63,7 @@ export function readQueue(reader: EngineReader, space: SpaceId, prefix: Uint8Arr
     orderFrom: unlessEmpty(order),
     isCounted: count !== undefined,
     countFrom: unlessEmpty(count),
+    isGuarded: count !== undefined && reader.get(readyKey(space, number, GUARD_STATE, 0)) !== undefined,
   }
 }
 
@@ -90,6 +94,7 @@ export function numberQueue(
     orderFrom: undefined,
     isCounted: false,
     countFrom: undefined,
+    isGuarded: false,
   }
 }
 
