@@ -1,7 +1,7 @@
 /** Tests the transfers of `client.bucket` while simulated servers and connections fail. */
 import assert from 'node:assert/strict'
 import { equalBytes, text, utf8 } from '../../platform/base/index.ts'
-import type { ObjectBody } from '../index.ts'
+import { connectClient, type ObjectBody, type PutObjectOptions } from '../index.ts'
 import { sendS3Request } from '../../lab/scenarios/s3-client.ts'
 import { bucketTest, patterned } from './buckets.testkit.ts'
 
@@ -60,17 +60,30 @@ bucketTest('a stream continues on another server, and a failed one leaves no upl
   assert.doesNotMatch(text(uploads.body), /<UploadId>/)
 })
 
-bucketTest('a put that a silent server may yet commit is not sent to another', 3, async ({ simulation, photos }) => {
-  const silence = (): void => {
-    const resume = simulation.stopReading('app')
-    // After the minute that an attempt waits at most, so a second attempt would succeed.
-    simulation.at(simulation.nowMs + 61_000, resume)
+bucketTest('a put whose response is lost never undoes a later write', 1, async ({ simulation, cluster, photos }) => {
+  const other = connectClient(simulation.process('other').world, { endpoints: cluster.endpoints }).bucket('photos')
+  const { etag } = await photos.put('replaced', 'old')
+  const races: readonly (readonly [key: string, condition: PutObjectOptions, later: string | undefined])[] = [
+    ['plain', {}, 'final'],
+    ['replaced', { ifMatch: etag }, 'old'],
+    ['lock', { ifNoneMatch: '*' }, undefined],
+  ]
+  for (const [key, condition, later] of races) {
+    let resume = (): void => undefined
+    const draft = blobOf('draft', () => (resume = simulation.stopReading('app')))
+    const outcome = assert.rejects(photos.put(key, draft, condition), { code: 'outcome-unknown' }, key)
+    await simulation.sleep(1_000)
+    assert.equal(await (await other.get(key))?.text(), 'draft')
+    await (later === undefined ? other.delete(key) : other.put(key, later))
+    simulation.resetConnections('app', 'S1')
+    await simulation.sleep(1)
+    resume()
+    await outcome
+    assert.equal(await (await other.get(key))?.text(), later)
   }
-  const put = photos.put('note', blobOf('first', silence), { timeoutMs: 120_000 })
-  await assert.rejects(put, { code: 'outcome-unknown' })
 })
 
-bucketTest('a conditional put whose response is lost recognizes its own write', 1, async (scene) => {
+bucketTest('a put whose response is lost recognizes its own write', 1, async (scene) => {
   const { simulation, photos, connect } = scene
   const loseResponse = (): void => {
     const resume = simulation.stopReading('app')
@@ -78,6 +91,7 @@ bucketTest('a conditional put whose response is lost recognizes its own write', 
     simulation.at(simulation.nowMs + 1_001, resume)
   }
   await photos.put('lock', blobOf('mine', loseResponse), { ifNoneMatch: '*' })
+  await photos.put('plain', blobOf('mine', loseResponse))
   const once = connect({ resendWrites: false }).bucket('photos')
   await assert.rejects(once.put('note', blobOf('once', loseResponse)), { code: 'outcome-unknown' })
   assert.equal(await (await photos.get('note'))?.text(), 'once')

@@ -3,15 +3,9 @@
  * presign an S3 request for its user, and sends that to the same server. So the client's clock does not matter, and no
  * access key exists. Servers check the user's permission when they read or commit the object.
  *
- * S3 has no sessions, so the request that commits an object follows these rules:
- *
- * | attempt | next step |
- * | --- | --- |
- * | failed before its last byte was sent | retry: it cannot commit |
- * | the server responded with 5xx, or the connection broke | retry, as S3 SDKs do: the server has stopped trying |
- * | a 2xx response that is not the result (`responses.ts`) | the same |
- * | the server is silent, also to a proxy (504) | report the outcome as unknown: it may yet commit, even over the caller's next write |
- * | rejected, after an attempt that may have committed | report the outcome as unknown |
+ * S3 has no sessions, so a PutObject that may have committed is never repeated: it could overwrite a later write, and a
+ * condition does not prevent that, since a deletion or the old content makes it true again. Further attempts are probes,
+ * which write nothing, and succeed only if the first attempt wrote the current object. Otherwise the outcome is unknown.
  */
 import {
   concatBytes,
@@ -44,6 +38,9 @@ const DAMAGE_REPORTS = 5
 const MAX_XML_BYTES = 4_194_304
 /** Servers presign an upload for one `Origin`. No web page can have this one. */
 const ORIGIN = 'skein://client'
+
+/** No object has this ETag. */
+const IMPOSSIBLE_ETAG = '"probe"'
 
 const METHODS = {
   GetObject: 'GET',
@@ -136,6 +133,8 @@ type Transfer = {
   deadlineMs: number
   /** Whether the current attempt may commit the object. */
   isCommitting: boolean
+  /** Whether an earlier attempt may have committed it. */
+  mayHaveCommitted: boolean
 }
 
 /** Sends an S3 request. Rejects with a `SkeinError`, or with what the body's source has thrown. */
@@ -151,7 +150,8 @@ export async function send<T>(
     const deadlineMs = calls.deadlineOf(options)
     const timeoutMs = deadlineMs - calls.world.clock.monotonicMs()
     const silenceMs = Math.min(MAX_SILENCE_MS, timeoutMs / Math.min(3, calls.connections.length))
-    return await sendWithRetries({ requests, request, options, silenceMs, deadlineMs, isCommitting: false }, read)
+    const transfer = { requests, request, options, silenceMs, deadlineMs, isCommitting: false, mayHaveCommitted: false }
+    return await sendWithRetries(transfer, read)
   } finally {
     requestSlots.release()
   }
@@ -163,7 +163,6 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
   const tried = new Set<number>()
   /** Servers that are too old or have a full disk. */
   const refusing = new Set<number>()
-  let mayHaveCommitted = false
   let damageReports = 0
   try {
     for (let failures = 0; ; failures++) {
@@ -174,13 +173,11 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
       try {
         return await attempt(transfer, connections[server]?.address ?? '', read)
       } catch (error) {
-        mayHaveCommitted ||= transfer.isCommitting
+        transfer.mayHaveCommitted ||= transfer.isCommitting
         if (!isOfServer(error)) throw error
         const isSilent = error.code === 'timed-out'
         if (isSilent || error.code === 'unreachable') balancer.failed(server)
-        // A repeated CompleteMultipartUpload has no effect, however late it arrives.
-        const mayRepeatWrite = transfer.isCommitting && request.operation === 'PutObject'
-        if (mayRepeatWrite && (isSilent || !resendWrites)) throw error
+        if (isProbe(transfer) && !resendWrites) throw error
         const isRefusing = error.code === 'unimplemented' || error.code === 'disk-full'
         if (isRefusing && refusing.add(server).size < connections.length) continue
         const pauseMs = pauseMsOf(world, failures)
@@ -191,12 +188,16 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
       }
     }
   } catch (error) {
-    if (mayHaveCommitted) throw unknownOutcome(request, error)
+    if (transfer.mayHaveCommitted) throw unknownOutcome(request, error)
     if (!isOfServer(error)) throw error
     // For a write, `timed-out` would mean that the outcome is unknown.
     throw error.code === 'timed-out' ? new SkeinError(failure('unreachable', error.message)) : error
   }
 }
+
+/** A repeated CompleteMultipartUpload needs none: it has no effect, however late it arrives. */
+const isProbe = ({ request, mayHaveCommitted }: Transfer): boolean =>
+  mayHaveCommitted && request.operation === 'PutObject'
 
 const isOfServer = (error: unknown): error is SkeinError =>
   error instanceof SkeinError && error.details['party'] !== 'source'
@@ -214,6 +215,11 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
   const fields = new Map([['host', address], ...(request.headers ?? [])])
   if (METHODS[operation] !== 'GET') fields.set('origin', ORIGIN)
   if (METHODS[operation] !== 'GET') fields.set('content-length', String(body?.sizeBytes ?? 0))
+  if (isProbe(transfer)) {
+    // A server that finds the request's invocation id on the current object ignores the condition.
+    fields.set('if-match', IMPOSSIBLE_ETAG)
+    fields.delete('if-none-match')
+  }
   const hasBody = body !== undefined && body.sizeBytes > 0
   // Before `100 Continue`, the server reads the object's metadata. So a server without a quorum never gets the body.
   if (hasBody) fields.set('expect', '100-continue')

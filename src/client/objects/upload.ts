@@ -207,7 +207,7 @@ const sendStep = (
 ): ReturnType<typeof sendForXml> => sendForXml(requests, { ...name, ...request }, options)
 
 async function putWhole(upload: Upload, body: ReplayableBody): Promise<PutObjectResult> {
-  // By this id a server recognizes its own write, which would otherwise fail the condition of a retry.
+  // By this id a server recognizes the write when a probe asks for it (`requests.ts`).
   const invocation = toHex(upload.requests.calls.world.random.bytes(16))
   const headers = new Map([...upload.stored, ...upload.conditions, ['amz-sdk-invocation-id', invocation]])
   const { fields } = await sendStep(upload, { operation: 'PutObject', headers, body })

@@ -29,7 +29,7 @@ export type ClientOptions = {
    */
   readonly key?: string | undefined
   /**
-   * Whether to retry a write with an unknown outcome, which Skein deduplicates, except for `bucket.put`. Default: true.
+   * Whether to retry a write with an unknown outcome, which Skein deduplicates. Default: true.
    * If false, and always on etcd, the call rejects with `outcome-unknown` at once.
    */
   readonly resendWrites?: boolean

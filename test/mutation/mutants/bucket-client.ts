@@ -41,10 +41,10 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
     needs: ({ seed }) => seed % 11 >= 8,
   },
   {
-    name: 'bucket-resends-past-silent-server',
-    bug: 'a put is acknowledged by a second server while the first may still commit it over a later write',
-    edits: [{ file: REQUESTS, text: '(isSilent || !resendWrites)', replacement: '!resendWrites' }],
-    test: { file: FAILOVER_TESTS, name: 'a put that a silent server may yet commit is not sent to another' },
+    name: 'bucket-resends-put',
+    bug: 'a put whose response was lost is repeated over a later write',
+    edits: [{ file: REQUESTS, text: "fields.set('if-match', IMPOSSIBLE_ETAG)", replacement: 'void IMPOSSIBLE_ETAG' }],
+    test: { file: FAILOVER_TESTS, name: 'a put whose response is lost never undoes a later write' },
   },
   {
     name: 'bucket-resumes-other-object',
@@ -56,7 +56,7 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
     name: 'bucket-retry-fails-own-condition',
     bug: 'the retry of a conditional put fails against the object that its first attempt has written',
     edits: [{ file: 'src/client/objects/upload.ts', text: "'amz-sdk-invocation-id'", replacement: "'attempt'" }],
-    test: { file: FAILOVER_TESTS, name: 'a conditional put whose response is lost recognizes its own write' },
+    test: { file: FAILOVER_TESTS, name: 'a put whose response is lost recognizes its own write' },
   },
   {
     name: 'bucket-stores-used-stream',
