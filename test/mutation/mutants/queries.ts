@@ -89,9 +89,15 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'query-short-page-skips-record',
-    bug: 'the cursor of a short page skips a record that was not examined',
+    bug: 'the cursor of a scan’s short page skips a record that was not examined',
     edits: [{ file: SELECTION, text: ': examined.last, through', replacement: ': row.position, through' }],
-    test: inQueries('a filtered page is short only at its bound, and first and count continue'),
+    test: inQueries('a filtered page is full, so its cursor names no rejected record'),
+  },
+  {
+    name: 'query-cursor-names-rejected-record',
+    bug: 'a filtered page ends early, with a cursor that names a hidden record',
+    edits: [{ file: SELECTION, text: 'range.isOfScan === true', replacement: 'range.isOfScan !== undefined' }],
+    test: inQueries('a filtered page is full, so its cursor names no rejected record'),
   },
   {
     name: 'query-guards-first-branch',

@@ -133,25 +133,30 @@ clusterTest('a cursor belongs to its index and fixed fields, but not to its boun
   assert.equal(keysOf(await open.page({ after: asReleased(before), reverse: true })), '4,2,0')
 })
 
-clusterTest(
-  'a filtered page is short only at its bound, and first and count continue',
-  async ({ clients: [ann], callsOf }) => {
-    await fill(ann, 10_050)
-    const { byStatus } = deskOf(ann)
-    const rare = byStatus.where({ status: oneOf('open', 'closed') }).filter(({ n }) => n === 5 || n >= 10_000)
-    const short = await rare.page({ limit: 2 })
-    assert.deepEqual([keysOf(short), keysOf(await rare.page({ limit: 2, after: short.next }))], ['5', '10000,10001'])
-    const late = rare.filter(({ n }) => n > 10_040)
-    assert.deepEqual([(await late.first())?.key, await rare.count()], ['10041', 51])
-    const calls = await callsOf(async () => byStatus.where({ status: oneOf('open', 'closed') }).page({ limit: 20 }))
-    assert.equal(calls.length, 2)
-    const write = (tx: Tx): void => tx.do(ann.with({}).op.put('x', 1))
-    await assert.rejects(
-      ann.transact(async (tx) => (write(tx), tx.first(late))),
-      INVALID,
-    )
-  },
-)
+clusterTest('a filtered page is full, so its cursor names no rejected record', async ({ clients: [ann], callsOf }) => {
+  await fill(ann, 10_050)
+  const { byStatus } = deskOf(ann)
+  const rare = byStatus.where({ status: oneOf('open', 'closed') }).filter(({ n }) => n === 5 || n >= 10_000)
+  const first = await rare.page({ limit: 2 })
+  const second = await rare.page({ limit: 2, after: first.next })
+  assert.deepEqual([keysOf(first), keysOf(second)], ['5,10000', '10001,10002'])
+  const live = rare.follow({ limit: 2 })
+  await live.ready
+  assert.deepEqual([keysOf(live.current), live.current.next], ['5,10000', first.next])
+  live.close()
+  let scanned = 0
+  for await (const _ of rare.scan()) scanned++
+  assert.equal(scanned, 51)
+  const late = rare.filter(({ n }) => n > 10_040)
+  assert.deepEqual([(await late.first())?.key, await rare.count()], ['10041', 51])
+  const calls = await callsOf(async () => byStatus.where({ status: oneOf('open', 'closed') }).page({ limit: 20 }))
+  assert.equal(calls.length, 2)
+  const write = (tx: Tx): void => tx.do(ann.with({}).op.put('x', 1))
+  await assert.rejects(
+    ann.transact(async (tx) => (write(tx), tx.first(late))),
+    INVALID,
+  )
+})
 
 clusterTest('a page of oneOf has one revision, and ends after 4 MiB', async ({ clients: [ann, bob] }) => {
   const { tickets, byStatus } = deskOf(ann)

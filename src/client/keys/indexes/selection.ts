@@ -41,8 +41,8 @@ export type SelectedRows = {
 }
 
 const MAX_PAGE_BYTES = 4 * 1_048_576
-/** What one page may examine, so that a filter which matches little cannot make a request read everything. */
-const MAX_EXAMINED = { records: 10_000, bytes: 32 * 1_048_576 } as const
+/** What one page of a scan may examine, so that a scan of any length meets the timeout of each page. */
+const SCAN_PAGE = { records: 10_000, bytes: 32 * 1_048_576 } as const
 
 export const plansOf = ({ branches }: Selection): readonly QueryPlan[] => branches.map(({ plan }) => plan)
 
@@ -74,8 +74,15 @@ function merge(
   return mergeOrdered(sources, { after, reverse, expected: limit, maxPageItems: MAX_PAGE_RECORDS })
 }
 
-/** Reads up to the first record that does not fit the page, so that the last page has no `next`. */
-export async function selectPage(selection: Selection, range: RowRange, send: SendRead): Promise<SelectedRows> {
+/**
+ * Reads up to the first record that does not fit the page, so that the last page has no `next`. Only a scan's page may
+ * be short: its `next` can name a record that the filter has rejected, and must not reach the application.
+ */
+export async function selectPage(
+  selection: Selection,
+  range: RowRange & { readonly isOfScan?: boolean },
+  send: SendRead,
+): Promise<SelectedRows> {
   const rows: Row[] = []
   const taken = new Set<string>()
   let pageBytes = 0
@@ -83,7 +90,8 @@ export async function selectPage(selection: Selection, range: RowRange, send: Se
   for await (const run of merge(selection, { ...range, limit: range.limit + 1 }, send)) {
     for (const row of run) {
       const isFull = rows.length === range.limit || pageBytes >= MAX_PAGE_BYTES
-      const isExhausted = examined.records >= MAX_EXAMINED.records || examined.bytes >= MAX_EXAMINED.bytes
+      const isExhausted =
+        range.isOfScan === true && (examined.records >= SCAN_PAGE.records || examined.bytes >= SCAN_PAGE.bytes)
       // Across shards the reads have no one revision, so a record that moves can come twice.
       const isMatch = !isExhausted && !taken.has(latin1(row.kv.key)) && selection.accepts?.(row.kv) !== false
       if (isExhausted || (isMatch && isFull))
