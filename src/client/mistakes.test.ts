@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { z } from 'zod'
 import { asyncContext } from '../platform/world/node/index.ts'
-import { codecs, connectClient, type Client, type Tx, type View } from './index.ts'
+import { codecs, connectClient, type Client, type Following, type Tx, type View } from './index.ts'
 import { clusterTest, type Scene } from './simulated.testkit.ts'
 
 const contextTest = (name: string, body: (scene: Scene) => Promise<void>): void =>
@@ -234,6 +234,23 @@ contextTest(
     assert.match(warnings.join('\n'), /^lost-update: .*$/)
   },
 )
+
+clusterTest('current throws instead of returning a value that gets no updates', async (scene) => {
+  const [root, other] = scene.clients
+  const follow = (client: Client): readonly Following<unknown>[] => {
+    const view = client.with<{ n: number }>({ prefix: 'r/' })
+    return [view.follow('a'), view.followAll(), view.index(['n']).where().follow()]
+  }
+  await root.spaces.create('doomed')
+  const [closed, orphaned, failed] = [follow(root), follow(other), follow(root.space('doomed'))]
+  await Promise.all([...closed, ...orphaned, ...failed].map(async ({ ready }) => ready))
+  for (const one of closed) one.close()
+  other.close()
+  await root.spaces.delete('doomed')
+  await scene.simulation.sleep(30_000)
+  for (const one of [...closed, ...orphaned]) assert.throws(() => one.current, /is closed/)
+  for (const one of failed) assert.throws(() => one.current, /doomed/)
+})
 
 contextTest('a function may not write a key that it has read only directly', async ({ clients: [client] }) => {
   await client.spaces.createSharded('wide')

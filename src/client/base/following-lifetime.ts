@@ -2,9 +2,14 @@
  * Decides for how long a followed value is kept up to date. One may be made for a single response, or be shared by the
  * whole application. So a reader that leaves never closes it: without readers it pauses, and the next reader resumes it.
  */
-import type { Warn } from '../../platform/base/index.ts'
+import { refuse, type Warn } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Following } from './following.ts'
+
+/** `behind` lasts from a pause until the next state. The iterators may not have met the error of `failed` yet. */
+export type Freshness =
+  | { readonly type: 'fresh' | 'behind' | 'closed' }
+  | { readonly type: 'failed'; readonly error: unknown }
 
 /** What a followed key and a live query implement. */
 export type FollowedSource<T> = {
@@ -13,8 +18,7 @@ export type FollowedSource<T> = {
   pause(): void
   /** Also ends the iterators. */
   close(): void
-  /** Whether a permanent error has stopped the updates, although its iterators may not have met it yet. */
-  hasFailed?(): boolean
+  freshness(): Freshness
   current(): T
   /** Resolves with the first state since the last `resume`. */
   ready(): Promise<void>
@@ -23,8 +27,17 @@ export type FollowedSource<T> = {
   readonly pausesWithLoops: boolean
 }
 
-/** Registers what stops the updates, for as long as they run. Returns the function that unregisters it. */
-export type ActivityTracker = (stop: () => void) => () => void
+/** The ways in which `Skein.open` ends a followed value. */
+export type FollowingControls = {
+  /** For a stop: ends the loops and streams. Draining requests and jobs may still read `current`, so its updates continue. */
+  readonly endLoops: () => void
+  readonly close: () => void
+  /** For a hot reload: closes it, but keeps `current`, since an exception in a leftover timer would end the dev server. */
+  readonly freeze: () => void
+}
+
+/** Registers a followed value for as long as its updates run. Returns the function that unregisters it. */
+export type ActivityTracker = (controls: FollowingControls) => () => void
 
 /** Global symbols, because the caller may belong to another copy of the package. */
 export const HOLD_FOR_STREAM: unique symbol = Symbol.for('skein.holdForStream')
@@ -36,17 +49,19 @@ export type SharedFollowing = {
   readonly [TRACK_ACTIVITY]?: (tracker: ActivityTracker) => void
 }
 
-type FollowingPhase = 'active' | 'left-by-loop' | 'left-by-stream' | 'closed'
-
-const STALE = 'current was read of a followed value that no longer gets updates, so it may be stale'
+type FollowingPhase = 'active' | 'paused' | 'closed' | 'frozen'
 
 export type LifetimeHost = { readonly warn: Warn | undefined; readonly world: Pick<World, 'whenUnreachable'> }
+
+const DONE = { done: true, value: undefined } as const
 
 export class Lifetime<T> {
   readonly #source: FollowedSource<T>
   readonly #host: LifetimeHost
   #phase: FollowingPhase = 'active'
   #readers = 0
+  readonly #iterators = new Set<AsyncIterator<T>>()
+  #takesLoops = true
   /** Whether the program has used `current` or `ready`, and so may rely on them after the last stream. */
   #isUsedAsCache = false
   #hasFinalizer = false
@@ -65,8 +80,8 @@ export class Lifetime<T> {
   }
 
   current(): T {
-    if (this.#phase !== 'active' || this.#source.hasFailed?.() === true) this.#host.warn?.('stale-current', STALE)
     this.#useAsCache()
+    if (this.#phase !== 'frozen') assertFresh(this.#source.freshness())
     return this.#source.current()
   }
 
@@ -76,14 +91,21 @@ export class Lifetime<T> {
   }
 
   iterate(): AsyncIterator<T> {
+    if (!this.#takesLoops) return { next: async () => DONE }
     const leave = this.#enter()
     const iterator = this.#source.iterate()
+    this.#iterators.add(iterator)
     return {
-      next: async () => iterator.next(),
+      next: async () =>
+        iterator.next().catch((error: unknown) => {
+          this.#iterators.delete(iterator)
+          throw error
+        }),
       return: async () => {
+        this.#iterators.delete(iterator)
         const returned = iterator.return?.()
-        if (leave() && this.#source.pausesWithLoops) this.#pause('left-by-loop')
-        return returned ?? { done: true, value: undefined }
+        if (leave() && this.#source.pausesWithLoops && this.#takesLoops) this.#pause()
+        return returned ?? DONE
       },
     }
   }
@@ -92,21 +114,37 @@ export class Lifetime<T> {
     const leave = this.#enter()
     return () => {
       if (!leave()) return
-      if (!this.#isUsedAsCache) return this.#pause('left-by-stream')
+      if (!this.#isUsedAsCache) return this.#pause()
       this.#closeOnceUnreachable(following)
     }
   }
 
   track(tracker: ActivityTracker): void {
     this.#tracker = tracker
-    if (this.#phase === 'active') this.#untrack = tracker(() => this.close())
+    if (this.#phase !== 'active') return
+    this.#untrack = tracker({
+      endLoops: () => this.#endLoops(),
+      close: () => this.close(),
+      freeze: () => this.#end('frozen'),
+    })
   }
 
   close(): void {
-    if (this.#phase === 'closed') return
-    this.#phase = 'closed'
+    this.#end('closed')
+  }
+
+  #end(phase: 'closed' | 'frozen'): void {
+    if (this.#phase === 'closed' || this.#phase === 'frozen') return
+    this.#phase = phase
     this.#untrack?.()
+    this.#iterators.clear()
     this.#source.close()
+  }
+
+  #endLoops(): void {
+    this.#takesLoops = false
+    for (const iterator of this.#iterators) void iterator.return?.()
+    this.#iterators.clear()
   }
 
   /** The result counts the reader out, and returns whether it was the last. */
@@ -133,23 +171,34 @@ export class Lifetime<T> {
 
   #useAsCache(): void {
     this.#isUsedAsCache = true
-    // A script that prints the last value after its loop must still exit.
-    if (this.#phase === 'left-by-stream') this.#resume()
+    this.#resume()
   }
 
   #resume(): void {
-    if (this.#phase === 'active' || this.#phase === 'closed') return
+    if (this.#phase !== 'paused') return
     this.#phase = 'active'
     if (this.#tracker !== undefined) this.track(this.#tracker)
     this.#source.resume()
   }
 
-  #pause(phase: 'left-by-loop' | 'left-by-stream'): void {
+  #pause(): void {
     if (this.#phase !== 'active') return
-    this.#phase = phase
+    this.#phase = 'paused'
     this.#untrack?.()
     this.#source.pause()
   }
+}
+
+/** An old value must not pass for the current one. */
+function assertFresh(freshness: Freshness): void {
+  if (freshness.type === 'failed') throw freshness.error
+  if (freshness.type === 'closed')
+    refuse('invalid-request', 'current was read of a followed value that is closed: keep the value before it closes')
+  if (freshness.type === 'behind')
+    refuse(
+      'invalid-request',
+      'current was read of a followed value that paused when its last loop or stream ended: await its ready first, or keep the loop’s value',
+    )
 }
 
 function facadeOf<T>(lifetime: Lifetime<T>): Following<T> & SharedFollowing {

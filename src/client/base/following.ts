@@ -2,7 +2,10 @@
 
 /** A live local copy of a value, or of a map of values by key. */
 export interface Following<T> extends AsyncIterable<T> {
-  /** The latest known value, or map of values. Empty until `ready` resolves. Reading it after `close` warns. */
+  /**
+   * The latest known value, or map of values. Empty until `ready` resolves. Throws if it gets no updates: after `close`,
+   * after a permanent error, and from a pause until `ready` resolves again.
+   */
   readonly current: T
   /** Resolves once `current` has the initial state. Rejects if that cannot be read. */
   readonly ready: Promise<void>

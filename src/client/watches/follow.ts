@@ -2,7 +2,7 @@
 import { callback, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Bytes } from '../base/bytes.ts'
-import { Lifetime } from '../base/following-lifetime.ts'
+import { Lifetime, type Freshness } from '../base/following-lifetime.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { checkTypes } from '../rpc/index.ts'
@@ -94,12 +94,7 @@ function follow<T, State>(
   let current: { readonly state: State } | undefined
   let ready = Promise.resolve()
   let isClosed = false
-  let hasFailed = false
-
-  const onFailure = (error: unknown): void => {
-    hasFailed = true
-    onError(error)
-  }
+  let freshness: Freshness = { type: 'fresh' }
 
   const abortAll = (): void => {
     for (const controller of controllers) controller.abort()
@@ -116,7 +111,7 @@ function follow<T, State>(
     for await (const update of updatesOf(source, signal)) {
       if (signal.aborted) return
       for (const part of partsOf(update, values.size)) {
-        if (values === latest) current = undefined
+        if (values === latest) [current, freshness] = [undefined, { type: 'fresh' }]
         apply(values, part, values === latest ? onError : () => undefined)
         yield
       }
@@ -133,16 +128,26 @@ function follow<T, State>(
     {
       pausesWithLoops: false,
       resume() {
-        const all = revisions(latest, begin().signal)
-        hasFailed = false
-        ready = all.next().then(() => void followUpdates(all).catch(onFailure))
+        const { signal } = begin()
+        const all = revisions(latest, signal)
+        // Without an abort, only the client's close ends the updates.
+        const onEnd = (): void => void (signal.aborted || (freshness = { type: 'closed' }))
+        const onFailure = (error: unknown): void => {
+          if (!signal.aborted) freshness = { type: 'failed', error }
+          onError(error)
+        }
+        ready = all.next().then(() => void followUpdates(all).then(onEnd, onFailure))
         // Report a failure of the initial read to `onError`, which also avoids an unhandled rejection of `ready`.
         ready.catch(onFailure)
       },
-      pause: abortAll,
-      hasFailed: () => hasFailed,
+      pause() {
+        freshness = { type: 'behind' }
+        abortAll()
+      },
+      freshness: () => freshness,
       close() {
         isClosed = true
+        freshness = { type: 'closed' }
         abortAll()
       },
       current: () => (current ??= { state: stateOf(latest) }).state,

@@ -18,7 +18,6 @@ export type WarningCode =
   | 'history-not-pinned'
   | 'history-shortened'
   | 'limit-near'
-  | 'live-query-failed'
   | 'lost-update'
   | 'no-thread'
   | 'not-reloaded'
@@ -37,7 +36,6 @@ export type WarningCode =
   | 'server-warning'
   | 'SKEIN_DEVICES'
   | 'snapshot-too-large'
-  | 'stale-current'
   | 'step-abandoned'
   | 'step-delayed'
   | 'tick-skipped'
@@ -94,10 +92,6 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
   'limit-near': {
     meaning: 'A job has used half of a limit on its steps.',
     hint: 'Store large results elsewhere, or begin afresh with `job.continue`.',
-  },
-  'live-query-failed': {
-    meaning: 'A live query without a loop or an `onError` has stopped, so its `current` is stale.',
-    hint: 'Give it `onError`, and follow the query again.',
   },
   'lost-update': {
     meaning:
@@ -173,10 +167,6 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
   'snapshot-too-large': {
     meaning: 'A follower of this embedded server cannot catch up: its disk has no room for a Raft snapshot.',
     hint: 'Enlarge that follower’s disk, or delete data.',
-  },
-  'stale-current': {
-    meaning: 'The program has read `current` of a followed key or live query that is closed, has failed or has paused.',
-    hint: 'Await `ready` first, and keep it open for as long as you read it.',
   },
   'step-abandoned': {
     meaning: 'A step that has lost in `Promise.race` or `Promise.all` still has effects.',

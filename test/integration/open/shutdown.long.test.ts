@@ -23,11 +23,12 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const)
     const app = site.run(`
       const view = client.with({ prefix: 'live/' })
       const streams = [view.watch(), view.followAll(), view.index(['a']).where().follow(), client.watch({ key: 'a' }), client.election('e').observe()]
-      const ended = Promise.all(streams.map(async (stream) => { for await (const _ of stream); }))
+      const ended = Promise.allSettled(streams.map(async (stream) => { for await (const _ of stream); }))
       await client.election('e').campaign('me')
       skein.onDrain(async () => {
-        await ended
-        await client.put('drained', 'x')
+        if ((await ended).some(({ reason }) => reason?.code !== 'stopping')) console.log('a stream ended quietly')
+        await view.put('drained', { a: 1 })
+        while (streams[1].current.size + streams[2].current.entries.length < 2) await sleep(10)
         console.log('drained', (await skein.readiness()).reason)
       })
       ${BUSY}`)
@@ -345,7 +346,7 @@ test('an exception in a signal handler crashes the process, whose exit listeners
   assert.match(app.output, /exiting/)
 })
 
-test('a stream that the stop ends throws in a request, and ends quietly in an event stream or a loop', async (t) => {
+test('a stream that the stop ends throws in a request or a loop, and ends quietly in an event stream', async (t) => {
   const site = await createSite(t)
   const app = site.run(`import { createServer } from 'node:http'
     const view = client.with({ prefix: 'live/' })
@@ -357,7 +358,7 @@ test('a stream that the stop ends throws in a request, and ends quietly in an ev
       const name = url.slice(1)
       console.log('began', name)
       if (name === 'events') return response.end(await eventStream({ a: view.follow('a') }).text().then(() => 'quiet'))
-      if (name === 'loop') return (response.end('quiet'), console.log('loop', await wait(view.watch())))
+      if (name === 'loop') return (response.end('quiet'), console.log('loop', await wait(view.watch()).catch(({ code }) => code)))
       if (name === 'uncaught') return (response.destroy(), wait(view.watch()))
       response.end(await wait(streams[name]()).catch(({ code }) => code))
     }).listen(${site.port}, '127.0.0.1', () => console.log('listens'))`)
@@ -382,7 +383,7 @@ test('a stream that the stop ends throws in a request, and ends quietly in an ev
   app.child.kill('SIGTERM')
   assert.deepEqual(Object.fromEntries(await Promise.all(responses)), expected)
   assert.equal(await app.exits(), 'SIGTERM', app.output)
-  assert.match(app.output, /loop quiet/)
+  assert.match(app.output, /loop stopping/)
 })
 
 test('any stream that the stop ends throws, unless its owner has closed it', async (t) => {

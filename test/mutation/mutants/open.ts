@@ -177,7 +177,7 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'test/integration/open/shutdown.long.test.ts',
-      name: 'a stream that the stop ends throws in a request, and ends quietly in an event stream or a loop',
+      name: 'a stream that the stop ends throws in a request or a loop, and ends quietly in an event stream',
     },
   },
   {

@@ -213,13 +213,12 @@ clusterTest('a value that is only streamed pauses without tabs, and resumes for 
       assert.equal(await watcherCount(scene), 0, kind)
     }
     await set(3)
-    const before = warnings.length
-    void shared.current
+    for (const _ of [1, 2]) assert.throws(() => shared.current, /paused/, kind)
     await shared.ready
     assert.equal(map(shared.current), 3, kind)
     shared.close()
-    void shared.current
-    assert.match(warnings.slice(Math.min(before, warnings.length - 1)).join(), /^stale-current/)
+    assert.throws(() => shared.current, /is closed/, kind)
+    assert.deepEqual(warnings, [])
     assert.equal(await openTab(eventStream(shared)).next(), undefined, 'a closed value stays closed')
   }
 })
@@ -269,9 +268,9 @@ clusterTest('a live query pauses after its last loop, and its readers share one 
   assert.equal(decoded, 2)
   for (const live of all) for await (const _ of live) break
   await simulation.sleep(1_000)
-  assert.deepEqual([warnings.length, all[0]?.current.entries.length, warnings.length], [0, 2, 1])
-  await simulation.sleep(1_000)
-  assert.equal(await watcherCount(scene), 0, 'a read of current does not resume it')
+  assert.equal(await watcherCount(scene), 0)
+  await all[0]?.ready
+  assert.deepEqual([all[0]?.current.entries.length, warnings], [2, []])
 })
 
 clusterTest(

@@ -1,8 +1,8 @@
 /** One caller's end of a live query. It holds only the newest page, so a slow reader costs no memory. */
-import { callback, handleRejection, messageOf } from '../../../platform/base/index.ts'
+import { callback, handleRejection } from '../../../platform/base/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { withHeartbeatClock, withSharedJson } from '../../base/event-stream.ts'
-import { Lifetime, type FollowedSource } from '../../base/following-lifetime.ts'
+import { Lifetime, type FollowedSource, type Freshness } from '../../base/following-lifetime.ts'
 import type { Following, FollowOptions } from '../../base/following.ts'
 import type { LiveQueries } from './live-queries.ts'
 import { isSamePage, type LiveSpec } from './shared-query.ts'
@@ -72,6 +72,13 @@ class Subscription<T> implements FollowedSource<Page<T>> {
     if (this.#state.type !== 'failed') this.#end({ type: 'closed' })
   }
 
+  freshness(): Freshness {
+    const state = this.#state
+    if (state.type === 'failed') return state
+    if (state.type === 'closed') return { type: 'closed' }
+    return { type: state.type === 'live' || this.#pageCount === 0 ? 'fresh' : 'behind' }
+  }
+
   current(): Page<T> {
     this.#own ??= withSharedJson<Page<T>>({ ...this.#shared, entries: [...this.#shared.entries] }, this.#shared)
     return this.#own
@@ -124,8 +131,6 @@ class Subscription<T> implements FollowedSource<Page<T>> {
     this.lifetime.close()
     // Later, or a listener that subscribes again would join the query that is failing, without end.
     if (this.#report !== undefined) void Promise.resolve(error).then(this.#report)
-    else if (this.#iterators.size === 0)
-      this.#live.host.warn?.('live-query-failed', `a live query has stopped: ${messageOf(error)}`)
   }
 
   #end(next: State): void {

@@ -170,7 +170,14 @@ function trackStream(stream: Stream, evaluation: Tracking, signal: AbortSignal |
   if (signal?.aborted === true) return
   let isClosedByOwner = false
   // A followed value pauses and resumes, so it reports its activity itself.
-  stream[TRACK_ACTIVITY]?.(evaluation.addStream)
+  stream[TRACK_ACTIVITY]?.(({ endLoops, freeze, close: closeValue }) => {
+    const remove = evaluation.addStream(() => (evaluation.retired.reason === SHUTDOWN ? endLoops() : freeze()))
+    const unsubscribe = signals.on(evaluation.signal, closeValue)
+    return () => {
+      remove()
+      unsubscribe()
+    }
+  })
   const forget = TRACK_ACTIVITY in stream ? () => undefined : trackWatch(close, evaluation, signal)
   stream.close = () => {
     isClosedByOwner = true
