@@ -7,7 +7,7 @@ import { join as joinPath } from 'node:path'
 import { fileText, hexKeyOfFile, SERVER_DEFAULTS, SkeinError } from '../../platform/base/index.ts'
 import type { BootstrapMember, Identity, ServerOptions } from '../../cluster/member/index.ts'
 import { isLoopback, type Diagnostics, type LogLevel } from '../../platform/world/index.ts'
-import { fileDiagnostics, openNodeWorld, streamDiagnostics } from '../../platform/world/node/index.ts'
+import { checkPersistence, fileDiagnostics, openNodeWorld, streamDiagnostics } from '../../platform/world/node/index.ts'
 import { withWorld } from '../client-session.ts'
 import { readOptionBytes } from '../option-files.ts'
 import { makeDataDirectory } from '../../ops/node/supervisor/index.ts'
@@ -57,6 +57,7 @@ export const SERVER_OPTIONS: OptionSpecs = {
   machine: option('NAME', 'this server’s machine, if several servers share one (default: none)'),
   insecure: flag('allow a non-loopback address without TLS'),
   'allow-anonymous': flag('let every client read and write everything, while users are not enabled'),
+  'allow-ephemeral': flag('in production, allow a data directory that is erased with its container, as for a cache'),
   cors: option('ORIGIN,…', 'allowed CORS origins; * allows all, as in etcd (default: none)'),
   ...HOST_OPTIONS,
   ...BACKUP_OPTIONS,
@@ -86,6 +87,8 @@ export const SERVER_OPTIONS: OptionSpecs = {
   },
 }
 
+const FLAG_NAMES = { directory: '--data', backup: '--backup-to', allow: '--allow-ephemeral' } as const
+
 /** Settings that `skein etcd` passes to the server directly, because `skein server` has no flags for them. */
 type EtcdModeOptions = Required<Pick<ServerOptions, 'access' | 'listeners'>>
 
@@ -100,6 +103,12 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
   const logTarget = parsed.text('log-to') ?? 'file'
   if (logTarget !== 'file' && logTarget !== 'stderr')
     usage(`--log-to must be file or stderr, not ${JSON.stringify(logTarget)}`)
+  // `skein up` is for development, and `skein etcd` starts wherever etcd does.
+  const mayBeEphemeral = parsed.flag('allow-ephemeral') || parsed.flag('supervised') || etcdMode !== undefined
+  const risk = mayBeEphemeral
+    ? undefined
+    : await checkPersistence(options.dataDirectory, options.backup?.to, FLAG_NAMES)
+  if (risk !== undefined) output.progress(`warning: ${risk}`)
   const disk = openNodeWorld({
     onFail: (violation) => {
       throw violation

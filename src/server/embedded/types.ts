@@ -28,6 +28,8 @@ export type StartOptions = Omit<
    * not write first. Default: false.
    */
   readonly awaitRestore?: boolean
+  /** Accepts that a production store is erased with its container, as for a cache. Default: false. */
+  readonly allowEphemeral?: boolean
   /** Skein always refuses the mistakes that it detects, so this can only be true. Default: true. */
   readonly strict?: true
 }

@@ -1,10 +1,11 @@
 /** Where a store lives: its port, its file system and its owner. */
 import assert from 'node:assert/strict'
-import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs'
+import fs, { chownSync, existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runHere } from '../../../src/cli/cli.testkit.ts'
 import { Skein, type OpenedSkein } from '../../../src/index.ts'
+import { freePortRange } from '../../../src/platform/world/node/index.ts'
 import { createSite } from './processes.testkit.ts'
 
 test('stores without listen share a machine, and commands reach each by its directory', async (t) => {
@@ -67,6 +68,8 @@ test('a production store that a deploy would erase is not created, but opens', a
     return app.output
   }
   assert.match(await run(OVERLAY, {}), /^invalid-request .*allowEphemeral/)
+  assert.match(await run(OVERLAY, {}, { NODE_ENV: '', CI: '', K_SERVICE: 'shop' }), /^invalid-request .*allowEphemeral/)
+  assert.match(await run(OVERLAY, { backup: { to: join(site.root, 'backups') } }), /^invalid-request .*allowEphemeral/)
   assert.ok(!existsSync(site.options.dataDirectory))
   assert.equal(await run(OVERLAY, { allowEphemeral: true }), 'stored\n')
   assert.match(await run(OVERLAY, {}), /data-not-on-volume.*container's own layer[^]*stored/)
@@ -74,6 +77,30 @@ test('a production store that a deploy would erase is not created, but opens', a
   assert.match(await run(EXT4, {}, { FLY_MACHINE_ID: '1' }), /own layer/)
   assert.equal(await run(EXT4, {}), 'stored\n')
   assert.equal(await run(OVERLAY, {}, { NODE_ENV: 'development' }), 'stored\n')
+  assert.equal(await run(OVERLAY, {}, { NODE_ENV: '', CI: 'true', KUBERNETES_SERVICE_HOST: 'api' }), 'stored\n')
+})
+
+test('Skein.start and skein server create no production store in memory either', async (t) => {
+  const dataDirectory = join((await createSite(t)).root, 'cache')
+  const { statfs } = fs.promises
+  t.mock.method(fs.promises, 'statfs', async (path: string) => ({ ...(await statfs(path)), type: 0x01_02_19_94 }))
+  const { env } = process
+  process.env = { ...env, NODE_ENV: 'production' }
+  t.after(() => void (process.env = env))
+  const options = { dataDirectory, listen: `127.0.0.1:${await freePortRange(1)}`, thread: false }
+  await assert.rejects(Skein.start(options), { message: /is in memory/, hint: /allowEphemeral/ })
+  const refused = await runHere([
+    'server',
+    '--name',
+    'S1',
+    '--cluster',
+    `S1=${options.listen}`,
+    '--data',
+    dataDirectory,
+  ])
+  assert.match(refused.stderr, /is in memory[^]*--allow-ephemeral/)
+  assert.ok(!existsSync(dataDirectory))
+  await (await Skein.start({ ...options, allowEphemeral: true })).stop()
 })
 
 /** A FUSE mount. No socket of another `device` accepts, and the abstract ones have other names. */

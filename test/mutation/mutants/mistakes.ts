@@ -53,4 +53,21 @@ export const MISTAKE_MUTANTS: readonly Mutant[] = [
     edits: edit('watches/view-scope', 'outer?.keepsUnknownFields ?? true', 'outer?.keepsUnknownFields ?? false'),
     test: inMistakes('a write-back keeps the fields of a newer release unless told otherwise'),
   },
+  {
+    name: 'failed-value-stays-current',
+    bug: 'current returns the last value after a permanent error',
+    edits: edit('base/following-lifetime', "if (freshness.type === 'failed') throw freshness.error", ''),
+    test: inMistakes('current throws instead of returning a value that gets no updates'),
+  },
+  {
+    name: 'ephemeral-store-created',
+    bug: 'a production store is created in a container’s own layer',
+    edits: [
+      { file: 'src/platform/world/node/persistence.ts', text: 'if (!hasStore)', replacement: 'if (hasStore && !hint)' },
+    ],
+    test: {
+      file: 'test/integration/open/places.long.test.ts',
+      name: 'a production store that a deploy would erase is not created, but opens',
+    },
+  },
 ]

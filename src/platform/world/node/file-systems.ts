@@ -58,7 +58,10 @@ export async function placeOf(directory: string, variables: Variables = process.
   const isLocal = DISK_TYPES.has(own.type) || MEMORY_TYPES.includes(own.type) || own.type === OVERLAY_TYPE
   const place = { isLocal, network: networkFileSystem(own.type) }
   if (MEMORY_TYPES.includes(own.type)) return { ...place, ephemeral: 'in memory' }
-  if (variables['DYNO'] !== undefined) return { ...place, ephemeral: 'on the file system of a dyno' }
+  // Dokku sets this variable too, and has volumes. Heroku mounts its ephemeral disk at /app.
+  const isOnDyno =
+    variables['DYNO'] !== undefined && [root, await mountOf('/app')].some(({ device }) => device === own.device)
+  if (isOnDyno) return { ...place, ephemeral: 'on the file system of a dyno' }
   if (own.device === root.device && !isPersistentRoot(root.type, variables))
     return { ...place, ephemeral: "in the container's own layer" }
   return { ...place, ephemeral: (await isEmptyDir(path)) ? 'in an emptyDir' : undefined }

@@ -5,7 +5,6 @@ import {
   abandonThreads,
   absolutePath,
   asyncContext,
-  buildOutputOf,
   callingFiles,
   currentSandbox,
   handleStopSignals,
@@ -22,7 +21,7 @@ import {
 } from '../../../platform/world/node/index.ts'
 import { inBackground, observed, openSkein } from '../index.ts'
 import type { OnEvent, OpenedDirectory, OpenedSkein, OpenHost, OpenOptions, Runtime, ServerObserver } from '../index.ts'
-import { nodeRuntime } from './start.ts'
+import { checkPlace, nodeRuntime } from './start.ts'
 import { startInThread } from './thread.ts'
 
 /** Global, because each of an application's bundles may have a copy of this file. Two versions share as two processes do. */
@@ -32,7 +31,7 @@ const DIRECTORIES: unique symbol = Symbol.for(`skein.directories@${VERSION}`)
 const IN_SANDBOX = {
   gracePeriodMs: platformGracePeriodMs({}),
   absolutePath: (path) => path,
-  buildOutputOf: () => undefined,
+  checkPlace: async () => undefined,
   placeOf: async () => ({ isLocal: true, network: undefined, ephemeral: undefined }),
   openSharedDirectory: undefined,
   handleStopSignals: undefined,
@@ -83,7 +82,7 @@ export function openOnNode(
     gracePeriodMs: platformGracePeriodMs(),
     absolutePath,
     runningBuild,
-    buildOutputOf,
+    checkPlace,
     placeOf,
     openSharedDirectory,
     handleStopSignals,

@@ -4,6 +4,7 @@ import { bindContext } from '../../../platform/world/index.ts'
 import {
   asyncContext,
   buildOutputOf,
+  checkPersistence,
   currentSandbox,
   guardExitHandler,
   loadTracing,
@@ -33,6 +34,18 @@ export function nodeRuntime(connect: Runtime['connect']): Runtime {
   }
 }
 
+const OPTION_NAMES = { directory: '`dataDirectory`', backup: '`backup`', allow: '`allowEphemeral: true`' } as const
+
+/** Refuses a data directory that a build or a deploy would erase. */
+export async function checkPlace(directory: string, backupTarget: unknown, allowEphemeral: boolean): Promise<void> {
+  const output = buildOutputOf(directory)
+  if (output !== undefined) throw new SkeinError(output)
+  if (allowEphemeral) return
+  const target = typeof backupTarget === 'string' ? backupTarget : undefined
+  const warning = await checkPersistence(directory, target, OPTION_NAMES)
+  if (warning !== undefined) warn('data-not-on-volume', warning)
+}
+
 export async function startOnNode(
   given: StartOptions | SingleServerOptions,
   listener: OnEvent | undefined,
@@ -41,8 +54,7 @@ export async function startOnNode(
   const onEvent = bindContext(asyncContext, listener)
   const runtime = nodeRuntime(connect)
   const options = currentSandbox()?.adapt(given) ?? given
-  const isOnDisk = currentSandbox() === undefined && typeof options?.dataDirectory === 'string'
-  const output = isOnDisk ? buildOutputOf(options.dataDirectory) : undefined
-  if (output !== undefined) throw new SkeinError(output)
+  if (currentSandbox() === undefined && typeof options?.dataDirectory === 'string')
+    await checkPlace(options.dataDirectory, options.backup?.to, options.allowEphemeral === true)
   return startEmbedded(runtime, options, onEvent)
 }

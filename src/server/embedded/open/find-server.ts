@@ -1,6 +1,6 @@
 /** Links a process to its directory's server, and starts that server if no other process does. */
-import { failure, refuse, SkeinError, type Result } from '../../../platform/base/index.ts'
-import { parseAddress, type Address, type Place, type SharedDirectory } from '../../../platform/world/index.ts'
+import { failure, SkeinError, type Result } from '../../../platform/base/index.ts'
+import { parseAddress, type Address, type SharedDirectory } from '../../../platform/world/index.ts'
 import { startError, type Runtime } from '../runtime.ts'
 import { waitFor, type Obstacle } from '../waiting.ts'
 import type { OpenHost } from './host.ts'
@@ -23,7 +23,7 @@ export async function prepareDirectory(
   host: OpenHost,
   options: ResolvedOpenOptions,
 ): Promise<SharedDirectory | undefined> {
-  const { dataDirectory } = options.server
+  const { dataDirectory, backup } = options.server
   const build = host.runningBuild()
   if (build !== undefined)
     throw new SkeinError({
@@ -34,23 +34,12 @@ export async function prepareDirectory(
       hint: "Move requests from a module's top level into `skein.onStart`.",
     })
   return waitFor(host.runtime, 'creating the data directory', {}, async ({ world: { disk } }) => {
-    const output = host.buildOutputOf(dataDirectory)
-    if (output !== undefined) throw new SkeinError(output)
+    await host.checkPlace(dataDirectory, backup?.to, options.allowEphemeral)
     const place = await host.placeOf(dataDirectory)
-    const names = await new Promise<Result<readonly string[]>>((done) => disk.list(dataDirectory, done))
-    checkPersistence(host, options, place, names.ok && names.value.includes('identity.json'))
     const created = await new Promise<Result<void>>((done) => disk.makeDirectory(dataDirectory, done))
     if (!created.ok) throw startError(created.error)
     return options.singleProcess ? undefined : host.openSharedDirectory?.(dataDirectory, place)
   })
-}
-
-function checkPersistence(host: OpenHost, options: ResolvedOpenOptions, { ephemeral }: Place, hasStore: boolean): void {
-  if (ephemeral === undefined || host.mode !== 'production' || options.hasBackup || options.allowEphemeral) return
-  const message = `the data directory ${options.server.dataDirectory} is ${ephemeral}, so a deploy or a restart erases the store`
-  const hint = 'Put `dataDirectory` on a volume, or give `backup`. If the data may be lost, set `allowEphemeral: true`.'
-  if (!hasStore) refuse('invalid-request', message, hint)
-  host.runtime.warn('data-not-on-volume', `${message}. ${hint}`)
 }
 
 export async function findServer(directory: SharedDirectory | undefined, request: LinkRequest): Promise<Link> {

@@ -1,6 +1,5 @@
 /** What `Skein.open` needs from its process. `../node/open.ts` provides it. */
 import type { Client, ClientOptions } from '../../../client/index.ts'
-import type { Failure } from '../../../platform/base/index.ts'
 import type {
   CallContext,
   EventLoopHold,
@@ -46,7 +45,8 @@ export type OpenHost = {
   readonly gracePeriodMs: number
   readonly absolutePath: (path: string) => string
   readonly runningBuild: () => string | undefined
-  readonly buildOutputOf: (directory: string) => Failure | undefined
+  /** Rejects if a build or a deploy would erase the directory. */
+  readonly checkPlace: (directory: string, backupTarget: string | undefined, allowEphemeral: boolean) => Promise<void>
   readonly placeOf: (directory: string) => Promise<Place>
   /** Undefined where a directory has only one process. */
   readonly openSharedDirectory: ((directory: string, place: Place) => Promise<SharedDirectory>) | undefined

@@ -7,7 +7,7 @@ import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '.
 import type { OpenHost } from './host.ts'
 import type { OpenOptions } from './types.ts'
 
-type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess' | 'allowEphemeral'>>
+type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess'>>
 export type ResolvedOpenOptions = ResolvedOptions &
   OwnOptions & {
     readonly settings: Settings
@@ -21,17 +21,11 @@ const MAX_GRACE_PERIOD_MS = 86_400_000
 export function resolveOpenOptions(host: OpenHost, given: OpenOptions): ResolvedOpenOptions {
   if (typeof given?.dataDirectory !== 'string' || given.dataDirectory === '')
     refuse('invalid-request', 'the option dataDirectory must be the path of a directory')
-  const {
-    gracePeriodMs = host.gracePeriodMs,
-    handleSignals = true,
-    singleProcess = false,
-    allowEphemeral = false,
-    ...rest
-  } = given
-  const own = { gracePeriodMs, handleSignals, singleProcess, allowEphemeral }
+  const { gracePeriodMs = host.gracePeriodMs, handleSignals = true, singleProcess = false, ...rest } = given
+  const own = { gracePeriodMs, handleSignals, singleProcess }
   const unknown = unknownOption('Skein.open', given, Object.keys({ ...START_OPTION_NAMES, ...own }))
   if (unknown !== undefined) refuse('invalid-request', unknown)
-  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess, allowEphemeral }))
+  for (const [name, value] of Object.entries<unknown>({ handleSignals, singleProcess }))
     if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
   if (typeof gracePeriodMs !== 'number' || !(gracePeriodMs > 0 && gracePeriodMs <= MAX_GRACE_PERIOD_MS))
     refuse('invalid-request', `the option gracePeriodMs must be a number from 1 to ${MAX_GRACE_PERIOD_MS}`)

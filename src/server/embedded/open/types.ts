@@ -17,8 +17,6 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
      * exclude one, as in some shared folders of virtual machines. Default: false.
      */
     readonly singleProcess?: boolean
-    /** Accepts that a production store is erased with its container, as for a cache. Default: false. */
-    readonly allowEphemeral?: boolean
   }
 
 /** An application's store, which this process or another one on the same directory serves. */

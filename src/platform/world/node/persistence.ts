@@ -1,0 +1,50 @@
+/** Keeps a deployment from creating a store that its next deploy or restart would erase. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { refuse } from '../../base/index.ts'
+import { variable } from './environment.ts'
+import { placeOf } from './file-systems.ts'
+
+/** Set at run time by Fly.io, Heroku and Dokku, Cloud Run, Railway, Render, ECS, Azure Container Apps and Kubernetes. */
+const PLATFORM_VARIABLES: readonly string[] = [
+  'FLY_MACHINE_ID',
+  'DYNO',
+  'K_SERVICE',
+  'RAILWAY_SERVICE_ID',
+  'RENDER_SERVICE_ID',
+  'ECS_CONTAINER_METADATA_URI_V4',
+  'CONTAINER_APP_NAME',
+  'KUBERNETES_SERVICE_HOST',
+]
+
+/** CI jobs run on the same platforms, and their stores are meant to go. */
+function isDeployed(): boolean {
+  const mode = variable('NODE_ENV')
+  if (mode === 'production') return true
+  if (mode === 'development' || mode === 'test' || variable('CI') !== undefined) return false
+  return PLATFORM_VARIABLES.some((name) => variable(name) !== undefined)
+}
+
+/**
+ * Throws `invalid-request` if a new store would be ephemeral. An existing one must open, to be saved, so for that it
+ * returns the text of a warning. `names` has the caller's options, for the hint.
+ */
+export async function checkPersistence(
+  dataDirectory: string,
+  backupTarget: string | undefined,
+  names: { readonly directory: string; readonly backup: string; readonly allow: string },
+): Promise<string | undefined> {
+  if (!isDeployed()) return undefined
+  const { ephemeral } = await placeOf(dataDirectory)
+  if (ephemeral === undefined || (backupTarget !== undefined && (await isPersistent(backupTarget)))) return undefined
+  const lost = backupTarget === undefined ? 'the store' : `the store, and its archive ${backupTarget}`
+  const message = `the data directory ${dataDirectory} is ${ephemeral}, so a deploy or a restart erases ${lost}`
+  const hint = `Put ${names.directory} on a volume, or give ${names.backup} a bucket. If the data may be lost, pass ${names.allow}.`
+  const hasStore = existsSync(join(dataDirectory, 'identity.json'))
+  if (!hasStore) refuse('invalid-request', message, hint)
+  return `${message}. ${hint}`
+}
+
+/** A malformed URL passes, and is refused when the target is opened. */
+const isPersistent = async (target: string): Promise<boolean> =>
+  /^\w{2,}:\//.test(target) || (await placeOf(target)).ephemeral === undefined
