@@ -31,49 +31,55 @@ machinesTest('empty founders that meet a cluster stop before they vote, and can 
   assert.doesNotMatch(await doctor(), /not-joined/)
 })
 
-machinesTest('a second cluster with writes becomes unready and keeps them, and the first one serves', async (it) => {
+machinesTest('a majority of a longer list waits for the old server, and then stops', async (it) => {
   await (await it.startAll(['a1']))[0].stop()
-  const [second, third] = await it.startAll(['a2', 'a3'], LIST)
-  await second.client.put('new', 'yes')
-  const [old] = await it.startAll(['a1'], LIST)
-  await it.simulation.sleep(5_000)
-  assert.match((await second.readiness()).reason ?? '', /a1:7701 belongs to another cluster.*join/)
-  await assert.rejects(third.ready({ timeoutMs: 1_000 }), { message: /the store is split/ })
-  assert.deepEqual(await old.readiness(), { isReady: true })
-  assert.match(it.events, /a1 warning: a2:7701 belongs to another cluster/)
-  await second.stop()
-  const restarted = await it.start('a2', { join: [old.address] })
-  await assert.rejects(restarted.ready({ timeoutMs: 5_000 }), { message: /the store is split/ })
-  assert.equal(restarted.status().revision, third.status().revision)
+  const founders = await Promise.all(['a2', 'a3'].map(async (at) => it.start(at, LIST)))
+  for (const founder of founders) {
+    await assert.rejects(founder.ready({ timeoutMs: 20_000 }), { message: /start S1 at a1:7701/ })
+    assert.match((await founder.readiness()).reason ?? '', /start S1 at a1:7701/)
+    assert.equal(founder.status().lastIndex, 1)
+  }
+  await it.startAll(['a1'], LIST)
+  for (const founder of founders) await assert.rejects(founder.ready(), NAMES_JOIN)
+})
+
+machinesTest('a majority with lost disks founds nothing while the survivor is down', async (it) => {
+  for (const server of await it.startAll(['a1', 'a2', 'a3'])) await server.stop()
+  const empty = await Promise.all(['a2', 'a3'].map(async (at) => it.start(at, { ...LIST, dataDirectory: 'empty' })))
+  for (const founder of empty) await assert.rejects(founder.ready({ timeoutMs: 20_000 }), { code: 'timed-out' })
 })
 
 machinesTest('a directory that was abandoned, and then written to, is not discarded', async (it) => {
   const [old] = await it.startAll(['a1'])
   await assert.rejects((await it.start('a2', LIST)).ready(), NAMES_JOIN)
   await old.stop()
+  await it.start('a1', { ...LIST, dataDirectory: 'empty' })
   const [second] = await it.startAll(['a2', 'a3'], LIST)
   await second.stop()
   await it.startAll(['a2'], { join: [addressOf('a3')] })
 })
 
 machinesTest('a stranger at the address of a founder causes only a warning', async (it) => {
-  const [first] = await it.startAll(['a1', 'a2'], LIST)
-  const beside = async (clusterKey: Uint8Array, dataDirectory: string): Promise<void> => {
-    const [stranger] = await it.startAll(['a3'], { clusterKey, dataDirectory })
+  const [first, , third] = await it.startAll(['a1', 'a2', 'a3'])
+  await third.stop()
+  for (const key of [1, 0]) {
+    const clusterKey = new Uint8Array(32).fill(key)
+    const [stranger] = await it.startAll(['a3'], { clusterKey, dataDirectory: `key-${key}` })
     await it.simulation.sleep(5_000)
     assert.deepEqual(await first.readiness(), { isReady: true })
     await stranger.stop()
   }
-  await beside(new Uint8Array(32).fill(1), 'other-key')
   assert.match(it.events, /a1 warning: a3:7701 belongs to another cluster/)
-  await (await it.startAll(['a3'], LIST))[0].stop()
-  await beside(new Uint8Array(32), 'same-key')
 })
 
-machinesTest('of founders with different tokens, only the one without a quorum stops', async (it) => {
+machinesTest('founders with different tokens say so, and wait until the odd one is corrected', async (it) => {
   const odd = await it.start('a3', { ...LIST, clusterToken: 'typo' })
-  await it.startAll(['a1', 'a2'], LIST)
-  await assert.rejects(odd.ready(), { code: 'wrong-cluster' })
+  const others = await Promise.all(['a1', 'a2'].map(async (at) => it.start(at, LIST)))
+  await assert.rejects(odd.ready({ timeoutMs: 10_000 }), { code: 'timed-out' })
+  assert.match(it.events, /a1 warning: a3:7701 belongs to another cluster.*one list and token/)
+  await odd.stop()
+  await it.startAll(['a3'], { ...LIST, dataDirectory: 'corrected' })
+  for (const server of others) await it.assertServes(server)
 })
 
 machinesTest('servers with join find each other after all have moved', async (it) => {
@@ -146,6 +152,6 @@ machinesTest('a client follows a cluster that replaces its own', async (it) => {
   })
   await client.put('paid', 'yes')
   for (const server of servers) await server.stop()
-  await it.startAll(['a2', 'a3'], { ...LIST, dataDirectory: 'restored', clusterToken: 'new' })
+  await it.startAll(['a1', 'a2', 'a3'], { ...LIST, dataDirectory: 'restored', clusterToken: 'new' })
   assert.equal(await client.get('paid'), undefined)
 })

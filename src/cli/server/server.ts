@@ -90,7 +90,7 @@ export const SERVER_OPTIONS: OptionSpecs = {
 const FLAG_NAMES = { directory: '--data', backup: '--backup-to', allow: '--allow-ephemeral' } as const
 
 /** Settings that `skein etcd` passes to the server directly, because `skein server` has no flags for them. */
-type EtcdModeOptions = Required<Pick<ServerOptions, 'access' | 'listeners'>>
+type EtcdModeOptions = Required<Pick<ServerOptions, 'access' | 'listeners' | 'foundsByMajority'>>
 
 export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdModeOptions): Promise<number> {
   if (parsed.positionals.length > 0)
@@ -120,7 +120,8 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
   try {
     // Imported lazily, because loading the server's code would slow down the start of every other command.
     const { serve } = await import('./serving.ts')
-    const openArchiveTarget = options.backup && (await import('./archive-target.ts')).archiveTargetOf(parsed)
+    const openArchiveTarget =
+      typeof options.backup === 'object' ? (await import('./archive-target.ts')).archiveTargetOf(parsed) : undefined
     return await serve({ ...options, openArchiveTarget }, diagnostics, parsed.flag('supervised'), output)
   } catch (error) {
     if (error instanceof SkeinError)

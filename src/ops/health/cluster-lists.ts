@@ -16,9 +16,9 @@ export function examineClusterLists(
         code: 'not-joined',
         severity: 'warning',
         server: name,
-        what: `The cluster list of ${name} has grown by ${added}, but the cluster has not. A new server with that list stops, or founds a second cluster if it cannot reach this one.`,
+        what: `The cluster list of ${name} has grown by ${added}, but the cluster has not. A new server with that list cannot start.`,
         evidence: peers.map((peer) => `skein_peer_not_joined{peer="${peer}"} 1`),
-        fix: `Start ${added} with --join (the option join) in place of --cluster, or shorten the list. If a second cluster has taken writes, back it up first, and use empty directories.`,
+        fix: `Start ${added} with --join (the option join) in place of --cluster, or shorten the list.`,
       },
     ]
   })

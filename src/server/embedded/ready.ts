@@ -112,8 +112,8 @@ async function whenReady(
 function obstacleIn(condition: SharedCondition, host: ReadyHost): Obstacle | undefined {
   const { status, clusterProblem } = condition
   if (status.leader === undefined) {
-    const refusal = host.lastRefusal()
-    return refusal === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${refusal.message}` }
+    const cause = host.lastRefusal()?.message ?? clusterProblem
+    return cause === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${cause}` }
   }
   if (clusterProblem !== undefined) return { why: clusterProblem, hint: 'Check the options `cluster` and `join`.' }
   return host.awaitsRestore ? restoreObstacle(condition) : undefined

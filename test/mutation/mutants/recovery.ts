@@ -99,4 +99,15 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     ],
     ...TOKENS,
   },
+  {
+    name: 'majority-founds-cluster',
+    bug: 'empty servers found a cluster once the old one has not answered',
+    edits: [
+      { file: 'src/cluster/member/members/discovery.ts', text: 'foundsByMajority === true', replacement: 'foundsByMajority !== true' },
+    ],
+    test: {
+      file: 'test/integration/two-clusters.long.test.ts',
+      name: 'a majority of a longer list waits for the old server, and then stops',
+    },
+  },
 ]

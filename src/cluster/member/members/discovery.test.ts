@@ -29,7 +29,7 @@ function drawServer(dice: Dice) {
   const peers = dice.list(1, 3, (i) => drawPeer(dice, `peer-${i}`, !joined))
   const appliedIndex = dice.pick(0, 1, 3)
   const status = { revision: dice.pick(1, 1, 2), appliedIndex, lastIndex: appliedIndex + dice.pick(0, 0, 1, 2) }
-  const it = { joined, peers, status, isEmbedded: dice.chance(0.3), awaitsFounders: dice.pick(true, true, true, false) }
+  const it = { joined, peers, status, foundsByMajority: dice.chance(0.2), isEmbedded: dice.chance(0.3), awaitsFounders: dice.pick(true, true, true, false) }
   const effects: string[] = []
   const self = { name: 'self', id: memberIdOf(CLUSTER, 'self'), address: 'self:1' }
   const members = peers.filter(({ isMember }) => isMember)
@@ -75,17 +75,19 @@ function drawServer(dice: Dice) {
     onEvent: ({ type }: { type: string }) => effects.push(type),
   }
   const isBlankFounder = !joined && it.awaitsFounders && status.revision === 1
+  const isWaiting = isBlankFounder && status.lastIndex <= 1 && peers.some(({ isMissing }) => isMissing)
   const facts = {
     isBlankFounder,
-    isUnconfirmed: it.isEmbedded && !joined && it.awaitsFounders,
+    isWaiting,
+    isUnconfirmed: isWaiting || (it.isEmbedded && !joined && it.awaitsFounders),
     isAlone: members.length === 0,
   }
   return { ...it, ...facts, effects, discovery: new PeerDiscovery(() => member as unknown as MemberState) }
 }
 
-test('a server that may be a second cluster asks its peers before it is ready, or votes while empty', async () => {
+test('a server that may be a second cluster asks its peers before it is ready, and meets them all before it votes', async () => {
   await checkCases({ word, count: 800 }, (dice) => {
-    const { discovery, peers, joined, isBlankFounder, isUnconfirmed, isAlone } = drawServer(dice)
+    const { discovery, peers, joined, isWaiting, foundsByMajority, isUnconfirmed, isAlone } = drawServer(dice)
     const missesFounder = peers.some(({ isMissing }) => isMissing)
     const mustAsk = missesFounder || isAlone || isUnconfirmed
     const added = peers.filter((peer) => !joined && peer.listedIn === 'cluster' && !peer.isMember && !peer.isRemoved)
@@ -102,20 +104,22 @@ test('a server that may be a second cluster asks its peers before it is ready, o
       asked.map(({ address }) => address),
     )
     assert.equal(discovery.problem() !== undefined, mustAsk)
-    assert.equal(discovery.mayVote(), !(isBlankFounder && missesFounder))
+    assert.equal(discovery.mayVote(), !isWaiting)
     discovery.onAsked([])
-    assert.deepEqual([discovery.problem(), discovery.mayVote()], [undefined, true])
+    const mayVote = !isWaiting || foundsByMajority
+    assert.deepEqual([discovery.problem() === undefined, discovery.mayVote()], [mayVote, mayVote])
   })
 })
 
 function checkResponses(dice: Dice, reach: Reach): void {
-  const { discovery, peers, status, effects, isBlankFounder, isAlone } = drawServer(dice)
+  const { discovery, peers, status, effects, isBlankFounder, isAlone, ...drawn } = drawServer(dice)
+  let isWaiting = drawn.isWaiting && !drawn.foundsByMajority
   // The first entry only lists the founders. A later one may be a write, until it is applied.
   const mayHaveWrites = !isBlankFounder || (status.lastIndex > status.appliedIndex && status.lastIndex > 1)
   const [problems, warned] = [new Set<string>(), new Set<string>()]
   discovery.onAsked([])
   for (let responses = 0; responses < 6; responses++) {
-    const { id, address, isMissing, isUp, isMember, isRemoved } = dice.pick(...peers)
+    const { id, address, isUp, isMember, isRemoved } = dice.pick(...peers)
     const [kind, hasSameKey, appliedIndex] = [
       dice.pick('silent', 'ours', 'other', 'other'),
       dice.chance(0.7),
@@ -131,23 +135,27 @@ function checkResponses(dice: Dice, reach: Reach): void {
     }
     const isFound = kind === 'ours' && hasSameKey && !isUp
     const isOutdated = isFound && isAlone && !isMember && !isRemoved
-    const isSplit = hasElected && isMissing && hasSameKey
+    if (isWaiting && kind === 'ours' && hasSameKey && isUp && appliedIndex === 2) {
+      isWaiting = false
+      reach('follows')
+    }
     const expected = { guest: isOutdated, address: isFound, warning: kind === 'other' && !warned.has(address) }
     assert.deepEqual(
       effects.splice(0),
       Object.entries(expected).flatMap(([effect, occurs]) => (occurs ? effect : [])),
     )
     if (kind === 'other') warned.add(address)
-    if (isOutdated || isSplit) reach(isSplit ? 'split' : 'outdated')
-    problems[isOutdated || isSplit ? 'add' : 'delete'](address)
+    if (isOutdated) reach('outdated')
+    problems[isOutdated ? 'add' : 'delete'](address)
     const stillAsked = dice.subset(peers, 0.9).map((peer) => peer.address)
     discovery.onAsked(stillAsked)
     for (const one of problems) if (!stillAsked.includes(one)) problems.delete(one)
-    assert.equal(discovery.problem() !== undefined, problems.size > 0)
+    assert.equal(discovery.problem() !== undefined, problems.size > 0 || isWaiting)
+    assert.equal(discovery.mayVote(), !isWaiting)
   }
   return undefined
 }
 
 test('only an empty founder stops for another cluster, and a server is unready while the evidence lasts', async () => {
-  await checkCases({ word, count: 600, reaches: ['stops', 'split', 'outdated'] }, checkResponses)
+  await checkCases({ word, count: 2_000, reaches: ['stops', 'follows', 'outdated'] }, checkResponses)
 })

@@ -8,7 +8,6 @@ import type { MemberState } from '../member.ts'
 import type { DiscoveredServer, Discovery } from './identity-checks.ts'
 import { memberIdOf, type InitialMember } from './identity.ts'
 import { isBlank, isUnconfirmedFounder } from './lost-disk.ts'
-import { reactionTo } from './other-clusters.ts'
 import { stopDisconnected } from './removal.ts'
 
 /** The entry that lists the founders. The first leader appends the next. */
@@ -21,6 +20,8 @@ export class PeerDiscovery implements Discovery {
   readonly #problems = new Map<Address, string>()
   readonly #reported = new Set<Address>()
   #hasAsked = false
+  /** Whether a connected member has reported that this cluster has had a leader. */
+  #isFoundedByOthers = false
 
   constructor(member: () => MemberState) {
     this.#member = member
@@ -31,7 +32,7 @@ export class PeerDiscovery implements Discovery {
     const { directory, links, settings, options } = member
     if (member.isLeaving || member.isClosed) return []
     const isUp = (id: MemberId): boolean => links.isUp(id, 'control')
-    const isUnconfirmed = isUnconfirmedFounder(member)
+    const isUnconfirmed = isUnconfirmedFounder(member) || this.#awaitedFounders().length > 0
     const isCutOff = directory.peers.some(
       (id) => !isUp(id) && directory.roleOf(id) !== 'data' && !directory.isOptional(id),
     )
@@ -49,7 +50,7 @@ export class PeerDiscovery implements Discovery {
     this.#problems.delete(address)
     if (server === undefined || isLeaving || isClosed) return
     if (server.clusterId !== identity.current.cluster) this.#onOtherCluster(address, server)
-    else if (server.hasSameKey) this.#onMember(address, memberId(server.memberId))
+    else if (server.hasSameKey) this.#onMember(address, server)
   }
 
   onAsked(addresses: readonly Address[]): void {
@@ -58,12 +59,13 @@ export class PeerDiscovery implements Discovery {
   }
 
   mayVote(): boolean {
-    const member = this.#member()
-    return this.#hasAsked || !isBlankFounder(member) || missingFounders(member).length === 0
+    return this.#awaitedFounders().length === 0
   }
 
   problem(): string | undefined {
     const member = this.#member()
+    const awaited = this.#awaitedFounders().map(({ name, address }) => `${name} at ${address}`)
+    if (awaited.length > 0) return `a new cluster begins once all its founders have started: start ${awaited.join(', ')}`
     if (!this.#hasAsked && (mayBeSecondCluster(member) || isUnconfirmedFounder(member))) return ASKING
     const [first] = this.#problems.values()
     return first
@@ -79,10 +81,25 @@ export class PeerDiscovery implements Discovery {
     return added.map(({ name }) => name).filter((name) => !known.has(name))
   }
 
-  #onMember(address: Address, id: MemberId): void {
+  /** Any founder that this one has not met may have an older store, so a majority of empty servers proves nothing. */
+  #awaitedFounders(): readonly InitialMember[] {
+    const member = this.#member()
+    if (this.#isFoundedByOthers || !isBlankFounder(member)) return []
+    if (this.#hasAsked && member.options.foundsByMajority === true) return []
+    const hasHadLeader = (member.homeReplica()?.status().lastIndex ?? 0) > BOOTSTRAP_INDEX
+    return hasHadLeader ? [] : missingFounders(member)
+  }
+
+  #onMember(address: Address, server: DiscoveredServer): void {
     const member = this.#member()
     const { directory, links } = member
-    if (id === member.self || links.isUp(id, 'control')) return
+    const id = memberId(server.memberId)
+    if (id === member.self) return
+    if (links.isUp(id, 'control')) {
+      // The link proves that the member does not take this server for one that has lost its disk.
+      if (server.appliedIndex > BOOTSTRAP_INDEX) this.#isFoundedByOthers = true
+      return
+    }
     // A directory from before the cluster grew is a quorum by itself. The handshake with that member will refuse it.
     if (isAlone(member) && !directory.knows(id)) {
       this.#problems.set(address, `${address} is a member that this directory does not know, which may be outdated`)
@@ -91,28 +108,22 @@ export class PeerDiscovery implements Discovery {
     directory.learnAddresses([{ server: id, address }])
   }
 
-  #onOtherCluster(address: Address, { clusterId, appliedIndex, hasSameKey }: DiscoveredServer): void {
+  #onOtherCluster(address: Address, { clusterId, appliedIndex }: DiscoveredServer): void {
     const member = this.#member()
     const { world, identity } = member
     const status = member.homeReplica()?.status()
-    const reaction = reactionTo({
-      // An entry that is not applied yet may be an acknowledged write.
-      isEmptyFounder:
-        isBlankFounder(member) && (status?.lastIndex ?? 0) <= Math.max(BOOTSTRAP_INDEX, status?.appliedIndex ?? 0),
-      isMissingFounder: missingFounders(member).some((founder) => founder.address === address),
-      hasSameKey,
-      hasElected: appliedIndex > BOOTSTRAP_INDEX,
-    })
+    // An entry that is not applied yet may be an acknowledged write.
+    const isEmptyFounder =
+      isBlankFounder(member) && (status?.lastIndex ?? 0) <= Math.max(BOOTSTRAP_INDEX, status?.appliedIndex ?? 0)
+    // One founder with a wrong list or token must not stop the others.
+    const hasElected = appliedIndex > BOOTSTRAP_INDEX
     const found = `${address} belongs to another cluster (${clusterId.toString(16)}, not ${identity.current.cluster.toString(16)})`
-    if (reaction === 'stop') {
+    if (isEmptyFounder && hasElected) {
       const reason = secondClusterFailure(identity.current.name, address, found)
       return stopDisconnected(member, reason, (saved) => identity.change({ isAbandoned: true }, saved))
     }
-    const message =
-      reaction === 'warn'
-        ? `${found}, but is listed as a peer of this server. To add it, start it on an empty directory with join`
-        : `${found} with the same key, so the store is split. Back up what was written here, and start the servers of this cluster on empty directories with join`
-    if (reaction === 'unready') this.#problems.set(address, message)
+    // Platforms reuse addresses, so a stranger must not take a cluster out of service.
+    const message = `${found}, but is listed as a peer of this server. Give all founders one list and token. To add it later, start it on an empty directory with join`
     if (this.#reported.has(address)) return
     this.#reported.add(address)
     world.diagnostics.log('warn', 'other-cluster', { message })

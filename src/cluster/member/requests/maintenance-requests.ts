@@ -124,6 +124,7 @@ export function createMaintenanceRequests(
     hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
     problem(condition) {
       if (condition === 'vote') return readiness.problem(condition)
+      if (!member.discovery.mayVote()) return member.discovery.problem()
       return member.storageGuard.whyApplyingIsStuck() ?? readiness.problem(condition) ?? member.discovery.problem()
     },
     refusalOfClients: () => replica.refusalOfClients(),
