@@ -3,7 +3,7 @@ import { rejectCall } from '../api/etcd/index.ts'
 import type { UnaryHandler } from '../api/listener/index.ts'
 import { resolveOptions, type BackupOptions, type ServerEvent, type ServerOptions } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { noteMissingBackup, openServerBackup, settingsOf } from '../ops/archive/index.ts'
+import { openServerBackup, settingsOf, startWithoutBackup } from '../ops/archive/index.ts'
 import type { ArchiveTarget, ServerBackup, WriterStatus } from '../ops/archive/index.ts'
 import { err, failure, ok, SkeinError, type Done, type Metrics } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
@@ -30,7 +30,7 @@ const ANSWER_BEFORE_MS = 100
 export function openBackup(start: Start, done: Done<ServerBackup | undefined>): void {
   const { world, options } = start
   const { backup, openArchiveTarget, dataDirectory } = options
-  if (backup === undefined) return done(ok(undefined))
+  if (backup === undefined || backup === false) return done(ok(undefined))
   // A server that cannot start must not take the archive from one that runs.
   const resolved = resolveOptions(options)
   if (!resolved.ok) return done(resolved)
@@ -52,10 +52,10 @@ export function openBackup(start: Start, done: Done<ServerBackup | undefined>): 
 /** Runs between the opening of the member and that of its ports. It closes the member if the archive refuses it. */
 export function attachBackup(start: Start, backup: ServerBackup | undefined, server: Server, done: Done<Server>): void {
   const source = server.archiveSource()
-  if (backup !== undefined)
-    return backup.attach(source, (attached) => (attached.ok ? done(ok(server)) : server.close(() => done(attached))))
+  const onChecked: Done<void> = (checked) => (checked.ok ? done(ok(server)) : server.close(() => done(checked)))
+  if (backup !== undefined) return backup.attach(source, onChecked)
   if (source.identity().isArchived !== true) return done(ok(server))
-  return noteMissingBackup(start, source, () => done(ok(server)))
+  return startWithoutBackup(start, source, onChecked)
 }
 
 export function archivedHandler({ clock }: World, server: Server, backup: ServerBackup | undefined): UnaryHandler {

@@ -74,6 +74,16 @@ export const BACKUP_COMMAND: Command = noun({
       run: async ([location = ''], parsed, output) => (await archiveCommands()).initArchive(location, parsed, output),
     },
     {
+      name: 'release',
+      summary: 'let the next server with an empty directory take an archive',
+      usage: 'TARGET',
+      details: [
+        'Use it after the writer has refused a copy, or to move the store to a deployment of another name. First give every copy a target of its own.',
+      ],
+      run: async ([location = ''], parsed, output) =>
+        (await archiveCommands()).releaseArchive(location, parsed, output),
+    },
+    {
       name: 'list',
       summary: 'list the snapshots in a target, or the restorable ranges of an archive',
       usage: 'TARGET',

@@ -15,7 +15,11 @@ const WITH_TARGET: OptionSpecs = {
   'backup-keep': duration(
     `how long each moment of the archive can be restored (default ${durationText(ARCHIVE_DEFAULTS.keepMs)})`,
   ),
-  'backup-hand-over': flag('stop when a server with an empty directory asks for the archive'),
+  'backup-hand-over': flag('stop when an empty server of the same deployment asks for the archive'),
+  'backup-deployment': option(
+    'NAME',
+    'with --backup-hand-over: the name of this deployment (default: the hosting platform’s, or none)',
+  ),
   'backup-single-writer': flag(
     'promise that no two servers use the target at once, so that it needs no conditional writes',
   ),
@@ -28,24 +32,29 @@ export const BACKUP_OPTIONS: OptionSpecs = {
     'TARGET',
     'back up continuously to this directory or s3://BUCKET/PREFIX, and restore an empty --data from it (default: none)',
   ),
+  'no-backup': flag('end the continuous backup of a directory that has had one'),
   ...WITH_TARGET,
 }
 
-export function backupOf(parsed: Parsed): { readonly backup?: BackupOptions } {
+export function backupOf(parsed: Parsed): { readonly backup?: BackupOptions | false } {
   const to = parsed.text('backup-to')
   if (to === undefined) {
     const orphan = Object.keys(WITH_TARGET).find((name) => isGiven(parsed, name))
-    return orphan === undefined ? {} : usage(`--${orphan} needs --backup-to`)
+    if (orphan !== undefined) usage(`--${orphan} needs --backup-to`)
+    return parsed.flag('no-backup') ? { backup: false } : {}
   }
+  if (parsed.flag('no-backup')) usage('give either --backup-to or --no-backup, not both')
   const intervalMs = parsed.durationMs('backup-interval', 100, 3_600_000)
   const keepMs = parsed.durationMs('backup-keep', 1_000, Number.MAX_SAFE_INTEGER)
   const keyFile = parsed.text('encryption-key-file')
   const [handOver, singleWriter] = [parsed.flag('backup-hand-over'), parsed.flag('backup-single-writer')]
   if (handOver && singleWriter)
     usage('--backup-hand-over needs conditional writes, so it excludes --backup-single-writer')
+  const deployment = parsed.text('backup-deployment')
+  if (deployment !== undefined && !handOver) usage('--backup-deployment needs --backup-hand-over')
   const backup = {
     to,
-    handOver,
+    handOver: deployment ?? handOver,
     singleWriter,
     ...(intervalMs !== undefined && { intervalMs }),
     ...(keepMs !== undefined && { keepMs }),

@@ -34,7 +34,11 @@ export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
   // Use the stored cluster token on a restart, because etcd ignores `--initial-cluster-token` once it has data.
   const token = identity?.token === undefined ? [] : [`--cluster-token=${identity.token}`]
   const server = parseOptions('server', [...words, ...peering.words, ...token], SERVER_OPTIONS)
-  return runServer(server, output, { access, foundsByMajority: true, listeners: { ...listeners, ...(peers && { peers }) } })
+  return runServer(server, output, {
+    access,
+    foundsByMajority: true,
+    listeners: { ...listeners, ...(peers && { peers }) },
+  })
 }
 
 /**

@@ -51,7 +51,7 @@ export function serve(
       ending = true
       diagnostics.log('info', 'asked-to-stop', { why: reason })
       if (supervised) output.object({ event: 'stopping', why: reason })
-      const limitMs = STOP_LIMIT_MS + (options.backup === undefined ? 0 : CLOSE_LIMITS.totalMs)
+      const limitMs = STOP_LIMIT_MS + (typeof options.backup === 'object' ? CLOSE_LIMITS.totalMs : 0)
       setTimeout(() => finish(EXIT.ok), limitMs).unref()
       if (running === undefined) finish(EXIT.ok)
       else running.stop(() => finish(EXIT.ok))

@@ -6,6 +6,7 @@ import { removeRestored, withLock, contentOf } from './data-directory.ts'
 import { LocalStateFile } from './local-state.ts'
 import { requireFencing, withoutImage } from './mark.ts'
 import type { RestoreProgress } from './replay.ts'
+import { requireAvailable } from './reservation.ts'
 import { refuseCluster, restoreAndClaim, type RestoreReport } from './restore.ts'
 import { soleMember, survey } from './survey.ts'
 import { TargetFiles, type ArchiveTarget } from './target-files.ts'
@@ -24,7 +25,10 @@ export const restoresItself = ({ cluster, join, onEmptyDirectory }: ServerOption
   join === undefined && cluster?.length === 1 && onEmptyDirectory !== 'awaits-restore'
 
 /** Resolves with undefined if a new store begins. */
-export async function fillEmptyDirectory(context: StartContext): Promise<RestoreReport | undefined> {
+export async function fillEmptyDirectory(
+  context: StartContext,
+  deployment: string | undefined,
+): Promise<RestoreReport | undefined> {
   const { world, options, target } = context
   const { dataDirectory, engine } = options
   const { location } = target
@@ -48,6 +52,7 @@ export async function fillEmptyDirectory(context: StartContext): Promise<Restore
   if (mark.type !== 'used') return beginStore(context)
   if (members.every(({ images }) => images.length === 0)) throw withoutImage(location)
   const { archive } = soleMember(found) ?? refuseCluster(location)
+  await requireAvailable(files, deployment)
   const request = { archive, store: mark.store, dataDirectory, engine, onProgress }
   return restoreAndClaim(request, (identity) => requireSameServer(identity, options, location))
 }

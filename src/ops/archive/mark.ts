@@ -6,6 +6,7 @@
  *     members/NAME         a member of that store, whose archive is below servers/NAME/
  */
 import { failure, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { release } from './reservation.ts'
 import { ServerArchive } from './server-archive.ts'
 import type { TargetFiles } from './target-files.ts'
 
@@ -138,6 +139,7 @@ export async function initTarget(files: TargetFiles, isForced: boolean): Promise
         refuse('already-exists', `${location} has an archive`, 'A new store needs a directory or prefix of its own.')
     if (!isForced) throw withoutImage(location)
     for (const member of members) await deleteMember(member)
+    await release(files)
   }
   await files.putPlain(MARK, jsonOf({}))
   if (mark.type === 'used') await files.delete(STORE)

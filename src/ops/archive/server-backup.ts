@@ -5,10 +5,11 @@ import type { World } from '../../platform/world/index.ts'
 import { contentOf } from './data-directory.ts'
 import { fillEmptyDirectory, restoresItself, type StartContext } from './empty-directory.ts'
 import { listNames } from './local-chunks.ts'
-import { LocalStateFile, readLocalState, STATE_FILE, withLogEnds } from './local-state.ts'
+import { LocalStateFile } from './local-state.ts'
+import { deploymentOf } from './reservation.ts'
 import type { RestoreReport } from './restore.ts'
 import type { ArchiveSettings } from './settings.ts'
-import { resultOf, settle, sleep } from './waits.ts'
+import { settle, sleep } from './waits.ts'
 import { ArchiveWriter, type WarningCode, type WriterStatus } from './writer.ts'
 
 /** A directory with data serves after this long without the target, and checks later. */
@@ -36,7 +37,7 @@ export function openServerBackup(context: StartContext, settings: ArchiveSetting
   const open = async (): Promise<ServerBackup> => {
     const isEmpty = restoresItself(options) && (await contentOf(world, options.dataDirectory)) !== 'data'
     const hadKey = isEmpty && (await listNames(world, options.dataDirectory)).includes(CLUSTER_KEY_FILE)
-    const restored = isEmpty ? await fillEmptyDirectory(context) : undefined
+    const restored = isEmpty ? await fillEmptyDirectory(context, deploymentOf(settings, context.target)) : undefined
     if (restored !== undefined && !restored.hasClusterKey && !hadKey && options.clusterKey === undefined)
       context.onEvent({ type: 'warning', code: 'backup-incomplete', message: NEW_CLUSTER_KEY })
     return new Backup(context, settings, restored)
@@ -202,24 +203,3 @@ const cannotGrow = ({ message, hint }: Failure): Failure => ({
   ),
   hint,
 })
-
-/**
- * For a server without `backup` on a directory that has had it. The archive's logs will not continue, and its next
- * writer must still see whether the directory was rolled back before this start.
- */
-export function noteMissingBackup(
-  { world, options: { dataDirectory }, onEvent }: Omit<StartContext, 'target'>,
-  source: ArchiveSource,
-  done: () => void,
-): void {
-  const note = async (): Promise<void> => {
-    const state = await readLocalState(world, dataDirectory)
-    if (state === undefined) return resultOf((saved) => source.setArchived(false, saved))
-    const message = `${dataDirectory} has had continuous backup, but this server runs without it, so its archive gets no more writes. Set \`backup\` in every process that opens the directory. To end the backup for good, delete ${dataDirectory}/${STATE_FILE}`
-    world.diagnostics.log('warn', 'backup-missing', { message })
-    onEvent({ type: 'warning', code: 'backup-missing', message })
-    const writers = withLogEnds(state, source.replicas(), source.recovered)
-    return new LocalStateFile(world, dataDirectory, state).change({ writers, needsBreak: true, needsImage: true })
-  }
-  settle(world, note(), done)
-}

@@ -7,7 +7,11 @@ const MAX_INTERVAL_MS = 3_600_000
 const MIN_KEEP_MS = 1_000
 const MIN_IMAGE_BYTES = 64 * 1024 * 1024
 
-export type ArchiveSettings = Required<Pick<BackupOptions, 'handOver' | 'intervalMs' | 'keepMs' | 'minImageBytes'>>
+export type ArchiveSettings = Required<Pick<BackupOptions, 'intervalMs' | 'keepMs' | 'minImageBytes'>> & {
+  readonly handOver: boolean
+  /** The name that was given as `handOver`. */
+  readonly deployment?: string
+}
 
 const NAMES: OptionNames<BackupOptions> = {
   to: true,
@@ -32,11 +36,13 @@ export function settingsOf(backup: BackupOptions): ArchiveSettings {
   const unknown = unknownOption('backup', backup, Object.keys(NAMES))
   if (unknown !== undefined) invalid(unknown)
   checkTarget(backup)
-  const { handOver = false, singleWriter = false, minImageBytes = MIN_IMAGE_BYTES } = backup
+  const deployment = isDeploymentName(backup.handOver) ? backup.handOver : undefined
+  const handOver = deployment !== undefined || (backup.handOver ?? false)
+  const { singleWriter = false, minImageBytes = MIN_IMAGE_BYTES } = backup
   const { intervalMs = ARCHIVE_DEFAULTS.intervalMs, keepMs = ARCHIVE_DEFAULTS.keepMs } = backup
-  // The string 'false' of an environment variable must not pass for either value.
-  for (const [name, value] of Object.entries<unknown>({ handOver, singleWriter }))
-    if (typeof value !== 'boolean') invalid(`backup.${name} must be true or false`)
+  if (typeof handOver !== 'boolean')
+    return invalid('backup.handOver must be true or false, or the name of a deployment')
+  if (typeof singleWriter !== 'boolean') invalid('backup.singleWriter must be true or false')
   if (handOver && singleWriter)
     invalid('backup.handOver needs a target with conditional writes, so it excludes backup.singleWriter')
   if (typeof intervalMs !== 'number' || !(intervalMs >= MIN_INTERVAL_MS && intervalMs <= MAX_INTERVAL_MS))
@@ -45,8 +51,12 @@ export function settingsOf(backup: BackupOptions): ArchiveSettings {
     )
   if (typeof keepMs !== 'number' || !(keepMs >= MIN_KEEP_MS))
     invalid(`backup.keepMs must be a number of at least ${MIN_KEEP_MS}, not ${JSON.stringify(keepMs)}`)
-  return { handOver, intervalMs, keepMs, minImageBytes }
+  return { handOver, intervalMs, keepMs, minImageBytes, ...(deployment !== undefined && { deployment }) }
 }
+
+/** The string 'false' of an environment variable must pass neither for a value nor for a name. */
+const isDeploymentName = (value: unknown): value is string =>
+  typeof value === 'string' && !/^(true|false|yes|no|on|off|0|1|undefined|)$/i.test(value.trim())
 
 function checkTarget(backup: BackupOptions): void {
   const { to, key, credentials } = backup

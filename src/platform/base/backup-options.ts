@@ -15,10 +15,11 @@ export type BackupOptions = {
    */
   readonly key?: string | Uint8Array
   /**
-   * Stops this server when an empty one asks for the archive, as in an overlapping deploy without a volume. Default:
-   * false, which refuses the other server.
+   * Stops this server when an empty one asks for the archive, as in an overlapping deploy without a volume. Only a
+   * server of the same deployment may ask: a string names it, and `true` takes the hosting platform's name for the
+   * application. Default: false, which refuses the other server.
    */
-  readonly handOver?: boolean
+  readonly handOver?: boolean | string
   /**
    * Promises that no two servers ever use the target at once, which admits one without conditional writes. It excludes
    * `handOver`. Default: false.

@@ -53,8 +53,8 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
     hint: 'See the message, and run skein backup verify.',
   },
   'backup-missing': {
-    meaning: 'A directory that has had continuous backup runs without it, or its target has no archive.',
-    hint: 'Give every process that opens the directory the same `backup`.',
+    meaning: 'The target has no archive of a directory that has had continuous backup, so a new one begins.',
+    hint: 'Unless the target is new, check that it is mounted, and that no lifecycle rule expires its files.',
   },
   'backup-stopped': {
     meaning: 'The server is no longer backed up, as after another server has taken its archive.',

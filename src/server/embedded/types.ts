@@ -5,7 +5,14 @@ import type { ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
 /** The options of `Skein.start` for a member of a cluster. */
 export type StartOptions = Omit<
   ServerOptions,
-  'listeners' | 'isEmbedded' | 'foundsByMajority' | 'isGuest' | 'floorLevel' | 'sharing' | 'onEmptyDirectory' | 'archiveHooks'
+  | 'listeners'
+  | 'isEmbedded'
+  | 'foundsByMajority'
+  | 'isGuest'
+  | 'floorLevel'
+  | 'sharing'
+  | 'onEmptyDirectory'
+  | 'archiveHooks'
 > & {
   /**
    * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.

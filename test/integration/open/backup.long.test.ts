@@ -50,10 +50,16 @@ async function setUp(t: TestContext) {
   })
   return {
     target,
-    run: async (code: string, more?: Partial<OpenOptions['backup']>, options?: Partial<OpenOptions>) =>
+    release: async () => assert.equal((await cli(['backup', 'release', TARGET], { env })).code, 0),
+    run: async (
+      code: string,
+      more?: Partial<OpenOptions['backup']>,
+      options?: Partial<OpenOptions>,
+      variables: Readonly<Record<string, string>> = {},
+    ) =>
       site.run(code, {
         options: { ...(await machine(more)), ...options },
-        env: { ...env, AWS_ENDPOINT_URL_S3: backup.endpoint },
+        env: { ...env, ...variables, AWS_ENDPOINT_URL_S3: backup.endpoint },
       }),
     /** In this process, whose only credentials come from a function. The server has its own thread. */
     open: async () => {
@@ -152,4 +158,25 @@ test('a handover loses no write, and the old process runs its clean-ups and exit
   ])
   assert.deepEqual(handovers(next), [true])
   await assertHasAll(next, old)
+})
+
+test('a copy is refused with the remedy, by the platform’s name or by the writer, until a release', async (t) => {
+  const { run, release } = await setUp(t)
+  const production = await run(WRITES, { handOver: true }, {}, { FLY_APP_NAME: 'shop' })
+  await production.prints('acknowledged keys/20\n')
+  const assertRefused = async (copy: Application, reason: RegExp): Promise<void> => {
+    assert.equal(await copy.exits(), 1)
+    assert.match(copy.output, reason)
+    assert.doesNotMatch(copy.output, /stop that first/)
+  }
+  const named = await run(WRITES, { handOver: true }, {}, { FLY_APP_NAME: 'shop-staging' })
+  await assertRefused(named, /archive of the deployment "shop",.*skein backup release/)
+
+  await release()
+  const moved = await run(WRITES)
+  await moved.prints('acknowledged keys/20\n')
+  await assertRefused(await run(WRITES), /another server is running/)
+  moved.child.kill('SIGTERM')
+  await moved.exits()
+  await assertRefused(await run(WRITES), /has refused such a server before.*skein backup release/)
 })

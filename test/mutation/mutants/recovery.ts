@@ -11,6 +11,7 @@ const PLAIN_RESTORE = {
   file: DEFAULTS,
   name: 'a plain restore pauses the queues and repeats no fencing token, on every path and each time',
 }
+const RESERVATION = 'src/lab/scenarios/archive/reservation.long.test.ts'
 const TOKENS = {
   scenario: 'mixed',
   mix: { workloads: ['counter'], operators: ['restore'] },
@@ -103,11 +104,60 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: 'majority-founds-cluster',
     bug: 'empty servers found a cluster once the old one has not answered',
     edits: [
-      { file: 'src/cluster/member/members/discovery.ts', text: 'foundsByMajority === true', replacement: 'foundsByMajority !== true' },
+      {
+        file: 'src/cluster/member/members/discovery.ts',
+        text: 'foundsByMajority === true',
+        replacement: 'foundsByMajority !== true',
+      },
     ],
     test: {
       file: 'test/integration/two-clusters.long.test.ts',
       name: 'a majority of a longer list waits for the old server, and then stops',
+    },
+  },
+  {
+    name: 'archive-closed-before-contested',
+    bug: 'a writer closes its archive before the refusal of a copy is recorded',
+    edits: [{ file: 'src/ops/archive/writer.ts', text: 'await this.#reserving', replacement: 'void this.#reserving' }],
+    test: {
+      file: RESERVATION,
+      name: 'a refused copy does not win when production restarts, until the target is released',
+    },
+  },
+  {
+    name: 'contested-archive-is-taken',
+    bug: 'a refused copy takes the archive when production restarts',
+    edits: [
+      {
+        file: 'src/ops/archive/reservation.ts',
+        text: 'if (wasRefused)',
+        replacement: 'if (wasRefused && own !== UNNAMED)',
+      },
+    ],
+    test: {
+      file: RESERVATION,
+      name: 'a refused copy does not win when production restarts, until the target is released',
+    },
+  },
+  {
+    name: 'handover-to-any-deployment',
+    bug: 'a writer hands over to staging',
+    edits: [{ file: 'src/ops/archive/reservation.ts', text: 'owner !== own', replacement: 'own === UNNAMED' }],
+    test: { file: RESERVATION, name: 'a writer hands over only within its deployment, whether it runs or not' },
+  },
+  {
+    name: 'script-runs-without-backup',
+    bug: 'a server without backup opens an archived directory',
+    edits: [
+      {
+        file: 'src/ops/archive/without-backup.ts',
+        text: 'backup !== false',
+        replacement: 'backup !== false && backup !== undefined',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/start.long.test.ts',
+      name: 'a directory with data serves while its target is down, and warns when it runs without backup',
     },
   },
 ]

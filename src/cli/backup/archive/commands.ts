@@ -1,9 +1,9 @@
 /** `skein backup init`, and `list`, `verify` and `adopt` for an archive. */
 import { resolve } from 'node:path'
-import { adopt, initTarget, rangesOf, requireFencing, survey } from '../../../ops/archive/index.ts'
+import { adopt, initTarget, rangesOf, readMark, release, requireFencing, survey } from '../../../ops/archive/index.ts'
 import { count, formatSize } from '../../../ops/health/index.ts'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
-import { EXIT, usage } from '../../exit.ts'
+import { EXIT, refuse, usage } from '../../exit.ts'
 import type { Parsed } from '../../options.ts'
 import type { Output } from '../../output.ts'
 import { table } from '../../table.ts'
@@ -21,6 +21,17 @@ export async function initArchive(location: string, parsed: Parsed, output: Outp
       output.print(`${location} is marked: the first server that starts with it on an empty directory begins a store.`)
     return EXIT.ok
   })
+}
+
+export async function releaseArchive(location: string, parsed: Parsed, output: Output): Promise<number> {
+  await withDisk(async (world) => {
+    const files = await filesAt(world, location, parsed, output)
+    if ((await readMark(files)).type !== 'used') refuse('not-found', `${location} has no archive`, 'Check the target.')
+    await release(files)
+  })
+  if (output.json) output.object({ event: 'released', target: location })
+  else output.print(`${location} is released: the next server that starts on an empty directory may take it.`)
+  return EXIT.ok
 }
 
 export async function listArchive(location: string, parsed: Parsed, output: Output): Promise<number> {

@@ -29,7 +29,14 @@ function drawServer(dice: Dice) {
   const peers = dice.list(1, 3, (i) => drawPeer(dice, `peer-${i}`, !joined))
   const appliedIndex = dice.pick(0, 1, 3)
   const status = { revision: dice.pick(1, 1, 2), appliedIndex, lastIndex: appliedIndex + dice.pick(0, 0, 1, 2) }
-  const it = { joined, peers, status, foundsByMajority: dice.chance(0.2), isEmbedded: dice.chance(0.3), awaitsFounders: dice.pick(true, true, true, false) }
+  const it = {
+    joined,
+    peers,
+    status,
+    foundsByMajority: dice.chance(0.2),
+    isEmbedded: dice.chance(0.3),
+    awaitsFounders: dice.pick(true, true, true, false),
+  }
   const effects: string[] = []
   const self = { name: 'self', id: memberIdOf(CLUSTER, 'self'), address: 'self:1' }
   const members = peers.filter(({ isMember }) => isMember)

@@ -65,7 +65,8 @@ export class PeerDiscovery implements Discovery {
   problem(): string | undefined {
     const member = this.#member()
     const awaited = this.#awaitedFounders().map(({ name, address }) => `${name} at ${address}`)
-    if (awaited.length > 0) return `a new cluster begins once all its founders have started: start ${awaited.join(', ')}`
+    if (awaited.length > 0)
+      return `a new cluster begins once all its founders have started: start ${awaited.join(', ')}`
     if (!this.#hasAsked && (mayBeSecondCluster(member) || isUnconfirmedFounder(member))) return ASKING
     const [first] = this.#problems.values()
     return first

@@ -66,7 +66,8 @@ export class Site {
     const all = { name: 'S1', dataDirectory: DATA, listen: address, insecure: true, clusterKey: CLUSTER_KEY }
     const single = changes.join === undefined && { cluster: [{ name: changes.name ?? 'S1', address }] }
     const options = { ...all, ...single, ...this.#options, backup: this.backup, ...changes }
-    const openArchiveTarget = async () => this.bucket.open(world, process.name, options.backup?.singleWriter === true)
+    const openArchiveTarget = async () =>
+      this.bucket.open(world, process.name, options.backup !== false && options.backup?.singleWriter === true)
     const onEvent = (event: ServerEvent): void => {
       machine.events.push(event)
       if (event.type === 'removed') machine.running = undefined

@@ -86,8 +86,9 @@ test('a directory with data serves while its target is down, and warns when it r
     await assert.rejects(client.maintenance.archived({ timeoutMs: 3_000 }), { code: 'timed-out' })
     site.bucket.isDown = false
     await site.stop(machine)
+    assert.match(await refusalOf(site, machine, { backup: undefined }), /would miss the archive.*`backup: false`/)
+    await site.start(machine, { backup: false })
     await site.start(machine, { backup: undefined })
-    assert.equal(warningsOf(machine).at(-1), 'backup-missing')
     await assert.rejects(client.maintenance.archived(), /backup/)
     await client.put('order', 'shipped')
     await site.stop(machine)

@@ -1,6 +1,7 @@
 /** What happens to the archived store and its bucket, while the application writes. */
 import type { Client } from '../../../client/index.ts'
-import { adopt, survey } from '../../../ops/archive/index.ts'
+import type { ServerOptions } from '../../../cluster/member/index.ts'
+import { adopt, release, survey } from '../../../ops/archive/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { Halt, type Application } from './application.ts'
 import { SHARDED } from './lanes.ts'
@@ -81,8 +82,14 @@ async function moveTo(
   application.run(machine)
 }
 
-async function expectRefusal({ site }: ArchiveStage, machine: SiteMachine, code: string, check: string): Promise<void> {
-  const started = await site.launch(machine)
+async function expectRefusal(
+  { site }: ArchiveStage,
+  machine: SiteMachine,
+  code: string,
+  check: string,
+  changes: Partial<ServerOptions> = {},
+): Promise<void> {
+  const started = await site.launch(machine, changes)
   site.kill(machine)
   if (started.ok || started.error.code !== code)
     throw new Halt(
@@ -150,6 +157,21 @@ async function race(stage: ArchiveStage): Promise<void> {
   const winners = (await Promise.all(launches)).flatMap(({ ok }, at) => (ok ? [rivals[at] as SiteMachine] : []))
   if (winners.length !== 1) throw new Halt(`one-history: ${winners.length} of two empty servers have started`)
   await moveTo(stage, winners[0] as SiteMachine, stage.safe, 'archived-is-kept')
+  // The winner may have refused its rival.
+  await heal(stage)
+  await release(site.filesOn(site.addMachine()))
+}
+
+/** A refused copy tries again while the real server restarts. */
+async function staging(stage: ArchiveStage): Promise<void> {
+  const { site, machine } = stage
+  await heal(stage)
+  const copy = site.addMachine()
+  await expectRefusal(stage, copy, 'data-in-use', 'refuses-copy')
+  await site.stop(machine)
+  await expectRefusal(stage, copy, 'data-in-use', 'refuses-copy')
+  await site.start(machine)
+  await release(site.filesOn(site.addMachine()))
 }
 
 /** The old server is paused while another takes over, and perhaps prunes all that it has written. */
@@ -296,10 +318,9 @@ export const STEPS: Readonly<Record<string, ArchiveStep>> = {
     run: async (stage) =>
       blind(stage, async () => {
         const { site, machine } = stage
-        await site.start(machine, { backup: undefined })
+        await expectRefusal(stage, machine, 'invalid-request', 'keeps-backup', { backup: undefined })
+        await site.start(machine, { backup: false })
         await sleep(stage, 1_000)
-        if (!machine.events.some((event) => event.type === 'warning' && event.code === 'backup-missing'))
-          throw new Halt('warns: a server runs without `backup` on an archived directory, and says nothing')
         await site.start(machine)
       }),
   },
@@ -329,8 +350,7 @@ export const STEPS: Readonly<Record<string, ArchiveStep>> = {
   deploy: { needs: ({ handOver }) => handOver === true, run: deploy },
   staging: {
     needs: (backup) => isFenced(backup) && backup.handOver !== true,
-    run: async (stage) =>
-      heal(stage).then(async () => expectRefusal(stage, stage.site.addMachine(), 'data-in-use', 'refuses-copy')),
+    run: staging,
   },
   race: { needs: isFenced, run: race },
   zombie: { needs: isFenced, run: zombie },

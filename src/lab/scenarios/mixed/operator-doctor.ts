@@ -201,7 +201,7 @@ async function loseDisks(operator: OperatorStage): Promise<void> {
       }
       return { isAdvised: advice(/original data director/, server), apply }
     })
-    // Two empty servers form a cluster of their own meanwhile.
+    // Two empty servers meet each other meanwhile.
     await stage.simulation.sleep(2 * PAUSE_MS)
     for (const server of kept) server.start()
     await followAdvice(operator, cluster, { name: 'lost-disks', blocksWrites: false, remedies })

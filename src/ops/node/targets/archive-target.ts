@@ -7,6 +7,7 @@ import type { ArchiveTarget } from '../../archive/index.ts'
 import { createCipher } from './cipher.ts'
 import { parseKeyFile } from './key-file.ts'
 import { openTarget } from './open-target.ts'
+import { platformDeployment } from './platform-deployment.ts'
 import type { TargetSettings } from './settings.ts'
 
 /**
@@ -27,7 +28,13 @@ export function openArchiveTarget(
   const keyBytes = typeof key === 'string' ? utf8(key) : key && (asBytes(key) ?? EMPTY)
   const cipher = keyBytes && createCipher(parseKeyFile('backup.key', keyBytes))
   const all = { endpoint, region, addressing, credentials, ...settings, ...ARCHIVE_TARGET_SETTINGS }
-  return { location, target: openTarget(world, location, all), cipher, isSingleWriter: singleWriter }
+  return {
+    location,
+    target: openTarget(world, location, all),
+    cipher,
+    isSingleWriter: singleWriter,
+    platformDeployment: platformDeployment(settings.variables ?? process.env),
+  }
 }
 
 function directoryOutside(to: string, dataDirectory: string): string {

@@ -16,7 +16,7 @@ export const openArchiveTarget: OpenArchiveTarget = async (world, backup, dataDi
 
 export function withoutFunctions(options: ServerOptions): unknown {
   const { backup } = options
-  return typeof backup?.credentials === 'function'
+  return backup !== false && typeof backup?.credentials === 'function'
     ? { ...options, backup: { ...backup, credentials: IN_HOST_THREAD } }
     : options
 }
@@ -47,7 +47,7 @@ export class RemoteCredentials {
 
   into(options: ServerOptions): ServerOptions {
     const { backup } = options
-    if (backup === undefined || (backup?.credentials as unknown) !== IN_HOST_THREAD) return options
+    if (backup === undefined || backup === false || (backup?.credentials as unknown) !== IN_HOST_THREAD) return options
     return { ...options, backup: { ...backup, credentials: async () => this.#request() } }
   }
 

@@ -69,6 +69,7 @@ export async function findServer(directory: SharedDirectory | undefined, request
       } catch (error) {
         release()
         if (!(error instanceof SkeinError) || error.code !== 'data-in-use') throw error
+        if (error.details?.['isArchive'] === true) throw error
         if (clock.monotonicMs() - firstClaimMs > LOCK_LAG_MS) throw unshared(error)
       }
     }

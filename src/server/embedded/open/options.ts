@@ -36,7 +36,7 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
   const checked = resolveOptions(resolved.server)
   if (!checked.ok) throw startError(checked.error)
   const ownSettings = Object.fromEntries(Object.entries(own).map(([name, value]) => [name, String(value)]))
-  const hasBackup = given.backup !== undefined
+  const hasBackup = given.backup !== undefined && given.backup !== false
   const mayChoosePort = given.listen === undefined && given.advertise === undefined
   return {
     ...resolved,

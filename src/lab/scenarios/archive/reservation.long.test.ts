@@ -1,0 +1,61 @@
+/** A copy of production's settings, on an empty directory, takes no archive by accident. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { release } from '../../../ops/archive/index.ts'
+import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
+
+const NAMES_RELEASE = /skein backup release/
+
+test('a refused copy does not win when production restarts, until the target is released', async () =>
+  onSite({}, async (site) => {
+    const { machine } = await beginStore(site)
+    const staging = site.addMachine()
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('contested') ? 800 : undefined)
+    await assert.rejects(site.start(staging), { code: 'data-in-use', message: /another server is running/ })
+    await site.stop(machine)
+    await assert.rejects(site.start(staging), { code: 'data-in-use', message: NAMES_RELEASE })
+
+    machine.events.length = 0
+    await site.start(machine)
+    await site.connect(machine).put('order', 'packed')
+    await site.connect(machine).maintenance.archived()
+    assert.deepEqual(warningsOf(machine), ['backup-incomplete'])
+    await release(site.filesOn(machine))
+    assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'packed')
+  }))
+
+test('a paused writer that wakes after a takeover does not contest its successor', async () =>
+  onSite({}, async (site) => {
+    const { machine } = await beginStore(site)
+    const [resume, next] = [machine.process.pause(), site.addMachine()]
+    await site.start(next)
+    resume()
+    await site.simulation.sleep(10_000)
+    assert.ok(warningsOf(machine).includes('backup-stopped'))
+    assert.equal(await textOf(await replaceMachine(site, next), 'order'), 'paid')
+  }))
+
+test('a writer hands over only within its deployment, whether it runs or not', async () =>
+  onSite({ backup: { handOver: 'production' } }, async (site) => {
+    const { machine } = await beginStore(site)
+    const as = (handOver: string | boolean) => ({ backup: { ...site.backup, handOver } })
+    const assertRefused = async (): Promise<void> => {
+      for (const other of ['staging', true, false])
+        await assert.rejects(site.start(site.addMachine(), as(other)), {
+          code: 'data-mismatch',
+          message: NAMES_RELEASE,
+        })
+    }
+    await assertRefused()
+    assert.ok(machine.running)
+    const next = site.addMachine()
+    await site.start(next)
+    await site.stop(next)
+    await assertRefused()
+
+    await release(site.filesOn(site.addMachine()))
+    const moved = site.addMachine()
+    await site.start(moved, as('moved'))
+    await site.connect(moved).maintenance.archived()
+    await assert.rejects(site.start(site.addMachine()), { message: /of the deployment "moved"/ })
+  }))

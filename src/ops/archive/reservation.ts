@@ -1,0 +1,74 @@
+/**
+ * Whether a server with an empty directory may take a target's archive. Such a server cannot prove that it is production
+ * and not a copy of its settings, so the writer leaves two plain files, which `skein backup release` deletes.
+ *
+ *     archive-contested.json    the writer has refused a server, whose supervisor will retry until the writer restarts
+ *     archive-deployment.json   the name of the deployment within which the writer hands over
+ */
+import { refuse, text, utf8 } from '../../platform/base/index.ts'
+import { refuseWriter } from './server-archive.ts'
+import type { ArchiveSettings } from './settings.ts'
+import type { ArchiveTarget, TargetFiles } from './target-files.ts'
+
+const CONTESTED = 'archive-contested.json'
+const DEPLOYMENT = 'archive-deployment.json'
+const UNNAMED = ''
+
+/** Undefined without `handOver`. */
+export function deploymentOf({ handOver, deployment }: ArchiveSettings, target: ArchiveTarget): string | undefined {
+  return handOver ? (deployment ?? target.platformDeployment ?? UNNAMED) : undefined
+}
+
+const jsonOf = (fields: object): Uint8Array => utf8(`${JSON.stringify(fields)}\n`)
+const describe = (name: string): string =>
+  name === UNNAMED ? 'an unnamed deployment' : `the deployment ${JSON.stringify(name)}`
+
+export const describeContested = (location: string): string =>
+  `No empty server restores ${location} now. Give every copy, such as staging, a target of its own, and then run: skein backup release ${location}`
+
+export const isContested = async (files: TargetFiles): Promise<boolean> =>
+  (await files.getPlain(CONTESTED, true)) !== undefined
+
+export async function markContested(files: TargetFiles): Promise<void> {
+  await files.putPlain(CONTESTED, jsonOf({ atMs: files.world.clock.wallMs() }))
+}
+
+async function readDeployment(files: TargetFiles): Promise<string | undefined> {
+  const stored = await files.getPlain(DEPLOYMENT, true)
+  if (stored === undefined) return undefined
+  try {
+    return String((JSON.parse(text(stored)) as { readonly name: unknown }).name)
+  } catch {
+    // Damage matches no deployment, and the writer's next start repairs it.
+    return text(stored)
+  }
+}
+
+/** Only the archive's owner calls it. */
+export async function recordDeployment(files: TargetFiles, name: string | undefined): Promise<void> {
+  if ((await readDeployment(files)) === name) return
+  await (name === undefined ? files.delete(DEPLOYMENT) : files.putPlain(DEPLOYMENT, jsonOf({ name })))
+}
+
+/** Throws unless an empty server of this deployment may ask for the archive. */
+export async function requireAvailable(files: TargetFiles, own: string = UNNAMED): Promise<void> {
+  const { location } = files.of
+  const [wasRefused, owner] = await Promise.all([isContested(files), readDeployment(files)])
+  if (wasRefused)
+    refuseWriter(
+      'data-in-use',
+      `this directory is empty, and the writer of the archive has refused such a server before. ${describeContested(location)}`,
+      'That server may be a copy that keeps trying, and would replace production at its next restart.',
+    )
+  if (owner !== undefined && owner !== own)
+    refuse(
+      'data-mismatch',
+      `${location} has the archive of ${describe(owner)}, and this server is of ${describe(own)}. A copy, such as staging, needs a target of its own. To move the store here, run: skein backup release ${location}`,
+      "A deployment's name is the value of `backup.handOver`, or else the platform's name for the application.",
+    )
+}
+
+/** Lets the next empty server take the archive. */
+export async function release(files: TargetFiles): Promise<void> {
+  await Promise.all([CONTESTED, DEPLOYMENT].map(async (name) => files.delete(name)))
+}
