@@ -53,7 +53,9 @@ function inCluster(
       process.restart()
     }
     await simulation.runAsync(async () => {
-      await Promise.all(names.slice(0, running).map(async (one) => start(one, { cluster })))
+      await Promise.all(
+        names.slice(0, running).map(async (one) => start(one, { cluster, foundsByMajority: running < names.length })),
+      )
       await simulation.sleep(3_000)
       const members: JoinHarness['members'] = async (at = 'S1') => {
         const one = connectClient(simulation.process('operator').world, { endpoints: [`${at}:2379`] })

@@ -159,21 +159,25 @@ upgradedTest('concurrent requests raise the level once', {}, async (it) => {
   assert.ok((first.running?.status().lastIndex ?? 0) - before < 5, 'one entry raises it')
 })
 
-upgradedTest('a raise waits a bounded time for members that have not connected yet', {}, async (it) => {
-  const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  third.crash({ silent: false })
-  await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
-  const began = it.simulation.nowMs
-  assert.match(
-    await finish(it, first),
-    /^unimplemented: .*start or remove S3, which has not reported its feature level$/,
-  )
-  assert.ok(it.simulation.nowMs - began < 7_000, `after ${it.simulation.nowMs - began} ms`)
-  const answer = finish(it, second)
-  await it.simulation.sleep(1_000)
-  third.start()
-  assert.equal(await answer, 'ok')
-})
+upgradedTest(
+  'a raise waits a bounded time for members that have not connected yet',
+  { server: { foundsByMajority: true } },
+  async (it) => {
+    const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    third.crash({ silent: false })
+    await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
+    const began = it.simulation.nowMs
+    assert.match(
+      await finish(it, first),
+      /^unimplemented: .*start or remove S3, which has not reported its feature level$/,
+    )
+    assert.ok(it.simulation.nowMs - began < 7_000, `after ${it.simulation.nowMs - began} ms`)
+    const answer = finish(it, second)
+    await it.simulation.sleep(1_000)
+    third.start()
+    assert.equal(await answer, 'ok')
+  },
+)
 
 upgradedTest('a member that is down blocks no raise, even after all others have restarted', {}, async (it) => {
   const leader = await it.leader()
@@ -278,17 +282,21 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
   })
 }
 
-anyClusterTest('a new cluster reaches its level after writes and restarts without its last server', {}, async (it) => {
-  const [first, second, late] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  late.crash({ keepWrites: true, silent: false })
-  assert.equal(await it.put(await it.leader(), 'a', 'b'), 'ok')
-  for (const server of [first, second]) server.crash({ silent: false })
-  for (const server of [first, second]) server.start()
-  await it.leader()
-  const client = connectClient(it.simulation.process('app').world, { endpoints: [first.address], timeoutMs: 30_000 })
-  await client.queue('mail').configure({ defaults: { attempts: 3 } })
-  assert.equal(first.running?.status().level, FLOOR_LEVEL)
-  late.start()
-  await it.until('the level has risen', () => first.running?.status().level === MAX_SUPPORTED_LEVEL)
-  client.close()
-})
+anyClusterTest(
+  'a new cluster reaches its level after writes and restarts without its last server',
+  { server: { foundsByMajority: true } },
+  async (it) => {
+    const [first, second, late] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    late.crash({ keepWrites: true, silent: false })
+    assert.equal(await it.put(await it.leader(), 'a', 'b'), 'ok')
+    for (const server of [first, second]) server.crash({ silent: false })
+    for (const server of [first, second]) server.start()
+    await it.leader()
+    const client = connectClient(it.simulation.process('app').world, { endpoints: [first.address], timeoutMs: 30_000 })
+    await client.queue('mail').configure({ defaults: { attempts: 3 } })
+    assert.equal(first.running?.status().level, FLOOR_LEVEL)
+    late.start()
+    await it.until('the level has risen', () => first.running?.status().level === MAX_SUPPORTED_LEVEL)
+    client.close()
+  },
+)

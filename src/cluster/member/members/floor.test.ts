@@ -105,17 +105,21 @@ clusterTest(
   },
 )
 
-clusterTest('founders at the floor stay unconfirmed until the last one has started', {}, async (it) => {
-  const [first, second, late] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  late.crash({ keepWrites: true, silent: false })
-  assert.equal(await it.put(await it.leader(), 'a', 'b'), 'ok')
-  await it.simulation.sleep(2_000)
-  assert.deepEqual([levelOf(first), storedIdentity(first).awaitsFounders], [FLOOR_LEVEL, true])
-  late.start()
-  await it.until('all are confirmed', () =>
-    [first, second, late].every((server) => server.running && storedIdentity(server).awaitsFounders === undefined),
-  )
-})
+clusterTest(
+  'founders at the floor stay unconfirmed until the last one has started',
+  { server: { foundsByMajority: true } },
+  async (it) => {
+    const [first, second, late] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    late.crash({ keepWrites: true, silent: false })
+    assert.equal(await it.put(await it.leader(), 'a', 'b'), 'ok')
+    await it.simulation.sleep(2_000)
+    assert.deepEqual([levelOf(first), storedIdentity(first).awaitsFounders], [FLOOR_LEVEL, true])
+    late.start()
+    await it.until('all are confirmed', () =>
+      [first, second, late].every((server) => server.running && storedIdentity(server).awaitsFounders === undefined),
+    )
+  },
+)
 
 clusterTest(
   'a server that joins does not take an added member that has never started for a founder',
@@ -133,14 +137,18 @@ clusterTest(
   },
 )
 
-clusterTest('a server that joins waits for a founder that has never started', { servers: 5 }, async (it) => {
-  const late = it.cluster.servers.at(-1) ?? assert.fail()
-  late.crash({ keepWrites: true, silent: false })
-  await it.leader()
-  const joiner = it.cluster.join('S6')
-  await it.until('it has joined', () => levelOf(joiner) === FLOOR_LEVEL)
-  await it.simulation.sleep(5_000)
-  assert.deepEqual(joiner.running?.condition()?.levelAwaits, [late.name])
-  late.start()
-  await it.until('it is confirmed', () => storedIdentity(joiner).awaitsFounders === undefined)
-})
+clusterTest(
+  'a server that joins waits for a founder that has never started',
+  { servers: 5, server: { foundsByMajority: true } },
+  async (it) => {
+    const late = it.cluster.servers.at(-1) ?? assert.fail()
+    late.crash({ keepWrites: true, silent: false })
+    await it.leader()
+    const joiner = it.cluster.join('S6')
+    await it.until('it has joined', () => levelOf(joiner) === FLOOR_LEVEL)
+    await it.simulation.sleep(5_000)
+    assert.deepEqual(joiner.running?.condition()?.levelAwaits, [late.name])
+    late.start()
+    await it.until('it is confirmed', () => storedIdentity(joiner).awaitsFounders === undefined)
+  },
+)

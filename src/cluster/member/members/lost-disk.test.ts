@@ -51,3 +51,17 @@ clusterTest('the published instance id replaces a pin from a first contact', OPT
   await it.simulation.sleep(100)
   assert.deepEqual((await storedIdentity(it, follower)).peers.get(member), instance)
 })
+
+clusterTest('a majority on empty disks elects no leader beside the survivor', { problems: /./ }, async (it) => {
+  const lost = await it.followers()
+  await it.simulation.sleep(2_000)
+  for (const server of lost) {
+    server.crash({ keepWrites: false, silent: false })
+    server.process.disk.lose('data')
+    it.lose(server)
+  }
+  for (const server of lost) server.start()
+  await it.simulation.sleep(20_000)
+  for (const server of lost)
+    assert.deepEqual([server.running?.status().lastIndex, server.running?.status().leader], [1, undefined])
+})
