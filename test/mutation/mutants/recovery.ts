@@ -116,6 +116,21 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'rejected-founders-vote',
+    bug: 'empty founders count a survivor that rejects them as met',
+    edits: [
+      {
+        file: 'src/cluster/member/members/discovery.ts',
+        text: 'foundersOf(member).filter(({ id }) => !this.#connected.has(id))',
+        replacement: 'missingFounders(member)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/lost-disk.test.ts',
+      name: 'a majority on empty disks elects no leader beside the survivor',
+    },
+  },
+  {
     name: 'archive-closed-before-contested',
     bug: 'a writer closes its archive before the refusal of a copy is recorded',
     edits: [{ file: 'src/ops/archive/writer.ts', text: 'await this.#reserving', replacement: 'void this.#reserving' }],

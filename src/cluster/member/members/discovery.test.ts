@@ -82,14 +82,16 @@ function drawServer(dice: Dice) {
     onEvent: ({ type }: { type: string }) => effects.push(type),
   }
   const isBlankFounder = !joined && it.awaitsFounders && status.revision === 1
-  const isWaiting = isBlankFounder && status.lastIndex <= 1 && peers.some(({ isMissing }) => isMissing)
+  const isWaiting = isBlankFounder && status.lastIndex <= 1 && peers.some(({ isFounder, isUp }) => isFounder && !isUp)
   const facts = {
     isBlankFounder,
     isWaiting,
     isUnconfirmed: isWaiting || (it.isEmbedded && !joined && it.awaitsFounders),
     isAlone: members.length === 0,
   }
-  return { ...it, ...facts, effects, discovery: new PeerDiscovery(() => member as unknown as MemberState) }
+  const discovery = new PeerDiscovery(() => member as unknown as MemberState)
+  for (const { id, isUp } of peers) if (isUp) discovery.onConnected(id)
+  return { ...it, ...facts, effects, discovery }
 }
 
 test('a server that may be a second cluster asks its peers before it is ready, and meets them all before it votes', async () => {

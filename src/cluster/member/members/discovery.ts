@@ -19,6 +19,8 @@ export class PeerDiscovery implements Discovery {
   /** Why this server is not ready, by the address whose last response says so. */
   readonly #problems = new Map<Address, string>()
   readonly #reported = new Set<Address>()
+  /** A pinned instance id is not enough: this server also pins that of a peer that goes on to reject it. */
+  readonly #connected = new Set<MemberId>()
   #hasAsked = false
   /** Whether a connected member has reported that this cluster has had a leader. */
   #isFoundedByOthers = false
@@ -58,6 +60,10 @@ export class PeerDiscovery implements Discovery {
     for (const address of this.#problems.keys()) if (!addresses.includes(address)) this.#problems.delete(address)
   }
 
+  onConnected(peer: MemberId): void {
+    if (isBlankFounder(this.#member())) this.#connected.add(peer)
+  }
+
   mayVote(): boolean {
     return this.#awaitedFounders().length === 0
   }
@@ -88,7 +94,7 @@ export class PeerDiscovery implements Discovery {
     if (this.#isFoundedByOthers || !isBlankFounder(member)) return []
     if (this.#hasAsked && member.options.foundsByMajority === true) return []
     const hasHadLeader = (member.homeReplica()?.status().lastIndex ?? 0) > BOOTSTRAP_INDEX
-    return hasHadLeader ? [] : missingFounders(member)
+    return hasHadLeader ? [] : foundersOf(member).filter(({ id }) => !this.#connected.has(id))
   }
 
   #onMember(address: Address, server: DiscoveredServer): void {

@@ -30,6 +30,8 @@ export interface Discovery {
   onResponse(address: Address, server: DiscoveredServer | undefined): void
   /** Call once all of these addresses have answered or timed out. */
   onAsked(addresses: readonly Address[]): void
+  /** Call when a link is up, which shows that the peer accepts this server. */
+  onConnected(peer: MemberId): void
   /** Whether this server may take part in Raft. Empty founders would otherwise elect a leader beside an old cluster. */
   mayVote(): boolean
   /** Why this server must not be ready, if so. */

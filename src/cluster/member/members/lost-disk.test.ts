@@ -55,13 +55,17 @@ clusterTest('the published instance id replaces a pin from a first contact', OPT
 clusterTest('a majority on empty disks elects no leader beside the survivor', { problems: /./ }, async (it) => {
   const lost = await it.followers()
   await it.simulation.sleep(2_000)
-  for (const server of lost) {
-    server.crash({ keepWrites: false, silent: false })
+  const mounts = lost.map((server) => {
+    server.crash({ keepWrites: true, silent: false })
+    const mount = server.process.disk.image()
     server.process.disk.lose('data')
-    it.lose(server)
-  }
+    return mount
+  })
   for (const server of lost) server.start()
   await it.simulation.sleep(20_000)
   for (const server of lost)
     assert.deepEqual([server.running?.status().lastIndex, server.running?.status().leader], [1, undefined])
+  for (const server of lost) server.crash({ keepWrites: false, silent: false })
+  for (const mount of mounts) mount()
+  for (const server of lost) server.start()
 })

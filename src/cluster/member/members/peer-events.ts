@@ -30,6 +30,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
         eventExchange,
       } = member()
       member().levelAnnouncements.onUp(peer, lane)
+      member().discovery.onConnected(peer)
       rejectedPeers.delete(peer)
       gracefulShutdown.onPeerUp(peer)
       levels.onHandshake(peer, protocol)
