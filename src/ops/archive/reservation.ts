@@ -9,6 +9,7 @@ import { refuse, text, utf8 } from '../../platform/base/index.ts'
 import { refuseWriter } from './server-archive.ts'
 import type { ArchiveSettings } from './settings.ts'
 import type { ArchiveTarget, TargetFiles } from './target-files.ts'
+import { settle } from './waits.ts'
 
 const CONTESTED = 'archive-contested.json'
 const DEPLOYMENT = 'archive-deployment.json'
@@ -23,15 +24,11 @@ const jsonOf = (fields: object): Uint8Array => utf8(`${JSON.stringify(fields)}\n
 const describe = (name: string): string =>
   name === UNNAMED ? 'an unnamed deployment' : `the deployment ${JSON.stringify(name)}`
 
-export const describeContested = (location: string): string =>
+const describeContested = (location: string): string =>
   `No empty server restores ${location} now. Give every copy, such as staging, a target of its own, and then run: skein backup release ${location}`
 
-export const isContested = async (files: TargetFiles): Promise<boolean> =>
+const isContested = async (files: TargetFiles): Promise<boolean> =>
   (await files.getPlain(CONTESTED, true)) !== undefined
-
-export async function markContested(files: TargetFiles): Promise<void> {
-  await files.putPlain(CONTESTED, jsonOf({ atMs: files.world.clock.wallMs() }))
-}
 
 async function readDeployment(files: TargetFiles): Promise<string | undefined> {
   const stored = await files.getPlain(DEPLOYMENT, true)
@@ -44,10 +41,59 @@ async function readDeployment(files: TargetFiles): Promise<string | undefined> {
   }
 }
 
-/** Only the archive's owner calls it. */
-export async function recordDeployment(files: TargetFiles, name: string | undefined): Promise<void> {
-  if ((await readDeployment(files)) === name) return
-  await (name === undefined ? files.delete(DEPLOYMENT) : files.putPlain(DEPLOYMENT, jsonOf({ name })))
+/** The writer's side. It works beside the records, because a requester takes a writer that is slow to answer for dead. */
+export class Reservation {
+  readonly #files: TargetFiles
+  readonly #attempt: (work: Promise<void>) => Promise<unknown>
+  readonly #warn: (message: string) => void
+  #saved: Promise<unknown> = Promise.resolve()
+  #isRefusing = false
+
+  /** `attempt` absorbs the failures of the target. */
+  constructor(files: TargetFiles, attempt: (work: Promise<void>) => Promise<unknown>, warn: (message: string) => void) {
+    this.#files = files
+    this.#attempt = attempt
+    this.#warn = warn
+  }
+
+  /** The archive must not be closed before this resolves. */
+  get saved(): Promise<unknown> {
+    return this.#saved
+  }
+
+  /** Call it once this process owns the archive. */
+  renew(name: string | undefined): void {
+    const files = this.#files
+    this.#change(async () => {
+      if ((await readDeployment(files)) !== name)
+        await (name === undefined ? files.delete(DEPLOYMENT) : files.putPlain(DEPLOYMENT, jsonOf({ name })))
+      if (await isContested(files)) this.#warnOfCopy()
+    })
+  }
+
+  /** A writer that wakes from a pause also refuses the server that has replaced it, so this awaits `onConfirmed`. */
+  onRefusal(): void {
+    this.#isRefusing = true
+  }
+
+  /** Call it whenever the target shows that this process still owns the archive. */
+  onConfirmed(): void {
+    if (!this.#isRefusing) return
+    this.#isRefusing = false
+    this.#change(async () => {
+      await this.#files.putPlain(CONTESTED, jsonOf({ atMs: this.#files.world.clock.wallMs() }))
+      this.#warnOfCopy()
+    })
+  }
+
+  #warnOfCopy(): void {
+    this.#warn(`a copy has asked for this archive. ${describeContested(this.#files.of.location)}`)
+  }
+
+  #change(work: () => Promise<void>): void {
+    this.#saved = this.#saved.then(async () => this.#attempt(work()))
+    settle(this.#files.world, this.#saved, () => undefined)
+  }
 }
 
 /** Throws unless an empty server of this deployment may ask for the archive. */

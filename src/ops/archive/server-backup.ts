@@ -10,7 +10,8 @@ import { deploymentOf } from './reservation.ts'
 import type { RestoreReport } from './restore.ts'
 import type { ArchiveSettings } from './settings.ts'
 import { settle, sleep } from './waits.ts'
-import { ArchiveWriter, type WarningCode, type WriterStatus } from './writer.ts'
+import type { WarningCode, WriterStatus } from './writer-types.ts'
+import { ArchiveWriter } from './writer.ts'
 
 /** A directory with data serves after this long without the target, and checks later. */
 const CONNECT_MS = 5_000

@@ -133,7 +133,13 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'archive-closed-before-contested',
     bug: 'a writer closes its archive before the refusal of a copy is recorded',
-    edits: [{ file: 'src/ops/archive/writer.ts', text: 'await this.#reserving', replacement: 'void this.#reserving' }],
+    edits: [
+      {
+        file: 'src/ops/archive/writer.ts',
+        text: 'await this.#reservation.saved',
+        replacement: 'void this.#reservation.saved',
+      },
+    ],
     test: {
       file: RESERVATION,
       name: 'a refused copy does not win when production restarts, until the target is released',
