@@ -13,7 +13,17 @@ function nativeFiles(root) {
   const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'node_modules', 'lmdb', 'package.json'), 'utf8'))
   const builds = ['node.napi.node', 'node.napi.glibc.node', 'node.napi.musl.node']
   const packages = Object.keys(optionalDependencies).filter((name) => !name.includes('win32'))
-  return ['@node-rs/crc32', ...packages, ...packages.flatMap((name) => builds.map((file) => `${name}/${file}`))]
+  const own = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).optionalDependencies
+  // Koffi's loader for Linux chooses between two addons at run time.
+  const koffi = ['x64', 'arm64'].flatMap((arch) =>
+    ['linux', 'musl'].map((libc) => `@koromix/koffi-linux-${arch}/${libc}_${arch}/koffi.node`),
+  )
+  return [
+    ...Object.keys(own),
+    ...koffi,
+    ...packages,
+    ...packages.flatMap((name) => builds.map((file) => `${name}/${file}`)),
+  ]
 }
 
 export function declareTracedFiles(root) {

@@ -10,7 +10,7 @@ import { causeOf } from './lmdb-failure.ts'
 
 type Attempt = { readonly after: number; readonly end: (outcome: boolean | string) => void }
 
-function begin() {
+function begin(needsFullSync = false) {
   const attempts: Attempt[] = []
   const told: string[] = []
   /** The steps of the free-space probe, and which one fails. */
@@ -41,7 +41,7 @@ function begin() {
       }),
   }
   const root = { resetReadTxn: () => (library.isFresh = true) }
-  const world = { disk, endOfTurn: queueMicrotask } as unknown as World
+  const world = { disk, needsFullSync, endOfTurn: queueMicrotask } as unknown as World
   const commits = commitsInto(world, 'data', { chain, root, sizes: {} } as unknown as Databases)
   const add = (name: string): void =>
     commit(
@@ -147,4 +147,15 @@ test('a commit’s failure cause is reported once, even if lmdb also signals com
   )
   await turn()
   assert.match(causes.join(), /^Error: ENOSPC$/)
+})
+
+test('outside Linux, a commit completes only after a full sync of its meta page', async () => {
+  const { told, probe, add, end } = begin(true)
+  add('a')
+  await end(true)
+  assert.deepEqual([probe.steps, told], [['?', 'sync', 'close'], ['a true']])
+  Object.assign(probe, { failing: 'sync', code: 'disk-failed' })
+  add('b')
+  await end(true)
+  assert.deepEqual(told, ['a true', 'b disk-failed'])
 })

@@ -114,14 +114,27 @@ function attemptOnce(
     })
     .then(
       (isDone) => {
-        settled(isDone ? ok() : err(commitFailure('the commit before it failed')))
-        ended()
+        const finish = (result: Result<void>): void => {
+          settled(result)
+          ended()
+        }
+        if (!isDone) finish(err(commitFailure('the commit before it failed')))
+        else if (world.needsFullSync === true) syncFile(world, commits.live.path, finish)
+        else finish(ok())
       },
       (error: unknown) => {
         causeOf(world, error, whenReported, refused)
         ended()
       },
     )
+}
+
+/** LMDB writes its meta page with only O_DSYNC. On macOS, libuv's fdatasync is F_FULLFSYNC. */
+function syncFile({ disk }: World, path: string, done: (result: Result<void>) => void): void {
+  disk.open(path, { create: false }, (opened) => {
+    if (!opened.ok) return done(opened)
+    return opened.value.datasync((synced) => opened.value.close(() => done(synced)))
+  })
 }
 
 /** Reports commit results in commit order. After a failure, LMDB's promises may settle out of order. */

@@ -1,5 +1,6 @@
 /** Which files the LMDB store leaves after open, defragmentation and close, including on disk errors. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { copyFileSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -204,4 +205,13 @@ test('LMDB syncs every live file, and defragmentation deletes the old one before
   await valueOf((done: Done<void>) => store.compact(done))
   assert.deepEqual([files(), await unsafeFlagsOf('data-1.mdb')], [['current', 'data-1.mdb', 'data-1.mdb-lock'], 0])
   await close(store)
+})
+
+test('a child process inherits no descriptor of the data file, also after a defragmentation', async (context) => {
+  const store = await valueOf(bench(context).open)
+  const inherited = (): string => execFileSync('ls', ['-l', '/proc/self/fd'], { encoding: 'utf8' })
+  assert.doesNotMatch(inherited(), /\.mdb/)
+  await valueOf((done: Done<void>) => store.compact(done))
+  assert.doesNotMatch(inherited(), /\.mdb/)
+  await new Promise((closed) => store.close(closed))
 })

@@ -181,4 +181,30 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
       name: 'a directory with data serves while its target is down, and warns when it runs without backup',
     },
   },
+  {
+    name: 'child-inherits-database',
+    bug: 'the descriptor of the data file lacks close-on-exec',
+    edits: [
+      { file: 'src/platform/world/node/close-on-exec.ts', text: 'ino === file.ino', replacement: 'ino !== file.ino' },
+    ],
+    test: {
+      file: 'src/storage/engine/lmdb-files.test.ts',
+      name: 'a child process inherits no descriptor of the data file, also after a defragmentation',
+    },
+  },
+  {
+    name: 'meta-page-stays-in-cache',
+    bug: 'on macOS a commit completes while its meta page is in the drive’s cache',
+    edits: [
+      {
+        file: 'src/storage/engine/lmdb-commits.ts',
+        text: 'needsFullSync === true',
+        replacement: 'needsFullSync === false',
+      },
+    ],
+    test: {
+      file: 'src/storage/engine/lmdb-commits.test.ts',
+      name: 'outside Linux, a commit completes only after a full sync of its meta page',
+    },
+  },
 ]
