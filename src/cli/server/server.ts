@@ -107,7 +107,11 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
   const mayBeEphemeral = parsed.flag('allow-ephemeral') || parsed.flag('supervised') || etcdMode !== undefined
   const risk = mayBeEphemeral
     ? undefined
-    : await checkPersistence(options.dataDirectory, options.backup?.to, FLAG_NAMES)
+    : await checkPersistence(
+        options.dataDirectory,
+        options.backup === false ? undefined : options.backup?.to,
+        FLAG_NAMES,
+      )
   if (risk !== undefined) output.progress(`warning: ${risk}`)
   const disk = openNodeWorld({
     onFail: (violation) => {

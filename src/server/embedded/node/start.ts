@@ -55,6 +55,10 @@ export async function startOnNode(
   const runtime = nodeRuntime(connect)
   const options = currentSandbox()?.adapt(given) ?? given
   if (currentSandbox() === undefined && typeof options?.dataDirectory === 'string')
-    await checkPlace(options.dataDirectory, options.backup?.to, options.allowEphemeral === true)
+    await checkPlace(
+      options.dataDirectory,
+      options.backup === false ? undefined : options.backup?.to,
+      options.allowEphemeral === true,
+    )
   return startEmbedded(runtime, options, onEvent)
 }

@@ -34,7 +34,7 @@ export async function prepareDirectory(
       hint: "Move requests from a module's top level into `skein.onStart`.",
     })
   return waitFor(host.runtime, 'creating the data directory', {}, async ({ world: { disk } }) => {
-    await host.checkPlace(dataDirectory, backup?.to, options.allowEphemeral)
+    await host.checkPlace(dataDirectory, backup === false ? undefined : backup?.to, options.allowEphemeral)
     const place = await host.placeOf(dataDirectory)
     const created = await new Promise<Result<void>>((done) => disk.makeDirectory(dataDirectory, done))
     if (!created.ok) throw startError(created.error)
