@@ -55,6 +55,7 @@ const METADATA: Readonly<Record<RecordKind, string>> = {
   bounds: WITH_SPACE,
   cuts: WITH_SPACE,
   lock: 'is not part of a snapshot of a sharded space, which waits for its intents',
+  sharedUsers: WITH_SPACE,
   settings: WITH_SPACE,
   later: 'wraps a record of the store',
 }

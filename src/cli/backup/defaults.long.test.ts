@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import type { Client } from '../../client/index.ts'
+import { Skein } from '../../index.ts'
 import { runHere } from '../cli.testkit.ts'
 import { withClient } from './backup-files.testkit.ts'
 import { pathsOf, run } from './restore-advice.testkit.ts'
@@ -89,4 +90,55 @@ test('a plain restore pauses the queues and repeats no fencing token, on every p
       }
     })
   }
+})
+
+test('every kind of space comes back with its permissions, and never open', async (t) => {
+  const { saved } = pathsOf(t)
+  const asRoot = ['--user', 'root:secret']
+  const start = async (hasUsers: boolean): Promise<{ readonly at: string[]; readonly root: Client }> => {
+    const cluster = await startCluster(1)
+    const { endpoints } = cluster
+    const root = Skein.connect({ endpoints, auth: { username: 'root', password: 'secret' } })
+    t.after(async () => (root.close(), cluster.close()))
+    await withClient(endpoints, async ({ maintenance, users }) => {
+      await maintenance.finishUpgrade()
+      if (!hasUsers) return
+      for (const name of ['root', 'ann']) await users.add(name, 'secret')
+      await users.grant('root', 'root')
+      await users.enable()
+    })
+    return { at: ['--endpoints', endpoints.join()], root }
+  }
+  const assertAllowed = async (root: Client, ...names: string[]): Promise<void> => {
+    for (const name of names) assert.deepEqual(await root.spaces.users(name), [{ name: 'ann', right: 'read' }], name)
+  }
+  const old = await start(true)
+  await old.root.spaces.create('strong')
+  await old.root.space('strong').put('key', 'value')
+  await old.root.spaces.create('available', { kind: 'available' })
+  await old.root.spaces.createSharded('sharded')
+  const names = ['strong', 'available', 'sharded']
+  for (const name of names) await old.root.spaces.allow(name, 'ann', 'read')
+  await run(['backup', 'create', saved, ...old.at, ...asRoot])
+  const file = `${saved}.skein`
+  await run(['backup', 'create', file, '--space', 'strong', ...old.at, ...asRoot])
+
+  await old.root.spaces.create('used')
+  await old.root.space('used').put('gone', '')
+  await old.root.space('used').delete('gone')
+  for (const name of ['new', 'used']) await run(['restore', file, '--space', name, ...old.at, ...asRoot])
+  await assertAllowed(old.root, 'new', 'used')
+
+  const whole = await start(false)
+  await run(['restore', saved, '--whole-cluster', ...whole.at, ...asRoot])
+  await assertAllowed(whole.root, ...names)
+
+  const open = await start(false)
+  const intoOpen = names.map((name) => [saved, '--space', name, ...open.at])
+  for (const words of [...intoOpen, [saved, '--all-spaces', ...open.at], [file, '--up-data', `${saved}-up`]]) {
+    const { code, stderr } = await runHere(['restore', ...words])
+    assert.equal(code, 1, words.join(' '))
+    assert.match(stderr, /--allow-public/)
+  }
+  assert.match(await run(['restore', saved, '--space', 'strong', '--allow-public', ...open.at]), /do not exist.*: ann/)
 })

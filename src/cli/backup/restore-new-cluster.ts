@@ -13,7 +13,7 @@ import {
 } from '../../ops/node/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { commandLine } from '../command-name.ts'
-import { EXIT, usage } from '../exit.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
@@ -41,8 +41,14 @@ export async function createCluster(
   const create = upData === undefined ? oneServer(world, parsed) : localCluster(world, parsed, upData)
   const hasRemaining = snapshot !== undefined || allSpaceFilesIn(location).some(({ name }) => name !== 'default')
   return saved.withFile('default', async (file, etcd) => {
+    const { keys, users, size, backlog, needsSharedUsers } = await describeBackup(world, file)
+    if (needsSharedUsers && !parsed.flag('allow-public'))
+      refuse(
+        'invalid-request',
+        `the users of default protected the space in ${location}, and a new cluster would have none`,
+        'Restore it into a cluster with users with --space NAME, or add --allow-public.',
+      )
     const { directory, what, summary, addresses } = await create(file)
-    const { keys, users, size, backlog } = await describeBackup(world, file)
     const cluster = {
       addresses,
       hasAuth: users.some((user) => user.type === 'auth' && user.auth.isEnabled),

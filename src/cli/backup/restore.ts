@@ -48,7 +48,9 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   prefix: option('TEXT', 'with --bucket: only objects with this key prefix (default: all)'),
   file: option('NAME', 'with --bucket: only the object with this key (default: all)'),
   to: option('BUCKET', 'with --bucket: destination bucket (default: the same name)'),
-  'allow-public': flag('restore objects that were private in the backup into a bucket that is public now'),
+  'allow-public': flag(
+    'restore private objects into a public bucket, or a space that had users into a cluster without any',
+  ),
   force: flag('overwrite existing objects'),
   'cluster-key-file': option(
     'FILE',
@@ -64,12 +66,12 @@ const NOT_FOR_ABANDON: readonly string[] = [
   ...'at prefix file to replicas allow-public keep-revisions no-pause-queues'.split(' '),
 ]
 const NEW_CLUSTER: readonly string[] = 'up-data name cluster cluster-token servers port cluster-key-file'.split(' ')
-const RUNNING_CLUSTER: readonly string[] = 'endpoints timeout user replicas force allow-public'.split(' ')
+const RUNNING_CLUSTER: readonly string[] = 'endpoints timeout user replicas force'.split(' ')
 
 /** The modes in their order of precedence, each with the options that it neither uses nor rejects. */
 const MODES: readonly (readonly [option: string, ignored: readonly string[]])[] = [
   ['bucket', [...NEW_CLUSTER, 'space', 'all-spaces', 'replicas', 'keep-revisions', 'no-pause-queues']],
-  ['space', ['cluster-key-file', 'force', 'allow-public']],
+  ['space', ['cluster-key-file', 'force']],
   ['all-spaces', ['cluster-key-file']],
   ['up-data', RUNNING_CLUSTER],
   ['data', [...RUNNING_CLUSTER, 'servers', 'port']],

@@ -93,6 +93,7 @@ const REPLICA: Table<typeof kindOfRecord> = {
   bounds: SMALL,
   cuts: { maxBytes: 65_536 },
   lock: ownedBy('transaction'),
+  sharedUsers: NEVER_STORED,
   settings: NEVER_STORED,
   later: NEVER_STORED,
 }

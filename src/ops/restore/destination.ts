@@ -10,7 +10,7 @@ import type { Intent } from './intents.ts'
 import type { Destination, OpenSpace } from './plan.ts'
 import { probeRestore } from './revisions.ts'
 import { readPairs, type SpaceBackup } from './space-backup.ts'
-import { isAccessDenied, requiresAuth } from './users.ts'
+import { hasAuthEnabled, isAccessDenied, requiresAuth } from './users.ts'
 
 export type Cluster = {
   readonly world: World
@@ -25,6 +25,7 @@ type Wanted = {
   /** Set for the backup of an available space. */
   readonly values: SavedValues | undefined
   readonly bumpRevision: number
+  readonly allowsPublic: boolean
   /** Whether it matters if a space's keys come from this backup. Finding that out costs a log entry, or some reads. */
   readonly checksOrigin: boolean
   /** The generation of the space, if this command has created it. What clients write to it is then a live write. */
@@ -35,6 +36,7 @@ type Wanted = {
 export async function observeSpace(cluster: Cluster, wanted: Wanted): Promise<Destination> {
   const { client } = cluster
   const { name, file, values } = wanted
+  if (file.needsSharedUsers && !wanted.allowsPublic && !(await requiresAuth(client))) return { type: 'unprotected' }
   // The destination may be an etcd, which has no list of spaces.
   if (name === 'default')
     return file.kind === 'strong' ? observeOpen(client, wanted) : { type: 'other-kind', kind: 'strong' }
@@ -85,7 +87,9 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
       // If it is restored, another command has just completed it.
       if (type !== 'restored') return { type: 'closed', backup: 'none' }
     }
-    return await observeOpen(space, wanted)
+    const found = await observeOpen(space, wanted)
+    // A space without users of its own has those of `default`.
+    return found.hasAuth || !hasAuthEnabled(file.users) ? found : { ...found, hasAuth: await requiresAuth(client) }
   } catch (error) {
     const isRejected = error instanceof SkeinError && error.code === 'authentication-failed'
     if (!isRejected || (await requiresAuth(client))) throw error
@@ -96,7 +100,7 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
 /** A count of millions of keys would outlast the request's timeout. */
 const MAX_COUNTED_KEYS = 1_000
 
-async function observeOpen(space: Client, wanted: Wanted): Promise<Destination> {
+async function observeOpen(space: Client, wanted: Wanted): Promise<Extract<Destination, { readonly type: 'strong' }>> {
   const { file, bumpRevision, checksOrigin } = wanted
   const stored = await space.get(MARKER_KEY)
   const { kvs, more, header } = await space.range({

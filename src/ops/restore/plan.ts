@@ -40,6 +40,8 @@ export type OpenSpace = {
 /** What the cluster has under the name of the space. */
 export type Destination =
   | { readonly type: 'missing'; readonly denial: Failure | undefined }
+  /** The cluster has no users, and those of `default` protected the saved space. */
+  | { readonly type: 'unprotected' }
   | { readonly type: 'other-kind'; readonly kind: SpaceKind }
   /** A strong space with authentication of its own, which rejects this client. */
   | { readonly type: 'locked'; readonly isRestoring: boolean }
@@ -85,6 +87,12 @@ export function planSpace(request: SpaceRequest, destination: Destination): Spac
   switch (destination.type) {
     case 'missing':
       return destination.denial === undefined ? planNew(request) : { type: 'refused', reason: destination.denial }
+    case 'unprotected':
+      return refused(
+        'invalid-request',
+        `${name} was protected by the users of default, but this cluster has no authentication`,
+        'Enable it first, restore the whole cluster, or add --allow-public.',
+      )
     case 'other-kind':
       return refused(
         'space-kind',

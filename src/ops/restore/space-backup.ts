@@ -7,6 +7,7 @@ import {
   catalogueRecordIn,
   settingsIn,
   settingsOf,
+  sharedUsersIn,
   spaceNameOf,
   UNKNOWN_SIZE,
   userOrRoleOf,
@@ -25,6 +26,9 @@ import {
   isShardedBackup,
   settingsInAvailable,
   settingsInSharded,
+  usersInAvailable,
+  usersInSharded,
+  wasProtected,
 } from '../backup/formats/index.ts'
 import { hasMarkerAfter } from '../backup/index.ts'
 import { createQueueCensus, type FoundQueue } from './queue-census.ts'
@@ -50,6 +54,10 @@ export type SpaceBackup = {
   readonly shards: SavedShards | undefined
   /** Collected only for a strong space. */
   readonly users: readonly UserOrRole[]
+  /** The record with the permissions that users of `default` had on the space, if any. */
+  readonly sharedUsers: Uint8Array | undefined
+  /** Whether the users of `default` protected the space, so that it is open in a cluster without users. */
+  readonly needsSharedUsers: boolean
   readonly queues: readonly RestrictedQueue[]
   /** All queues, with the work that is due now. */
   readonly backlog: readonly FoundQueue[]
@@ -65,6 +73,7 @@ export type SpaceBackup = {
 }
 
 const SETTINGS_IN = { strong: settingsIn, available: settingsInAvailable, sharded: settingsInSharded } as const
+const USERS_IN = { strong: sharedUsersIn, available: usersInAvailable, sharded: usersInSharded } as const
 
 const kindOf = (header: BackupHeader): SpaceInfo['kind'] =>
   isShardedBackup(header) ? 'sharded' : isAvailableBackup(header) ? 'available' : 'strong'
@@ -78,6 +87,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   const catalogue = new Map<string, SpaceSettings[]>()
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
+  let sharedUsers: Uint8Array | undefined
   let keys = 0
   let isPartial = false
   let tear: string | undefined
@@ -88,6 +98,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     tear ??= tearIn(header, pairs)
     for (const pair of pairs) {
       settings = unwrap(SETTINGS_IN[kind](pair)) ?? settings
+      sharedUsers ??= USERS_IN[kind](pair)?.slice()
       if (kind === 'sharded') shards ??= shardsIn(pair)
       if (kind === 'sharded' && isShardedKey(pair)) keys++
       const gap = kind === 'sharded' ? gapIn(pair) : undefined
@@ -117,6 +128,8 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     keys,
     shards,
     users,
+    sharedUsers,
+    needsSharedUsers: sharedUsers !== undefined && wasProtected(sharedUsers),
     queues,
     backlog: census.finish(),
     settings,

@@ -4,7 +4,13 @@ import { EMPTY, refuse, SkeinError, text, toHex } from '../../platform/base/inde
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
-import { isValuesRecord, putMissing, restoreSavedPermissions, restoreShardedPairs } from '../backup/formats/index.ts'
+import {
+  isValuesRecord,
+  putMissing,
+  restorePermissions,
+  restoreSavedPermissions,
+  restoreShardedPairs,
+} from '../backup/formats/index.ts'
 import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { replaceAutoSettings } from './auto-settings.ts'
@@ -38,6 +44,8 @@ export type SpaceRestore = Cluster & {
   /** Called after a warning that the space will lack data or order, which the exit code must show. */
   readonly onInexact?: () => void
   readonly pausesQueues?: boolean
+  /** `--allow-public`: a space that had users may go into a cluster without any. */
+  readonly allowsPublic?: boolean
   readonly isOneOfSeveral?: boolean
   /** Finds out whether a space that is in use has its data from this backup. */
   readonly checksOrigin?: boolean
@@ -102,8 +110,17 @@ function observe(
   values: SavedValues | undefined,
   created: bigint | undefined,
 ): Promise<Destination> {
-  const { source, file, bumpRevision, checksOrigin = false, intent } = restore
-  return observeSpace(restore, { name: source.name, file, values, bumpRevision, checksOrigin, created, intent })
+  const { source, file, bumpRevision, checksOrigin = false, allowsPublic = false, intent } = restore
+  return observeSpace(restore, {
+    name: source.name,
+    file,
+    values,
+    bumpRevision,
+    allowsPublic,
+    checksOrigin,
+    created,
+    intent,
+  })
 }
 
 async function valuesOf({ world, file }: SpaceRestore): Promise<SavedValues | undefined> {
@@ -146,11 +163,13 @@ function ignoreExisting(error: unknown): undefined {
   if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
 }
 
-const applySettings = (restore: SpaceRestore): Promise<void> =>
-  restoreSettings(restore, restore.source.name, {
-    saved: restore.settings,
-    keepsReplicas: restore.copies !== undefined,
-  })
+/** Restores what the catalogue had of the space. The other kinds have their permissions among their records. */
+async function applySettings(restore: SpaceRestore): Promise<void> {
+  const { client, output, source, file } = restore
+  await restoreSettings(restore, source.name, { saved: restore.settings, keepsReplicas: restore.copies !== undefined })
+  if (file.kind === 'strong' && file.sharedUsers !== undefined && source.name !== 'default')
+    reportMissingUsers(await restorePermissions(client, source.name, file.sharedUsers), output)
+}
 
 const skipOf = ({ world, file, bumpRevision }: SpaceRestore): number =>
   revisionsToSkip(file.summary.revision, bumpRevision, world.clock.wallMs())
@@ -201,7 +220,7 @@ async function reportStrong(restore: SpaceRestore, revision: number | undefined)
   reportQueues(restore, name, file)
   if (name !== 'default' && !hasAuthEnabled(file.users) && (await requiresAuth(client.space(name))))
     output.progress(
-      `warning: ${name} requires authentication, although it did not in the backup. To open it to all clients: ${commandLine(`auth disable --space ${name}`)}`,
+      `warning: ${name} has users of its own, although it had none in the backup. To use those of default: ${commandLine(`auth disable --space ${name}`)}`,
     )
 }
 

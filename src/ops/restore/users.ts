@@ -12,8 +12,8 @@ export const hasAuthEnabled = (found: readonly UserOrRole[]): boolean =>
   found.some((one) => one.type === 'auth' && one.auth.isEnabled)
 
 /**
- * Creates the backup's users and roles, but keeps existing ones; a new space already has root if `default` has
- * authentication enabled. A resumed restore repeats the grants, which the interrupted one may have missed.
+ * Creates the backup's users and roles, but keeps existing ones; before level 53, a new space already has root if
+ * `default` has authentication enabled. A resumed restore repeats the grants, which the interrupted one may have missed.
  */
 export async function restoreUsers({ users }: Client, found: readonly UserOrRole[], isResumed: boolean): Promise<void> {
   for (const one of found) {

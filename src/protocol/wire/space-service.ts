@@ -261,6 +261,9 @@ const USER: MessageCodec<SpaceUserView> = message('SpaceUser', {
   right: uint64Field(2),
 })
 
+/** Among a backup's users, it records that the users of `default` protected the space. It grants nothing. */
+export const PROTECTED_SPACE: SpaceUserView = { name: 'root', right: 0 }
+
 export const SPACE_USERS_RESPONSE: MessageCodec<SpaceUsersResponse> = message('SpaceUsersResponse', {
   users: repeatedField(1, USER),
 })

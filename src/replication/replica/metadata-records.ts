@@ -56,6 +56,8 @@ const KIND = {
   bounds: 80,
   cuts: 81,
   lock: 82,
+  /** Record type that appears only in backups: the permissions that users of `default` have on the space. */
+  sharedUsers: 94,
   /** Record type that appears only in backups: the space's settings from the catalogue. */
   settings: 95,
   /** Record type that appears only in backups, for compatibility between versions: see snapshots/backup-compat.ts. */

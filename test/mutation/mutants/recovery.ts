@@ -207,4 +207,24 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
       name: 'outside Linux, a commit completes only after a full sync of its meta page',
     },
   },
+  {
+    name: 'backup-omits-permissions',
+    bug: 'the backup of a strong space lacks the permissions of its users',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/backup-requests.ts',
+        text: '[PROTECTED_SPACE, ...users]',
+        replacement: '[PROTECTED_SPACE]',
+      },
+    ],
+    test: { file: DEFAULTS, name: 'every kind of space comes back with its permissions, and never open' },
+  },
+  {
+    name: 'restored-space-is-open',
+    bug: 'a protected space is restored into a cluster without users',
+    edits: [
+      { file: 'src/ops/restore/destination.ts', text: '!wanted.allowsPublic', replacement: 'wanted.allowsPublic' },
+    ],
+    test: { file: DEFAULTS, name: 'every kind of space comes back with its permissions, and never open' },
+  },
 ]

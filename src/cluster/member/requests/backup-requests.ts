@@ -2,10 +2,13 @@
 import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
 import {
   OBJECT_METADATA_SPACE,
+  permissionToNumber,
+  PROTECTED_SPACE,
   SHARD_STEP,
   STEP_RESPONSE,
   type BackupFormat,
   type ShardStep,
+  type SpaceUserView,
 } from '../../../protocol/wire/index.ts'
 import {
   openBackup,
@@ -28,6 +31,13 @@ export function createBackupRequests(
 ): Pick<Requests, 'backup' | 'captureBackup' | 'holdWrites'> {
   const deadlineMs = (): number => world.clock.monotonicMs() + settings.requestTimeoutMs
 
+  const sharedUsers = (): readonly SpaceUserView[] => {
+    const home = metadata()
+    const permissions = home?.permissionsIn(replica.group) ?? []
+    const users = Array.from(permissions, ([user, right]) => ({ name: user, right: permissionToNumber(right) }))
+    return home?.auth.isEnabled === true && !replica.auth.isEnabled ? [PROTECTED_SPACE, ...users] : users
+  }
+
   /** `whole` has no partly applied write, which the backup would restore half done. */
   const open = (format: BackupFormat, whole: WholeState): Result<Backup> => {
     // Reject a backup while the space is being restored: the partial data would look like a complete backup.
@@ -41,7 +51,11 @@ export function createBackupRequests(
       .find((space) => space.number === replica.group)
     // Objects are restored one by one, so their history, which has the content of packed ones, is of no use.
     const options = { group: replica.group, space: number, self, isLiveOnly: name === OBJECT_METADATA_SPACE }
-    return openBackup(world, whole, options, clusterId, listed && settingsOf(listed))
+    const isStrong = listed !== undefined && listed.part === undefined && name !== OBJECT_METADATA_SPACE
+    return openBackup(world, whole, options, clusterId, {
+      settings: listed && settingsOf(listed),
+      users: isStrong ? sharedUsers() : [],
+    })
   }
 
   const propose = (step: ShardStep, done: (result: Result<Answer>) => void): void => {

@@ -13,6 +13,7 @@ import {
   encodeSpaceSettings,
   permissionFromNumber,
   permissionToNumber,
+  PROTECTED_SPACE,
 } from '../../../protocol/wire/index.ts'
 
 /** The feature level in the header: this format has not changed since. */
@@ -20,6 +21,8 @@ const LEVEL = 4
 
 /** The space id that marks a backup of an available space. No strong space has this id. */
 const SPACE = 0xffff
+
+const AUTH_STATUS_MS = 2_000
 
 const USERS = utf8('users')
 /**
@@ -46,7 +49,7 @@ export async function* saveAvailableSpace(
 ): AsyncGenerator<Uint8Array> {
   const { name, clusterId } = space
   const encoder = createBackupEncoder(checksums)
-  const users = await usersOf(client, name)
+  const users = await usersToSave(client, name)
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1 }
   yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level: LEVEL })
   let number = 0
@@ -60,7 +63,27 @@ export async function* saveAvailableSpace(
   yield encoder.end()
 }
 
-export async function usersOf(client: Client, name: string): Promise<readonly SpaceUserView[]> {
+/** Without a quorum nobody can say whether authentication is enabled, and a permission then counts as evidence. */
+export async function usersToSave(client: Client, name: string): Promise<readonly SpaceUserView[]> {
+  const users = await usersOf(client, name)
+  const { enabled } = await client.users.status({ timeoutMs: AUTH_STATUS_MS }).catch((error: unknown) => {
+    if (!(error instanceof SkeinError)) throw error
+    return { enabled: users.length > 0 }
+  })
+  return enabled ? [PROTECTED_SPACE, ...users] : users
+}
+
+export const usersInAvailable = ({ key, value }: BackupPair): Uint8Array | undefined =>
+  equalBytes(key, USERS) ? value : undefined
+
+/** Whether a record of saved users says that the users of `default` protected its space. */
+export function wasProtected(record: Uint8Array): boolean {
+  const decoded = SPACE_USERS_RESPONSE.decode(record)
+  if (!decoded.ok) throw new SkeinError(decoded.error)
+  return decoded.value.users.some(({ name, right }) => name === PROTECTED_SPACE.name && right === PROTECTED_SPACE.right)
+}
+
+async function usersOf(client: Client, name: string): Promise<readonly SpaceUserView[]> {
   // The server has made a linearizable read to authorize this call, so a second one would add nothing.
   const users = await client.spaces.users(name, { serializable: true })
   return users.map((user) => ({ name: user.name, right: permissionToNumber(user.right) }))
@@ -87,6 +110,8 @@ export async function restorePermissions(client: Client, name: string, record: U
   const decoded = SPACE_USERS_RESPONSE.decode(record)
   if (!decoded.ok) throw new SkeinError(decoded.error)
   const missingUsers: string[] = []
+  // Before level 53, a cluster cannot even list the users of a strong space.
+  if (decoded.value.users.every(({ right }) => right === PROTECTED_SPACE.right)) return missingUsers
   const userNames = new Set((await usersOf(client, name)).map((user) => user.name))
   for (const { name: user, right: number } of decoded.value.users) {
     const permission = permissionFromNumber(number)

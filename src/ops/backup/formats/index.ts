@@ -6,9 +6,12 @@
 export {
   isAvailableBackup,
   isValuesRecord,
+  restorePermissions,
   restoreSavedPermissions,
   saveAvailableSpace,
   settingsInAvailable,
+  usersInAvailable,
+  wasProtected,
 } from './available-space.ts'
 export { RESTORE_MARKER_KEY as MARKER_KEY } from '../../../protocol/wire/index.ts'
 export { putMissing } from './missing-keys.ts'
@@ -23,6 +26,7 @@ export {
   shardsIn,
   saveShardedSpace,
   settingsInSharded,
+  usersInSharded,
   shardedSpacesIn,
   shardedCapture,
   tearIn,

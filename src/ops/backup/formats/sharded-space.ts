@@ -23,7 +23,7 @@ import {
   partitionKeyOf,
   RESTORE_MARKER_KEY,
 } from '../../../protocol/wire/index.ts'
-import { restorePermissions, settingsOfInfo, usersOf } from './available-space.ts'
+import { restorePermissions, settingsOfInfo, usersToSave } from './available-space.ts'
 import { putMissing } from './missing-keys.ts'
 import { restoreIndexes, saveIndexes } from './sharded-indexes.ts'
 
@@ -203,7 +203,7 @@ export async function* encodeShardedSpace(
     sizeBytes = 0
   }
   if (block.length > 0) yield encoder.block(block)
-  const users = await usersOf(client, name)
+  const users = await usersToSave(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
   yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(shards.map(settingsOfInfo)))])
   const tear = content.tear()
@@ -334,3 +334,6 @@ export function shardedSpacesIn(spaces: readonly SpaceInfo[]): ReadonlyMap<strin
       shardsBySpace.set(space.shard.of, [...(shardsBySpace.get(space.shard.of) ?? []), space])
   return shardsBySpace
 }
+
+export const usersInSharded = ({ key, value }: BackupPair): Uint8Array | undefined =>
+  key[0] === RECORD.users ? value : undefined

@@ -5,8 +5,13 @@
 import { EMPTY, err, ok, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
 import { isLiveVersion, revisionsOf } from '../../../storage/mvcc/index.ts'
-import type { BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
-import { USERS_LEVEL, createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire/index.ts'
+import type { BackupPair, SpaceSettings, SpaceUserView } from '../../../protocol/wire/index.ts'
+import {
+  SPACE_USERS_RESPONSE,
+  USERS_LEVEL,
+  createBackupEncoder,
+  encodeSpaceSettings,
+} from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { readPosition, recordEnd, recordKey } from '../metadata-records.ts'
 import type { ReplicaOptions, WholeState } from '../types.ts'
@@ -32,7 +37,7 @@ export function openBackup(
   whole: WholeState,
   options: Pick<ReplicaOptions, 'group' | 'space' | 'self'> & { readonly isLiveOnly?: boolean },
   clusterId: bigint,
-  settings?: SpaceSettings,
+  { settings, users }: { readonly settings: SpaceSettings | undefined; readonly users: readonly SpaceUserView[] },
 ): Result<Backup> {
   const { group, space, self, isLiveOnly = false } = options
   const opened = whole.openSnapshot()
@@ -44,7 +49,11 @@ export function openBackup(
     isLater,
     cursor: reader.scan(start, end),
   }))
-  let settingsRecord = settings && { key: recordKey(space, 'settings', EMPTY), value: encodeSpaceSettings([settings]) }
+  const fromCatalogue: BackupPair[] = []
+  if (users.length > 0)
+    fromCatalogue.push({ key: recordKey(space, 'sharedUsers', EMPTY), value: SPACE_USERS_RESPONSE.encode({ users }) })
+  if (settings !== undefined)
+    fromCatalogue.push({ key: recordKey(space, 'settings', EMPTY), value: encodeSpaceSettings([settings]) })
   let sectionIndex = 0
   let hasHeader = false
   let isFinished = false
@@ -65,13 +74,8 @@ export function openBackup(
   const nextPair = (): BackupPair | undefined => {
     for (; sectionIndex < sections.length; sectionIndex++) {
       const { cursor, isLater } = sections[sectionIndex] as (typeof sections)[number]
-      // Emit the space's settings record here to keep key order: it sorts right before the records wrapped by
-      // `laterKey`.
-      if (isLater && settingsRecord !== undefined) {
-        const record = settingsRecord
-        settingsRecord = undefined
-        return record
-      }
+      // In key order, the catalogue's records come right before those wrapped by `laterKey`.
+      if (isLater && fromCatalogue.length > 0) return fromCatalogue.shift()
       if (cursor.next()) return isLater ? laterPair(space, cursor) : { key: cursor.key, value: cursor.value }
     }
     return undefined

@@ -16,6 +16,11 @@ export function settingsIn({ key, value }: BackupPair): Result<readonly SpaceSet
   return kindOfRecord(key) === 'settings' ? decodeSpaceSettings(value) : undefined
 }
 
+/** A strong space's saved permissions, as a `SPACE_USERS_RESPONSE`; undefined for any other record. */
+export function sharedUsersIn({ key, value }: BackupPair): Uint8Array | undefined {
+  return kindOfRecord(key) === 'sharedUsers' ? value : undefined
+}
+
 /** Decodes a space's catalogue record in a backup; undefined for any other record. */
 export function catalogueRecordIn({ key, value }: BackupPair): Result<SpaceRecord> | undefined {
   return kindOfRecord(key) === 'space' ? decodeSpaceRecord(value) : undefined
