@@ -201,6 +201,16 @@ contextTest('the direct writes of a transaction function are refused, and no oth
   assert.deepEqual([(await view.get('a'))?.value, await queue.size()], [1, 2])
 })
 
+contextTest('a transaction function may not end a job, which stays its worker’s', async ({ clients: [client] }) => {
+  const queue = client.queue<number>('jobs')
+  await queue.push(1)
+  const job = await queue.take()
+  for (const end of [async () => job.complete(), async () => job.fail('no'), async () => job.requeue()])
+    await assert.rejects(client.transact(end), /writes directly to its job/)
+  await job.complete()
+  assert.equal(await queue.size(), 0)
+})
+
 clusterTest('a job fails if it would sleep for decades, and has no result that JSON changes', async (scene) => {
   const {
     clients: [client],

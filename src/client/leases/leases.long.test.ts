@@ -286,7 +286,7 @@ describe('client leases', () => {
         await client.txn({ compare: [], success, failure: [] })
       }
       const range = { key: utf8('m/'), rangeEnd: utf8('m0'), countOnly: true, serializable: true }
-      const watch = client.watch({ ...range, startRevision: 2, noPut: true })
+      const watch = client.watch({ prefix: 'm/', startRevision: 2, noPut: true })
       const counts = new Set<number>()
       const readers = cluster.endpoints.map((endpoint) =>
         connectClient(simulation.process(`at ${endpoint}`).world, { endpoints: [endpoint] }),

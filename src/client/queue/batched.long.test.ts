@@ -294,8 +294,7 @@ batchedTest('the id of a packed job deduplicates while the job waits or is held'
 
 batchedTest('a misspelt or malformed configuration changes nothing', async ({ queue }) => {
   await queue.configure({ keepDone: '1d' })
-  await queue.configure({ batch: true } as never)
-  for (const bad of [true, null, undefined])
+  for (const bad of [{ batch: true }, true, null, undefined])
     await assert.rejects(queue.configure(bad as never), { code: 'invalid-request' })
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: '1d', batched: true })
 })

@@ -95,7 +95,7 @@ inEveryDispatchMode('replace debounces, and rejects an active job', async ({ cli
   await fresh.complete()
   assert.deepEqual(await client.scan({ prefix: 'q/due/' }).all(), [])
   await assert.rejects(queue.push('x', { replace: true }), /replace needs an id/)
-  await assert.rejects(queue.pushMany(['x'], { each: () => ({ id: 'a', replace: true }) }), /only push/)
+  await assert.rejects(queue.pushMany(['x'], { each: () => ({ id: 'a', replace: true }) }), /has no option "replace"/)
 })
 
 for (const [title, keepsTime] of [

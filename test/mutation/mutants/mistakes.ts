@@ -70,4 +70,17 @@ export const MISTAKE_MUTANTS: readonly Mutant[] = [
       name: 'a production store that a deploy would erase is not created, but opens',
     },
   },
+  {
+    name: 'worker-write-taken-for-direct',
+    bug: 'the worker’s own write is refused, because a transaction function has caused it',
+    edits: edit(
+      'queue/worker/attempt-driver',
+      'directCalls.unchecked(() => this.#perform(effect))',
+      'directCalls && this.#perform(effect)',
+    ),
+    test: {
+      file: 'src/client/queue/steps/steps.long.test.ts',
+      name: 'a mistake cannot be caught, and dead-letters the job at once',
+    },
+  },
 ]

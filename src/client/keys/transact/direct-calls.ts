@@ -60,6 +60,11 @@ export class DirectCalls {
     if (written !== undefined) throw directWrite(written)
   }
 
+  /** For a call whose request is sent later, with those of other callers. */
+  checkCall(written: string): void {
+    if (this.#caller() !== undefined) throw directWrite(written)
+  }
+
   /** For asynchronous methods whose calls share their requests, and so must be checked when they are called. */
   guarding<Target extends object>(what: string, target: Target, methods: readonly (keyof Target)[]): Target {
     const guarded = methods.map((name) => [
