@@ -8,6 +8,7 @@ import { text } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { skein, temporaryDirectory } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
+import { saveSpaceFiles } from './space-files.testkit.ts'
 
 type Stage = {
   readonly cluster: TestCluster
@@ -50,7 +51,7 @@ const shown = (value: unknown): string =>
   value instanceof Uint8Array ? text(value) : typeof value === 'string' ? value : ''
 
 test('a resumed restore keeps newer writes and restores the rest', async (t) => {
-  await withCluster(t, async ({ client, all, run, digestOf }) => {
+  await withCluster(t, async ({ cluster, client, all, run, digestOf }) => {
     await client.spaces.create('orders')
     await client.spaces.createSharded('users', { replicas: 1 })
     const orders = client.space('orders')
@@ -60,7 +61,7 @@ test('a resumed restore keeps newer writes and restores the rest', async (t) => 
       for (const key of ['a/changed', 'a/lost', 'b/same']) await space.put(key, 'saved')
       await space.put('c/large', largeCluster)
     }
-    await run(`backup create ${all} --all-spaces`)
+    await saveSpaceFiles(all, ['default', 'orders', 'users'], ['--endpoints', cluster.endpoints.join()])
 
     for (const space of [orders, users]) {
       await space.put('a/changed', 'newer')

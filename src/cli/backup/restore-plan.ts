@@ -53,7 +53,7 @@ function fieldsOf(space: PlannedSpace): Record<string, unknown> {
 const fieldsOfObjects = ({ refusal, ...counts }: ObjectsPlan): Record<string, unknown> =>
   refusal === undefined ? counts : { path: 'refused', reason: refusal.message }
 
-const PATHS = { revisions: 'with revisions and history', merge: 'by merging', values: 'by value' } as const
+const PATHS = { revisions: 'with their revisions', merge: 'by merging', values: 'by value' } as const
 
 function describeSpace(space: PlannedSpace): string {
   const { name, place: location } = space

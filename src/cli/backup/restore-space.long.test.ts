@@ -6,6 +6,7 @@ import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { codecs } from '../../client/index.ts'
 import { skein, statusWith, temporaryDirectory } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
+import { saveSpaceFiles } from './space-files.testkit.ts'
 
 test('a space is restored from its file, and all spaces from a directory', async (t) => {
   const cluster = await startCluster(3)
@@ -45,20 +46,14 @@ test('a space is restored from its file, and all spaces from a directory', async
     const file = join(directory.path, 'orders.one')
     await run('backup', 'create', file, '--space', 'orders')
     const everything = join(directory.path, 'all')
-    await run('backup', 'create', everything, '--all-spaces')
-    assert.deepEqual(readdirSync(everything).toSorted(), [
-      '.skein-spaces.json',
-      'carts.skein',
-      'default.skein',
-      'orders.skein',
-    ])
+    await saveSpaceFiles(everything, ['default', 'carts', 'orders'], at)
 
     const occupied = await skein(['restore', file, '--space', 'orders', ...at])
     assert.match(occupied.stderr, /has 700 keys already/)
     await run('space', 'delete', 'orders', '--yes')
     assert.match(
       await run('restore', file, '--space', 'orders', '--replicas', '2', '--dry-run'),
-      /^orders would get 700 keys from .*, with revisions and history, as a new strong space with 2 replicas\n/,
+      /^orders would get 700 keys from .*, with their revisions, as a new strong space with 2 replicas\n/,
     )
     const planned = (await run('restore', everything, '--all-spaces', '--dry-run', '--json')).trim().split('\n')
     assert.deepEqual(
@@ -108,10 +103,10 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.equal((await skein(['backup', 'create', half, '--space', 'orders', ...at])).code, 8)
     assert.equal((await skein(['restore', half, '--space', 'half', '--dry-run', ...at])).code, 1)
     await client.spaces.reserve('again')
-    const nightly = await skein(['backup', 'create', everything, '--all-spaces', '--force', ...at])
-    for (const name of ['again', 'orders'])
-      assert.ok(nightly.stderr.includes(`${name}.skein was not written`), nightly.stderr)
-    assert.deepEqual([nightly.code, nightly.stdout.includes('carts.skein written')], [1, true])
+    assert.equal((await skein(['backup', 'create', file, '--space', 'orders', '--force', ...at])).code, 1)
+    const nightly = await skein(['backup', 'create', join(directory.path, 'nightly'), ...at])
+    for (const name of ['again', 'orders']) assert.ok(nightly.stderr.includes(name), nightly.stderr)
+    assert.deepEqual([nightly.code, nightly.stdout.includes('carts')], [8, true])
     await run('space', 'delete', 'again', '--yes')
     await run('del', 'skein/restoring', '--space', 'orders')
 
