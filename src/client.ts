@@ -208,6 +208,7 @@ export type {
   SpaceUser,
   StandardSchema,
   StartRate,
+  StepChangeOptions,
   StepContext,
   StepOptions,
   StepStatus,

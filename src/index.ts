@@ -260,6 +260,7 @@ export type {
   StandardSchema,
   StartRate,
   StatusResponse,
+  StepChangeOptions,
   StepContext,
   StepOptions,
   StepStatus,

@@ -120,6 +120,7 @@ export type {
   ChildQueue,
   MapOptions,
   RaceOutcome,
+  StepChangeOptions,
   StepContext,
   StepOptions,
   JobSteps,

@@ -120,7 +120,7 @@ describe('the console’s page of a job', { skip: missing('chromium') }, () => {
       onError() {},
     })
     t.after(async () => worker.stop({ withinMs: 0 }))
-    await queue.push('film', { id: 'film' })
+    await queue.push('film', { id: 'film', keepResult: '1h' })
     const tab = await stage.opened('#queues/default/videos/job-film')
     const { page } = tab
     await page.locator('summary', { hasText: 'running' }).waitFor()
@@ -128,7 +128,8 @@ describe('the console’s page of a job', { skip: missing('chromium') }, () => {
     await shows(page, 'skein queue cancel --active videos film')
     await screenshot(page, 'cancel')
     await page.getByRole('button', { name: 'Delete job' }).click()
-    await shows(page, 'Not found')
+    // The worker removes the job once its handler has unwound.
+    await assert.rejects(queue.result('film'), { code: 'no-result' })
     assert.equal(await queue.get('film'), undefined)
     await isSound(tab)
   })

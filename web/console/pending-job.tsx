@@ -31,8 +31,8 @@ export function PendingJobActions({ queue: name, id, state, onDone }: Props): JS
       <>
         {active && (
           <p>
-            The job has started. It will commit nothing more, and any unfinished children are cancelled too. Finished
-            steps are not undone.
+            The job has started. It will commit nothing more, and any unfinished children are cancelled too. A job with
+            steps stays until a worker has run its compensation.
           </p>
         )}
         <Command

@@ -21,7 +21,9 @@ export function QueueActions({ facts, onDone }: Props): JSX.Element {
   const empty = async (): Promise<void> => {
     const title = `Empty the queue ${escapeText(name)}?`
     const detail = (
-      <p>Its waiting and delayed jobs are deleted, also those between two steps. Active and dead-lettered jobs stay.</p>
+      <p>
+        Its waiting and delayed jobs are deleted. Active and dead-lettered jobs stay, as do those between two steps.
+      </p>
     )
     if (!(await ask({ title, detail, action: `Delete ${count(pending, 'job')}`, count: pending, name }))) return
     await queue.purge()

@@ -4,9 +4,14 @@ import { EXIT, refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
-export async function cancel(jobs: JobQueue<Uint8Array>, id: string, active: boolean, output: Output): Promise<number> {
-  const isCancelled = await jobs.cancel(id, { active })
-  if (!isCancelled && active)
+export async function cancel(
+  jobs: JobQueue<Uint8Array>,
+  id: string,
+  options: { readonly active: boolean; readonly force: boolean },
+  output: Output,
+): Promise<number> {
+  const isCancelled = await jobs.cancel(id, options)
+  if (!isCancelled && (options.active || options.force))
     refuse(
       'not-found',
       `cannot cancel: the job ${id} is not waiting, delayed or active`,
@@ -15,8 +20,8 @@ export async function cancel(jobs: JobQueue<Uint8Array>, id: string, active: boo
   if (!isCancelled)
     refuse(
       'not-found',
-      `cannot cancel: the job ${id} is neither waiting nor delayed`,
-      'It is active, completed or dead-lettered. To cancel an active job, add --active.',
+      `cannot cancel: the job ${id} has started, or is gone`,
+      'To cancel a job that is active or has begun its steps, add --active.',
     )
   if (output.json) output.object({ cancelled: [id] })
   else output.print('1 job cancelled')

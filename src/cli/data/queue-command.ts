@@ -68,7 +68,8 @@ const RESUME: Verb = {
 
 const ALL_DEAD: OptionSpecs = { 'all-dead': flag('every job in the dead-letter queue') }
 const ACTIVE: OptionSpecs = {
-  active: flag('cancel it even if it is active, and its unfinished children too'),
+  active: flag('cancel it even if it has started; a job with steps then compensates'),
+  force: flag('remove it and its unfinished children at once, without compensation'),
 }
 const SETTINGS: OptionSpecs = {
   batched: flag('let workers hold more jobs at once, for more throughput'),
@@ -189,10 +190,12 @@ const VERBS: readonly Verb[] = [
   },
   {
     name: 'cancel',
-    summary: 'cancel a waiting or delayed job, or with --active a running one',
-    usage: 'NAME ID [--active]',
+    summary: 'cancel a waiting or delayed job, or with --active one that has started',
+    usage: 'NAME ID [--active | --force]',
     options: ACTIVE,
-    run: inQueue(async ({ queue, parsed, output }, id = '') => cancel(queue, id, parsed.flag('active'), output)),
+    run: inQueue(async ({ queue, parsed, output }, id = '') =>
+      cancel(queue, id, { active: parsed.flag('active'), force: parsed.flag('force') }, output),
+    ),
   },
   RETRY,
   DELETE,

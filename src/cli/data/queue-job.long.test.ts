@@ -44,6 +44,7 @@ test('an operator sees a run’s timeline, and cancels the run while it is activ
   await client.queue('orders').take()
   assert.match(await skein('queue cancel orders order/1', 1), /add --active/)
   await skein('queue cancel orders order/1 --active')
+  await skein('queue cancel orders order/1 --force')
   await skein('queue cancel orders order/1 --active', 1)
   assert.equal((await client.range({ prefix: 'orders/steps/', countOnly: true })).count, 0)
 

@@ -18,6 +18,6 @@ clusterTest('a full space names the queues whose steps take up room', async ({ c
   assert.deepEqual(await evidence(), [])
   await ann.maintenance.raise({ memberId: 1n, alarm: ALARM_TYPE.nospace })
   assert.deepEqual(await evidence(), ['shop/orders: 1 job with 4 stored steps'])
-  await shop.orders.purge()
+  await shop.orders.purge({ force: true })
   assert.deepEqual(await evidence(), [])
 })

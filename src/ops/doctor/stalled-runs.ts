@@ -39,7 +39,7 @@ export async function examineStalledRuns(
       evidence: stalled
         .slice(0, MAX_LISTED_QUEUES)
         .map(({ queue, runs, steps }) => `${queue}: ${count(runs, 'job')} with ${count(steps, 'stored step')}`),
-      fix: `They resume once the space has room. To give one up and free its steps: ${command('cancel QUEUE ID --active')} ; queue.purge() does so for all that wait or sleep ; then run: ${line('reclaim')}`,
+      fix: `They resume once the space has room. To give one up and free its steps: ${command('cancel QUEUE ID --force')} ; queue.purge({ force: true }) does so for all that wait or sleep ; then run: ${line('reclaim')}`,
     }
   }
   const findings = await fanOut(

@@ -71,7 +71,8 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'already-exists': 'The file, directory or job already exists. A job that is active cannot be replaced.',
   'index-unavailable': 'An index was dropped, or has failed because its build had no room.',
   'unique-violation': 'Two records would have the same value in a field that a view has declared `unique`.',
-  'precondition-failed': 'An object does not meet `ifMatch` or `ifNoneMatch`, or was replaced during its download.',
+  'precondition-failed':
+    'An object does not meet `ifMatch` or `ifNoneMatch`, or was replaced during its download. In a job, the condition of its transaction has failed, or its code no longer matches its stored steps.',
   'permission-denied': 'The operating system denied access to a file, or the cluster denied access to keys.',
   'protocol-error': 'The peer violated the protocol.',
   unimplemented: 'The server does not implement this call, or not every server in the cluster supports it yet.',

@@ -27,7 +27,6 @@ export type WarningCode =
   | 'quorum-lost'
   | 'quota-filling'
   | 'replay-diverged'
-  | 'run-dropped'
   | 'schedule-kept'
   | 'schedules-outdated'
   | 'server-failed'
@@ -115,8 +114,8 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
     hint: 'If the keys should be spread over shards, use a prefix without a slash.',
   },
   'operation-dropped': {
-    meaning: 'A job may drop steps or writes: it has not awaited them, or `afterActive` can replace it.',
-    hint: 'See the message, and await every step.',
+    meaning: 'A handler has called a step after it had ended its job, so the step does not run.',
+    hint: 'Call `job.complete`, `job.fail` and the like after the last step.',
   },
   'quorum-lost': {
     meaning: 'The stop of an embedded server costs a space its quorum.',
@@ -127,12 +126,8 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
     hint: 'Delete data, or raise `quotaBytes`.',
   },
   'replay-diverged': {
-    meaning: 'A job’s code or value no longer matches its stored steps.',
-    hint: 'Keep the names and the order of the steps that running jobs have begun.',
-  },
-  'run-dropped': {
-    meaning: 'A call has removed or replaced a job that had begun its steps.',
-    hint: 'See the message for a call that lets the job finish or clean up.',
+    meaning: 'A replay has continued without a stored step, or a retried job keeps the steps of its old value.',
+    hint: 'Unless that is meant, keep I/O and clocks inside steps, or pass `from` to `dead.retry`.',
   },
   'schedule-kept': {
     meaning: 'A schedule is no longer declared, but `schedules.set` has changed it since, so it stays and still fires.',
@@ -173,8 +168,7 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
     hint: 'Use `job.race` or `job.all`.',
   },
   'step-delayed': {
-    meaning:
-      'A job with steps waits longer than it should: an event came without `op.wake`, I/O is outside a step, or names change between replays.',
+    meaning: 'A job with steps waits longer than it should: an event came without `op.wake`, or I/O is outside a step.',
     hint: 'See the message for the call to change.',
   },
   'tick-skipped': {

@@ -51,8 +51,8 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
   }),
   inScenario('replaced-job-stays', 'a waiting job stays beside its replacement', 'worker-replace', {
     file: `${QUEUE}/state/unclaimed.ts`,
-    text: 'removeJob(records, id, sections, old.owned)',
-    replacement: 'removeJob(records, id, [], old.owned)',
+    text: "removeJob(records, id, ['jobs']),",
+    replacement: 'removeJob(records, id, []),',
   }),
   inScenario(
     'dead-reported-as-failed',

@@ -153,18 +153,6 @@ export const LATE_RUN_MUTANTS: readonly Mutant[] = [
     test: REUSED,
   },
   {
-    name: 'rest-outlasts-backoff',
-    bug: 'cancel removes a run whose body is running',
-    edits: edit('steps/execution.ts', '  await journal.setResting(false)\n', ''),
-    test: repair('cancel and replace reach a run in a short backoff, but not in its body'),
-  },
-  {
-    name: 'rest-outlasts-worker',
-    bug: 'cancel removes a running job whose last worker was lost in a backoff',
-    edits: edit('steps/resting.ts', ' || header.modRevision < claimedAt', ''),
-    test: repair('the rest of a lost worker does not expose the next one'),
-  },
-  {
     name: 'nonce-needs-permission',
     bug: 'a role that lacks the metadata can no longer push a job with an id',
     edits: edit('state/unclaimed.ts', "metadataKey === 'optional' ? optionalPut(put) : put", 'put'),

@@ -8,18 +8,6 @@ const UNDO = 'src/client/undo/runs.long.test.ts'
 
 export const RUN_MUTANTS: readonly Mutant[] = [
   {
-    name: 'runs-cancel-leaves-steps',
-    bug: 'cancel leaves the steps of its job',
-    edits: [
-      {
-        file: 'src/client/queue/state/unclaimed.ts',
-        text: "['later', 'jobs', 'about'], job.owned)",
-        replacement: "['later', 'jobs', 'about'])",
-      },
-    ],
-    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
-  },
-  {
     name: 'runs-purge-leaves-steps',
     bug: 'purge leaves the steps of a sleeping job',
     edits: [
@@ -29,13 +17,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: "['later', 'about'])",
       },
     ],
-    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
-  },
-  {
-    name: 'runs-replace-leaves-steps',
-    bug: 'a replacement leaves the steps of a waiting job',
-    edits: [{ file: 'src/client/queue/state/unclaimed.ts', text: 'sections, old.owned)', replacement: 'sections)' }],
-    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
+    test: { file: CLEANUP, name: 'a forced purge frees the steps of a parent, and its children’s results' },
   },
   {
     name: 'runs-dead-job-leaves-steps',
@@ -55,7 +37,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: 'if (isAllowed === false)',
       },
     ],
-    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
+    test: { file: CLEANUP, name: 'a forced purge frees the steps of a parent, and its children’s results' },
   },
   {
     name: 'runs-cancel-keeps-claim',
@@ -75,11 +57,11 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/queue/steps/cancel-run.ts',
-        text: 'await removeDescendants(host, parent, how)',
-        replacement: 'void parent',
+        text: 'of parents) await removeDescendants(host, parent, how)',
+        replacement: 'of parents) void parent',
       },
     ],
-    test: { file: CLEANUP, name: 'the option active cancels all descendants, and no other job' },
+    test: { file: CLEANUP, name: 'the option force removes all descendants, and no other job' },
   },
   {
     name: 'runs-cancel-stops-at-dead-child',

@@ -16,6 +16,14 @@ const PLAIN_WRITER = ofWriters('a writer without the option cannot store a dupli
 const QUEUE_INDEX = 'src/storage/mvcc/queue/queue-index.ts'
 const ofPrefixes = (name: string): NamedTest => ({ file: 'src/client/queue/foreign-keys.long.test.ts', name })
 const NO_WRITER = ofPrefixes('no writer creates a key among the jobs of a queue')
+const QUEUE = 'src/client/queue'
+const ofChanges = (name: string): NamedTest => ({ file: `${QUEUE}/steps/changed-code.long.test.ts`, name })
+const ofCancelling = (name: string): NamedTest => ({ file: `${QUEUE}/steps/cancellation.long.test.ts`, name })
+const SPARED = ofCancelling('cancel, replace and purge spare a run, whether it waits or is ready')
+const WITH_WRITES = {
+  file: `${QUEUE}/worker/job-data.long.test.ts`,
+  name: 'a job does not complete without the writes of its transaction',
+}
 
 export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
   mutant(
@@ -78,5 +86,63 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
     'a worker runs and deletes the records that were there before its queue',
     [QUEUE_INDEX, 'foreign ??= found', 'void found'],
     ofPrefixes('a queue does not start over an application’s keys, even behind a backlog'),
+  ),
+  mutant(
+    'renamed-step-runs-again',
+    'an unknown step runs in the place of a finished one',
+    [`${QUEUE}/steps/execution.ts`, 'isPassed && plan.ifPassed === undefined', "isPassed && plan.ifPassed === 'run'"],
+    ofChanges('a renamed step fails before it runs, and takes over its result with was'),
+  ),
+  mutant(
+    'renamed-retry-gets-new-key',
+    'an unknown step runs in the place of one that is in a backoff',
+    [`${QUEUE}/steps/divergence.ts`, 'isWait(other) === isWait(kind)', 'isWait(other) && isWait(kind)'],
+    ofChanges('a renamed step in a backoff keeps its idempotency key, or does not run'),
+  ),
+  mutant(
+    'job-completes-during-step',
+    'a handler that returns during a step completes its job',
+    [`${QUEUE}/steps/run-driver.ts`, 'if (dropped !== undefined) return void this.#fault(dropped)', 'void dropped'],
+    ofChanges('a handler that returns during a step does not complete its job'),
+  ),
+  mutant(
+    'job-completes-without-nested-writes',
+    'a failed condition in a nested transaction completes its job',
+    [`${QUEUE}/commit/required-conditions.ts`, 'txn.success.map(rewrite)', 'txn.success'],
+    WITH_WRITES,
+  ),
+  mutant(
+    'idempotent-write-fails-job',
+    'a job fails for ever once its receipt exists',
+    [`${QUEUE}/commit/required-conditions.ts`, 'idempotent.length === 0', 'idempotent.length >= 0'],
+    WITH_WRITES,
+  ),
+  mutant(
+    'cancel-drops-run',
+    'cancel removes a run without its compensation',
+    [`${QUEUE}/state/unclaimed.ts`, 'const removal = hasBegun(job)', 'const removal = hasBegun(job) && false'],
+    SPARED,
+  ),
+  mutant(
+    'purge-drops-ready-run',
+    'purge removes a run that is ready to continue',
+    [`${QUEUE}/producer/purge.ts`, "if (isRun && section === 'jobs') return []", 'void section'],
+    SPARED,
+  ),
+  mutant(
+    'cancellation-reaches-compensation',
+    'the refund of a cancelled run is cancelled too',
+    [`${QUEUE}/steps/cancellation.ts`, 'revision < storedAt', 'revision > storedAt'],
+    ofCancelling('the children of a cancelled run compensate too'),
+  ),
+  mutant(
+    'follow-up-drops-run',
+    'a run that must wait yields to its follow-up in silence',
+    [
+      `${QUEUE}/state/claimed.ts`,
+      'if (about?.value.run === undefined) return []',
+      'if (about !== undefined) return []',
+    ],
+    ofCancelling('a run that waits or fails beside its follow-up is dead-lettered with its steps'),
   ),
 ]

@@ -29,8 +29,8 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     bug: 'a race that is decided at once dead-letters its job',
     edits: edit(
       'queue/steps/call-checks.ts',
-      "call.phase.type === 'queued' && hasLost(call)",
-      "call.phase.type === 'dropped' && hasLost(call)",
+      "phase.type === 'queued' && this.#hasLost(name)",
+      "phase.type === 'dropped' && this.#hasLost(name)",
     ),
     test: ORACLE,
   },

@@ -1,4 +1,4 @@
-/** Cancels a waiting or delayed job, or the follow-up of an active one. */
+/** Cancels a job that has not started, or the follow-up of one that has. */
 import { equalBytes, refuse, refuseMistake } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
@@ -13,14 +13,11 @@ import { cancelPacked } from '../state/segments.ts'
 import { branch } from '../state/transition.ts'
 import { cancel, type ObservedJob } from '../state/unclaimed.ts'
 import { cancelWithDescendants, wakeParentOf } from '../steps/cancel-run.ts'
-import { withOwned } from '../steps/cleanup.ts'
-import { warnIfStarted } from '../steps/dropped-runs.ts'
-import { withRest } from '../steps/resting.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
 import { checkBoolean } from './push-options.ts'
 import { changeIn, commitPlanned, isPushOf, readFirst, type Plan, type Sibling } from './read-first.ts'
 
-type CancelHost = Pick<Session, 'client' | 'records' | 'warnSparingly'>
+type CancelHost = Pick<Session, 'client' | 'records'>
 
 const USE_REPLACE = 'To move or change a job, use op.push(value, { id, replace: true }) alone.'
 
@@ -28,12 +25,13 @@ const USE_REPLACE = 'To move or change a job, use op.push(value, { id, replace: 
 export async function cancelJob(
   host: CancelHost & Pick<Session, 'transactions'>,
   id: string,
-  given?: CallOptions & { readonly active?: boolean },
+  given?: CallOptions & { readonly active?: boolean; readonly force?: boolean },
 ): Promise<boolean> {
   const { client, records } = host
-  const { active, ...options } = given ?? {}
+  const { active, force, ...options } = given ?? {}
   checkBoolean('active', active)
-  if (active === true) return cancelWithDescendants(host, id, options)
+  checkBoolean('force', force)
+  if (active === true || force === true) return cancelWithDescendants(host, id, options, force === true)
   await refuseIfBullmq(records, 'job.remove()', options)
   let owner: ObservedJob | undefined
   const plan = async (limits: CallOptions | undefined): Promise<Plan<boolean>> => {
@@ -43,13 +41,12 @@ export async function cancelJob(
       ...(segment === undefined ? [] : [revisionOf(records.segments, segment)]),
     ] as const
     const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, limits)).results
-    owner = await withOwned(host, await withRest(host, job, limits), limits)
+    owner = job
     const { guards, removal } = cancel(records, await withDueTime(host, owner, limits))
     return { guards, operation: segmentAt === 0 ? removal : either(host, removal, cancelPacked(records, id)) }
   }
   const outcome = await commitPlanned(host, id, plan, options)
   if (outcome?.result !== true) return false
-  if (owner !== undefined) warnIfStarted(host, 'cancel', owner)
   // The job is cancelled even if this fails, as it does for a role that lacks those keys.
   await dropEarlierRecords(host, [id], outcome.revision, options).catch(() => undefined)
   if (owner !== undefined) await wakeParentOf(host, owner)
@@ -70,19 +67,11 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
       commitUnconditionally(client, [observe(host, id)], options),
       planPackedCancellations(client, change, siblings, options),
     ])
-    const job = await withRest(host, results[0], options)
-    // A step that cancels its own job writes a checkpoint in this transaction, which must not also delete it.
-    const owner =
-      job.state.type === 'active' && job.resting === undefined ? job : await withOwned(host, job, options, siblings)
-    const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
+    const { guards, removal } = cancel(records, await withDueTime(host, results[0], options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
-    const readAndWarn: typeof read = (response) => {
-      if (read(response)) warnIfStarted(host, 'cancel', owner)
-      return read(response) || change.wasPacked
-    }
     return {
       guards: [...guards, ...(packed?.guards ?? [])],
-      operation: { ...both, read: readAndWarn },
+      operation: { ...both, read: (response) => read(response) || change.wasPacked },
     }
   })
 }

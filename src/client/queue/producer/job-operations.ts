@@ -15,9 +15,8 @@ import { keyIn, type Records } from '../key-layout.ts'
 import { hasCode } from '../session.ts'
 import { followUpOf, isLater } from '../state/job-state.ts'
 import { branch, exists, missing, placeholder } from '../state/transition.ts'
-import { isUnchanged, resetFollowUp, type ObservedJob } from '../state/unclaimed.ts'
+import { hasBegun, isUnchanged, resetFollowUp, type ObservedJob } from '../state/unclaimed.ts'
 import { wake } from '../state/wake.ts'
-import { withRest } from '../steps/resting.ts'
 import { wakeOperation } from '../steps/wake.ts'
 import { cancelOperation } from './cancel.ts'
 import { datedPush, inClusterTime } from './due-time.ts'
@@ -149,7 +148,7 @@ function sequenceOperation(
       'options' in call ? { ...call, options: inClusterTime(time, call.options) } : call,
     )
     const played = runSequence(stateOfStored(records, stored), dated, time.clusterMs())
-    if (played.outcomes.includes('active')) throw activeJobError(id)
+    if (played.outcomes.includes('active')) throw activeJobError(id, hasBegun(stored))
     outcomes = played.outcomes.map((outcome) => (typeof outcome === 'object' ? { id, ...outcome } : outcome))
     plan = { guards, change: await changeTo(host, stored, played.state, options) }
     success.splice(0, success.length, ...(plan.change === undefined ? [] : [plan.change.request]))
@@ -167,8 +166,7 @@ function sequenceOperation(
     prepare,
     guards: () => [...plan.guards.map(({ compare }) => compare), ...(plan.change?.guards?.() ?? [])],
     excludes: () => plan.change?.excludes?.() ?? [],
-    // The change's own result repeats an outcome, but reading it emits its warnings.
-    read: (response) => (response?.type === 'txn' ? plan.change?.read(response.txn.responses[0]) : undefined),
+    read: () => undefined,
   }
   const outcomeAt = (position: number): unknown =>
     outcomes[position] ?? refuse('invalid-request', `the job ${id} was not changed: only a transaction can do that`)
@@ -193,7 +191,7 @@ async function readJob(
   const { type } = found.state
   const ofClaim =
     type === 'active' ? [exists(records.claims, id)] : type === 'waiting' ? [missing(records.claims, id)] : []
-  return { stored: await withRest(host, found, options), guards: [...isUnchanged(records, found), ...ofClaim] }
+  return { stored: found, guards: [...isUnchanged(records, found), ...ofClaim] }
 }
 
 function stateOfStored(records: Records, stored: ObservedJob): SequenceState {
@@ -203,7 +201,7 @@ function stateOfStored(records: Records, stored: ObservedJob): SequenceState {
     job: 'stored',
     isDelayed: isLater(state),
     isWakeable: wake(records, stored).writes.length > 0,
-    worker: state.type !== 'active' ? 'none' : stored.resting === undefined ? 'running' : 'resting',
+    worker: state.type === 'active' ? 'running' : hasBegun(stored) ? 'paused' : 'none',
     followUp: followUpOf(state) && { push: 'stored', dueMs: 'stored' },
     movedBy: undefined,
   }

@@ -12,8 +12,8 @@ export type SequenceState = {
   readonly job: PushCall | 'stored' | undefined
   readonly isDelayed: boolean
   readonly isWakeable: boolean
-  /** A run that rests between two steps has a worker, but can be cancelled and replaced. */
-  readonly worker: 'none' | 'resting' | 'running'
+  /** A run that is `paused` between two steps has no worker, but cannot be cancelled or replaced either. */
+  readonly worker: 'none' | 'paused' | 'running'
   readonly followUp: { readonly push: PushCall | 'stored'; readonly dueMs: number | 'stored' } | undefined
   /** Which call has ended the delay of the stored job. */
   readonly movedBy: 'promote' | 'wake' | undefined
@@ -28,7 +28,7 @@ export const NO_JOB: SequenceState = {
   movedBy: undefined,
 }
 
-/** `active` stands for a replacement of an active job, which fails the transaction. */
+/** `active` stands for a replacement of an active job or a run, which fails the transaction. */
 type CallOutcome = Pick<PushOutcome, 'isNew'> | boolean | 'active'
 
 export function runSequence(
@@ -50,9 +50,9 @@ function afterPush(state: SequenceState, push: PushCall, nowMs: number): readonl
   const isNew = state.job === undefined
   const dueMs = startOf(push.options, nowMs) ?? Math.floor(nowMs)
   if (!isNew && replace !== true) return [state, { isNew }]
-  if (state.worker !== 'none' && afterActive === true)
+  if (state.worker === 'running' && afterActive === true)
     return [{ ...state, followUp: { push, dueMs: state.followUp?.dueMs ?? dueMs } }, { isNew }]
-  if (state.worker === 'running') return [state, 'active']
+  if (state.worker !== 'none') return [state, 'active']
   return [{ ...NO_JOB, job: push, isDelayed: dueMs > nowMs }, { isNew }]
 }
 
@@ -65,7 +65,7 @@ function afterChange(
   const moved = { ...state, isDelayed: false, isWakeable: false }
   switch (type) {
     case 'cancel':
-      if (state.worker === 'running') return [{ ...state, followUp: undefined }, followUp !== undefined]
+      if (state.worker !== 'none') return [{ ...state, followUp: undefined }, followUp !== undefined]
       return [NO_JOB, job !== undefined]
     case 'promote':
       if (followUp !== undefined) return [{ ...state, followUp: { ...followUp, dueMs: Math.floor(nowMs) } }, true]

@@ -1,4 +1,7 @@
-/** Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has. */
+/**
+ * Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has.
+ * A run stays too, unless the call has `force`.
+ */
 import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
 import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline } from '../../keys/deadline.ts'
@@ -13,21 +16,29 @@ import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 import { removeSegment } from '../state/segments.ts'
-import { branch, type JobTransition } from '../state/transition.ts'
+import { branch, exists, type JobTransition, type Writes } from '../state/transition.ts'
 import { purgeDelayed, purgeWaiting } from '../state/unclaimed.ts'
 import { readOwned } from '../steps/cleanup.ts'
-import { warnOfDroppedRun } from '../steps/dropped-runs.ts'
+import { runNamedBy } from '../steps/format.ts'
+import { checkBoolean } from './push-options.ts'
 
-type PurgedQueue = Pick<Session, 'client' | 'records' | 'transactions' | 'warnSparingly'>
-type Removal = { readonly id: string; readonly hasRun: boolean; readonly transition: JobTransition }
+type PurgedQueue = Pick<Session, 'client' | 'records' | 'transactions'>
+type Removal = { readonly id: string; readonly transition: JobTransition }
+type RemovalOf = (id: string, owned?: Writes) => JobTransition
 
 const PAGE = 64
 /** Other keys under `due/` are an application's. */
 const DUE_KEY = /^\d{15}-./s
 
 /** Resolves with the number of removed jobs. They move from delayed and packed to `jobs/`, so that comes last. */
-export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): Promise<number> {
+export async function purgeJobs(
+  host: PurgedQueue,
+  given: CallOptions & { readonly force?: boolean } = {},
+): Promise<number> {
   const { records } = host
+  const { force, ...options } = given
+  checkBoolean('force', force)
+  const plan = force === true ? planForced : planUnlessBegun
   await refuseIfBullmq(records, 'queue.drain(true)', options)
   const { jobs, due, segments } = records
   const scan = { ...options, keysOnly: true, pageSize: PAGE }
@@ -36,28 +47,49 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
     // A stale entry may name a job a second time, and a transaction changes a key only once.
     const entries = page.filter(({ key }) => DUE_KEY.test(key)).map(({ key }) => readDueKey(key))
     const byId = new Map(entries.map(({ id, atMs }) => [id, atMs]))
-    const owned = await readOwned(host, 'about', [...byId.keys()], options)
-    const removals = Array.from(byId, ([id, atMs]) => ({
-      id,
-      hasRun: owned.has(id),
-      transition: purgeDelayed(records, id, atMs, owned.get(id)),
-    }))
+    const removalOf: RemovalOf = (id, owned) => purgeDelayed(records, id, byId.get(id) ?? 0, owned)
+    const removals = await plan(host, [...byId.keys()], removalOf, options, 'later')
     removed += await remove(host, removals, options)
   }
   for await (const page of resumingPages(segments, scan))
     for (const { key } of page) if (isSegmentName(key)) removed += await purgeSegment(host, key, options)
   for await (const page of resumingPages(jobs, scan)) {
     const own = page.filter(({ key, lease }) => lease === 0n && !isNested(key))
-    const ids = own.map(({ key }) => key)
-    const owned = await readOwned(host, 'about', ids, options)
-    const removals = own.map(({ key: id, createRevision }) => ({
-      id,
-      hasRun: owned.has(id),
-      transition: purgeWaiting(records, id, createRevision, owned.get(id)),
-    }))
+    const createdAt = new Map(own.map(({ key, createRevision }) => [key, createRevision]))
+    const removalOf: RemovalOf = (id, owned) => purgeWaiting(records, id, createdAt.get(id) ?? 0, owned)
+    const removals = await plan(host, [...createdAt.keys()], removalOf, options, 'jobs')
     removed += await remove(host, removals, options)
   }
   return removed
+}
+
+async function planForced(
+  host: PurgedQueue,
+  ids: readonly string[],
+  removalOf: RemovalOf,
+  options: CallOptions,
+): Promise<readonly Removal[]> {
+  const owned = await readOwned(host, 'about', ids, options)
+  return ids.map((id) => ({ id, transition: removalOf(id, owned.get(id)) }))
+}
+
+async function planUnlessBegun(
+  { records }: PurgedQueue,
+  ids: readonly string[],
+  removalOf: RemovalOf,
+  options: CallOptions,
+  section: 'later' | 'jobs',
+): Promise<readonly Removal[]> {
+  const { about, jobs } = records
+  const found = ids.length === 0 ? [] : await about.getMany(ids, options)
+  return ids.flatMap((id, i) => {
+    const isRun = runNamedBy(found[i]?.bytes) !== undefined
+    if (isRun && section === 'jobs') return []
+    const { guards, writes } = removalOf(id)
+    // Beside `jobs/ID`, the delayed value is a follow-up. Any other job may begin its steps until the commit.
+    const guard = isRun ? exists(jobs, id) : about.when(id).unchangedSince(found[i])
+    return { id, transition: { guards: [...guards, guard], writes } }
+  })
 }
 
 async function remove(host: PurgedQueue, removals: readonly Removal[], options: CallOptions): Promise<number> {
@@ -75,7 +107,6 @@ async function removeAtOnce(host: PurgedQueue, removals: readonly Removal[], opt
   const operations = removals.map(({ transition: { guards, writes } }) => branch(host.records, guards, writes))
   const { results, revision } = await commitUnconditionally(host.client, operations, options)
   const removed = removals.filter((_, i) => results[i] === true)
-  if (removed.some(({ hasRun }) => hasRun)) warnOfDroppedRun(host, 'purge')
   // As in `cancel`, the jobs are gone even if this fails.
   await dropEarlierRecords(
     host,

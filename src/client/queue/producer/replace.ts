@@ -10,10 +10,7 @@ import { observe, withDueTime } from '../inspection/observe-job.ts'
 import type { Records } from '../key-layout.ts'
 import type { Session } from '../session.ts'
 import { branch, txnOf } from '../state/transition.ts'
-import { add, replace, type NewJob, type ObservedJob, type Replacement } from '../state/unclaimed.ts'
-import { withOwned } from '../steps/cleanup.ts'
-import { warnIfStarted } from '../steps/dropped-runs.ts'
-import { withRest } from '../steps/resting.ts'
+import { add, hasBegun, replace, type NewJob, type ObservedJob, type Replacement } from '../state/unclaimed.ts'
 import { newJobOf, type PushHost } from './addition.ts'
 import { inClusterTime } from './due-time.ts'
 import { checkOptions, type PushOutcome, type PushTimes } from './push-options.ts'
@@ -47,11 +44,9 @@ export async function replaceJob(host: PushHost, job: NewJob, given: CallOptions
     const first = [additionOf(records, job, clock.wallMs()), observe(host, job.id)] as const
     const [isNew, old] = (await commitUnconditionally(client, first, options)).results
     if (isNew) return true
-    const owner = await withOwned(host, await replaceable(host, old, job, options), options)
-    const { promotion, ...replacement } = await planReplacement(host, owner, job, clock.wallMs(), options)
+    const { promotion, ...replacement } = await planReplacement(host, old, job, clock.wallMs(), options)
     const { succeeded, revision } = await txnOf(client, replacement).commit(deadline.limit(given))
     if (!succeeded) return CONFLICT
-    warnIfStarted(host, 'replace', old)
     // If this fails, the next take promotes the job.
     if (promotion !== undefined)
       await txnOf(client, promotion(revision))
@@ -63,7 +58,7 @@ export async function replaceJob(host: PushHost, job: NewJob, given: CallOptions
 
 /** `replaceJob` as a transaction operation. A delay counts from the commit. */
 export function replaceOperation(
-  host: ReplaceHost & Pick<Session, 'time' | 'warnSparingly'> & Pick<PushHost, 'random'>,
+  host: ReplaceHost & Pick<Session, 'time'> & Pick<PushHost, 'random'>,
   value: Uint8Array,
   given: PushTimes,
 ): Operation<PushOutcome> {
@@ -87,24 +82,10 @@ export function replaceOperation(
       )
     await time.synced(options)
     const [old] = (await commitUnconditionally(client, [observe(host, id)], options)).results
-    const owner = await withOwned(host, await replaceable(host, old, job, options), options, siblings)
-    const { guards, writes } = await planReplacement(host, owner, dated(), time.clusterMs(), options)
-    const read = (): PushOutcome => {
-      warnIfStarted(host, 'replace', old)
-      return { id, isNew: old.state.type === 'absent' }
-    }
+    const { guards, writes } = await planReplacement(host, old, dated(), time.clusterMs(), options)
+    const read = (): PushOutcome => ({ id, isNew: old.state.type === 'absent' })
     return { guards, operation: { ...branch(records, [], writes), read } }
   })
-}
-
-/** With `afterActive`, the new job waits even behind a run that only rests. */
-async function replaceable(
-  host: ReplaceHost,
-  old: ObservedJob,
-  job: NewJob,
-  options?: CallOptions,
-): Promise<ObservedJob> {
-  return job.metadata.afterActive === true ? old : withRest(host, old, options)
 }
 
 function isOtherChangeOf(own: JobChange, { request }: Sibling): boolean {
@@ -120,15 +101,16 @@ async function planReplacement(
   nowMs: number,
   options: CallOptions | undefined,
 ): Promise<Replacement> {
-  const old =
-    found.state.type === 'active' && found.resting === undefined ? found : await withDueTime(host, found, options)
+  const old = found.state.type === 'active' ? found : await withDueTime(host, found, options)
   const replacement = replace(host.records, old, job, nowMs)
-  if (replacement === undefined) throw activeJobError(job.id)
+  if (replacement === undefined) throw activeJobError(job.id, hasBegun(found))
   return replacement
 }
 
-export const activeJobError = (id: string): SkeinError =>
-  new SkeinError({
-    ...failure('already-exists', `the job ${id} was not replaced, because it is active`),
-    hint: 'Its handler has the old value. With afterActive: true, the new one runs afterwards.',
-  })
+export function activeJobError(id: string, isRun: boolean): SkeinError {
+  const reason = isRun ? 'has begun its steps: cancel it with active: true first' : 'is active'
+  const hint = isRun
+    ? 'Send the run an event, or push again once it has ended.'
+    : 'Its handler has the old value. With afterActive: true, the new one runs afterwards.'
+  return new SkeinError({ ...failure('already-exists', `the job ${id} was not replaced, because it ${reason}`), hint })
+}

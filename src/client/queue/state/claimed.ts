@@ -10,8 +10,9 @@ import type { Lease } from '../../base/lease-types.ts'
 import { metadataOf, type Claim } from '../claims.ts'
 import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
 import { followUpNonce, nextNonce } from '../job-nonce.ts'
-import { dueKey, type Records } from '../key-layout.ts'
+import { dueKey, keyIn, type Records } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
+import { abortRequest } from './abort.ts'
 import { removeRun } from './runs.ts'
 import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
 
@@ -108,11 +109,17 @@ export function addSuccessor(
   return unlessFollowedUp(records, claim, nowMs, writes)
 }
 
+/** A delayed job and its follow-up cannot share `later/ID`. A run must not just yield, so its worker dead-letters it. */
+function abortIfBegun({ space, later }: Records, { job, about }: Claim): Writes {
+  if (about?.value.run === undefined) return []
+  return [{ space, request: abortRequest('followed-up', keyIn(later, job.key)), read: () => undefined }]
+}
+
 /** Delays the job for another attempt at `atMs`. A follow-up takes the place of that attempt, which ends the job. */
 export function retryAt(records: Records, claim: Claim, metadata: JobMetadata, atMs: number, nowMs: number): Writes {
   const { key: id, bytes } = claim.job
   const retry = [records.about.op.put(id, metadata), ...delay(records, id, bytes, atMs)]
-  const next = unlessFollowedUp(records, claim, nowMs, retry, removeClaimed(records, claim, []))
+  const next = unlessFollowedUp(records, claim, nowMs, retry, abortIfBegun(records, claim))
   return [records.jobs.op.delete(id), records.claims.op.delete(id), ...next]
 }
 
@@ -132,7 +139,7 @@ export function suspend(
     due.op.put(dueKey(metadata.atMs, id), ''),
   ]
   const delayed = [branch(records, guards, until(asleep), until(recheck)), later.op.put(id, bytes)]
-  const next = unlessFollowedUp(records, claim, nowMs, delayed, removeClaimed(records, claim, []))
+  const next = unlessFollowedUp(records, claim, nowMs, delayed, abortIfBegun(records, claim))
   return [jobs.op.delete(id), claims.op.delete(id), ...next]
 }
 

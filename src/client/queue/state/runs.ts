@@ -29,11 +29,6 @@ export function beginRun(
   }
 }
 
-/** Changes the header of a claimed job's run. */
-export function rewriteHeader({ workflows }: Records, { held }: Claim, run: string, header: RunHeader): JobTransition {
-  return { guards: [held, exists(workflows, run)], writes: [workflows.op.put(run, header)] }
-}
-
 type Checkpoint = {
   readonly run: string
   readonly name: string

@@ -90,11 +90,14 @@ const wake: Action = async (cell) => commit(cell, cell.queue.op.wake(cell.id))
 /** The ways into each state. They must all behave alike. */
 const STATES = {
   absent: [[]],
-  waiting: [[push('old')], [push('first'), take, complete, push('old')], [push('old'), run, waitFor, wake]],
+  waiting: [[push('old')], [push('first'), take, complete, push('old')]],
+  wokenRun: [[push('old'), run, waitFor, wake]],
   delayed: [
     [push('old', LATER)],
     [push('old'), take, fail],
     [push('first'), take, push('old', { ...DEBOUNCED, ...LATER }), complete],
+  ],
+  sleepingRun: [
     [push('old'), run, sleep],
     [push('old'), run, backOff],
   ],
@@ -124,7 +127,13 @@ const STATES = {
 type State = keyof typeof STATES
 
 /** A run behaves like any other job, unless a row has a cell for it. */
-const RUN_STATES = { suspended: 'delayed', activeRun: 'active', followedRun: 'followed' } as const
+const RUN_STATES = {
+  wokenRun: 'waiting',
+  sleepingRun: 'delayed',
+  suspended: 'delayed',
+  activeRun: 'active',
+  followedRun: 'followed',
+} as const
 type RunState = keyof typeof RUN_STATES
 type AllCells = Readonly<Record<Exclude<State, RunState>, string> & Partial<Record<RunState, string>>>
 
@@ -175,10 +184,14 @@ const mostly = (result: string, others: Partial<Row['cells']> = {}): Row['cells'
   ...others,
 })
 
+/** The cells of the runs that no worker has. */
+const ofRuns = (cell: string): Partial<AllCells> => ({ wokenRun: cell, sleepingRun: cell, suspended: cell })
+
 const replacing = (runs: string): Row['cells'] => ({
   absent: `true: ${runs}`,
   waiting: `false: ${runs}`,
   delayed: `false: ${runs}`,
+  ...ofRuns('already-exists'),
   active: 'already-exists',
   followed: 'already-exists',
   requeued: `false: ${runs}`,
@@ -194,6 +207,7 @@ const removing = (none: string, one: string, two: string): Row['cells'] => ({
   absent: none,
   waiting: `${one}:`,
   delayed: `${one}:`,
+  ...ofRuns(none),
   active: none,
   followed: `${one}:`,
   requeued: `${two}:`,
@@ -256,7 +270,7 @@ row('result', {
 
 row('result of a cancelled job', {
   calls: [async (cell) => whileAwaited(cell, async () => [await cell.queue.cancel(cell.id), await drain(cell)])],
-  cells: mostly('no-result:', { active: 'old', dead: 'job-failed', done: 'old' }),
+  cells: mostly('no-result:', { active: 'old', ...ofRuns('old:'), dead: 'job-failed', done: 'old' }),
 })
 
 row('push', {
@@ -280,14 +294,14 @@ row('afterActive', {
 
 row('cancel', { calls: change('cancel'), cells: removing('false', 'true', 'true') })
 
-row('cancel with active', {
+row('cancel with force', {
   calls: [
     async (cell) => {
       cell.job = undefined
-      return cell.queue.cancel(cell.id, { active: true })
+      return cell.queue.cancel(cell.id, { force: true })
     },
   ],
-  cells: { ...removing('false', 'true', 'true'), active: 'true:', inBatch: 'true:' },
+  cells: { ...removing('false', 'true', 'true'), ...ofRuns('true:'), active: 'true:', inBatch: 'true:' },
 })
 
 row('purge', { calls: [async ({ queue }) => queue.purge()], cells: removing('0', '1', '2') })
@@ -320,8 +334,13 @@ row('dead.delete', {
 })
 
 row('undo', {
-  calls: [undone(async ({ queue }) => queue.purge()), undone(pushes({ ...DEBOUNCED, delay: '2h' })[0] as Action)],
+  calls: [undone(async ({ queue }) => queue.purge({ force: true }))],
   cells: mostly('-', { suspended: '-: old' }),
+})
+
+row('undo of a replacement', {
+  calls: [undone(pushes({ ...DEBOUNCED, delay: '2h' })[0] as Action)],
+  cells: mostly('-'),
 })
 
 // The calls of the worker that has the job.

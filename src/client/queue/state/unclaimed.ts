@@ -1,9 +1,10 @@
-/** The transitions that producers and operators make. Only `terminate` changes a job that a worker is running. */
+/** The transitions that producers and operators make. Only `terminate` and `interruptRun` change a job that a worker is running. */
 import type { Entry } from '../../keys/entry.ts'
 import { optionalPut } from '../../keys/optional-puts.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { promoted, replaced, withAttempts, type JobMetadata, type StoredMetadata } from '../job-metadata.ts'
 import { dueKey, type Records } from '../key-layout.ts'
+import { runNamedBy } from '../steps/format.ts'
 import { isLater, laterValueOf, readyValueOf, type LiveState } from './job-state.ts'
 import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
 
@@ -17,9 +18,11 @@ export type ObservedJob = {
   readonly dueMs: number | undefined
   /** Deletes the steps that `about` names (`../steps/cleanup.ts`). */
   readonly owned?: Writes
-  /** Present for an active run in a short wait. They hold as long as that lasts (`../steps/resting.ts`). */
-  readonly resting?: JobTransition['guards']
 }
+
+/** Whether the job has called a step. It may have had effects, so only an explicit cancellation removes it. */
+export const hasBegun = ({ state, about }: ObservedJob): boolean =>
+  state.type !== 'absent' && runNamedBy(about?.bytes) !== undefined
 
 export type NewJob = {
   readonly id: string
@@ -66,7 +69,6 @@ function beforeAdding({ results }: Records, { id, metadata, hasCustomId, control
 export function isUnchanged({ jobs, later, about }: Records, job: ObservedJob): JobTransition['guards'] {
   const { id, state } = job
   return [
-    ...(job.resting ?? []),
     about.when(id).unchangedSince(job.about),
     jobs.when(id).modRevision.equals(readyValueOf(state)?.modRevision ?? 0),
     later.when(id).modRevision.equals(laterValueOf(state)?.modRevision ?? 0),
@@ -85,7 +87,7 @@ export type Replacement = JobTransition & {
   readonly promotion?: (revision: number) => JobTransition
 }
 
-/** Puts `job` in the place of `old`. Undefined if that is active, and `job` may not follow it. */
+/** Puts `job` in the place of `old`. Undefined if that is active or has begun, and `job` may not follow it. */
 export function replace(records: Records, old: ObservedJob, job: NewJob, nowMs: number): Replacement | undefined {
   const { state } = old
   switch (state.type) {
@@ -94,10 +96,9 @@ export function replace(records: Records, old: ObservedJob, job: NewJob, nowMs: 
     case 'waiting':
     case 'delayed':
     case 'suspended':
-      return overwrite(records, old, job, nowMs)
+      return hasBegun(old) ? undefined : overwrite(records, old, job, nowMs)
     case 'active':
-      if (job.metadata.afterActive === true) return addFollowUp(records, job, nowMs)
-      return old.resting === undefined ? undefined : overwrite(records, old, job, nowMs)
+      return job.metadata.afterActive === true ? addFollowUp(records, job, nowMs) : undefined
     // Their ids are generated, which `replace` refuses.
     case 'in-segment':
     case 'in-batch':
@@ -115,14 +116,13 @@ function overwrite(records: Records, old: ObservedJob, job: NewJob, nowMs: numbe
   const guards = [...isUnchanged(records, old), ...(old.state.type === 'waiting' ? [missing(claims, id)] : [])]
   const before = beforeAdding(records, job)
   if (atMs <= nowMs && isLater(old.state)) {
-    const removal = [...removeJob(records, id, ['later'], old.owned), ...dropDue(records, old)]
+    const removal = [...removeJob(records, id, ['later']), ...dropDue(records, old)]
     const ready = [about.op.put(id, withAttempts(job.metadata, version, 0)), jobs.op.put(id, value)]
     return { guards, writes: [...before, ...removal, ...ready] }
   }
   // A transaction cannot delete and recreate `jobs/ID`, and a put would keep the old job's place.
   const metadata = replaced(job.metadata, version, atMs)
-  const sections = old.resting === undefined ? (['jobs'] as const) : (['jobs', 'claims'] as const)
-  const removal = [...removeJob(records, id, sections, old.owned), ...dropDue(records, old, atMs)]
+  const removal = [...removeJob(records, id, ['jobs']), ...dropDue(records, old, atMs)]
   const writes = [...before, ...removal, about.op.put(id, metadata), ...delay(records, id, value, atMs)]
   if (atMs > nowMs) return { guards, writes }
   const promotion = (revision: number): JobTransition => ({
@@ -169,7 +169,7 @@ function makeReady(
 }
 
 /**
- * Removes all that waits under the job's id. The result of `removal` is whether there was anything. The server chooses
+ * Removes all that waits under the job's id, except a run. The result of `removal` is whether there was anything. The server chooses
  * by the state, so one guard, for the due time, is enough, and a transaction has room for many.
  */
 export function cancel(
@@ -178,19 +178,19 @@ export function cancel(
 ): Pick<JobTransition, 'guards'> & { readonly removal: Operation<boolean> } {
   const { jobs, claims, later, about } = records
   const { id } = job
-  if (job.resting !== undefined) {
-    const { guards, writes } = terminate(records, job)
-    return { guards, removal: branch(records, [], writes) }
-  }
   const index = dropDue(records, job)
   const isActive = [exists(claims, id), exists(jobs, id)]
-  const whole = [...removeJob(records, id, ['later', 'jobs', 'about'], job.owned), ...index]
+  const whole = [...removeJob(records, id, ['later', 'jobs', 'about']), ...index]
   const read: Operation<boolean>['read'] = (response) => {
     const { succeeded, responses } = expected(response, 'txn').txn
     const ofValues = responses.slice(0, succeeded ? 1 : 2)
     return ofValues.some((one) => expected(one, 'deleteRange').deleteRange.deleted > 0)
   }
-  const removal = branch(records, isActive, [later.op.delete(id), ...index], whole)
+  const followUp = [later.op.delete(id), ...index]
+  // With `jobs/ID`, the delayed value is a follow-up. Without it, that is the run itself.
+  const removal = hasBegun(job)
+    ? branch(records, [exists(jobs, id)], followUp)
+    : branch(records, isActive, followUp, whole)
   return { guards: [about.when(id).unchangedSince(job.about)], removal: { ...removal, read } }
 }
 
@@ -198,6 +198,30 @@ export function cancel(
 export function terminate(records: Records, job: ObservedJob): JobTransition {
   const removal = removeJob(records, job.id, ['later', 'jobs', 'claims', 'about'], job.owned)
   return { guards: isUnchanged(records, job), writes: [...removal, ...dropDue(records, job)] }
+}
+
+/**
+ * Makes a run ready, so that a worker cancels it. That fences the worker that has it, and drops its follow-up.
+ * `delayedValue` is the job's value if it is suspended.
+ */
+export function interruptRun(
+  records: Records,
+  job: ObservedJob & { readonly about: StoredMetadata },
+  run: string,
+  delayedValue: Uint8Array | undefined,
+): JobTransition {
+  const { jobs, claims, later, about } = records
+  const { id, state } = job
+  const { atMs: _atMs, suspension: _suspension, ...kept } = job.about.value
+  const guards = isUnchanged(records, job)
+  if (kept.cancellation?.run === run) return { guards, writes: [] }
+  const marked = withAttempts(
+    { ...kept, cancellation: { run, wasActive: state.type === 'active' } },
+    job.about.version,
+    0,
+  )
+  const ready = delayedValue === undefined ? claims.op.delete(id) : jobs.op.put(id, delayedValue)
+  return { guards, writes: [about.op.put(id, marked), ready, later.op.delete(id), ...dropDue(records, job)] }
 }
 
 /** Removes the delayed job or the follow-up that an entry of `due/` names. The metadata is not a follow-up's. */

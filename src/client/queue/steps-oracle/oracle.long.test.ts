@@ -23,6 +23,8 @@ const viewsOf = (client: Client, id: string) => ({
   inbox: client.with<number>({ prefix: `inbox/${id}/` }),
 })
 
+const RUNS = { ifPassed: 'run' } as const
+
 async function handle({ simulation, client, isDeployed }: Instance, job: Job<Workflow>): Promise<string> {
   const { history, inbox } = viewsOf(client, job.id)
   const write = (tx: Tx, name: string): void => tx.do(history.op.put(name, { type: 'wrote', name }))
@@ -41,19 +43,22 @@ async function handle({ simulation, client, isDeployed }: Instance, job: Job<Wor
     write(tx, name)
     return event
   }
+  // A call that follows a removed step cannot be told from that step under a new name.
+  const change = JSON.stringify(job.value).includes('"removed"') && isDeployed ? RUNS : {}
   const run = async (program: Program): Promise<unknown> => {
     switch (program.type) {
       case 'step':
       case 'flaky':
       case 'failing':
-        return job.step(program.name, async (step) => work(step, program))
+        return job.step(program.name, async (step) => work(step, program), change)
       case 'added':
       case 'removed':
-        return isDeployed === (program.type === 'added') && job.step(program.name, () => undefined)
+        return isDeployed === (program.type === 'added') && job.step(program.name, () => undefined, RUNS)
       case 'sleep':
-        return job.sleep(program.name, program.ms)
+        return job.sleep(program.name, program.ms, change)
       case 'wait':
         return job.waitFor(program.name, async (tx) => consume(tx, program.name, program.channel), {
+          ...change,
           timeoutMs: program.ms,
         })
       case 'io':

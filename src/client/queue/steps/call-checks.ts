@@ -1,5 +1,5 @@
 /** Checks a handler's calls: it refuses mistakes, and warns of code that will not do what it seems to say. */
-import type { WarningCode } from '../../../platform/base/index.ts'
+import type { SkeinError, WarningCode } from '../../../platform/base/index.ts'
 import { footprintOf, spanOf, WriteSet } from '../../keys/footprint.ts'
 import { isPushOf } from '../producer/read-first.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
@@ -7,13 +7,11 @@ import { droppedSuccessor, ignoredEvent, mistake, withoutNumbers } from './error
 import type { StepPlan } from './execution.ts'
 import type { StepKind } from './format.ts'
 import type { Effects, Journal } from './journal.ts'
-import type { RunEnding, RunState } from './run.ts'
+import type { RunState } from './run.ts'
 import type { StepPromise } from './step-promise.ts'
 
 const MAX_STEPS = 10_000
 const MAX_PARALLEL_STEPS = 1_000
-/** A deploy may well rename or remove this many steps. */
-const TOLERATED_UNMATCHED_STEPS = 2
 const CONTINUE = 'Return job.continue(value) to start a fresh journal.'
 
 type Calls = RunState['calls']
@@ -33,8 +31,8 @@ export class CallChecks {
   deliveries = 0
   readonly #attempt: AttemptDriver
   readonly #journal: Journal
-  /** The names of the steps that earlier attempts have stored. */
-  readonly #loaded: readonly string[]
+  /** The stored name of each call that has two, by the one that the journal does not use. */
+  readonly #aliases = new Map<string, string>()
   readonly #calls = new Map<string, CheckedCall>()
   /** Whether a wait has been unfinished beside another call. */
   #hasRaced = false
@@ -42,13 +40,17 @@ export class CallChecks {
   constructor(attempt: AttemptDriver, journal: Journal) {
     this.#attempt = attempt
     this.#journal = journal
-    this.#loaded = journal.names()
   }
 
-  admit(name: string, { kind, compare }: Pick<StepPlan, 'kind' | 'compare'>, unfinished: Calls): void {
+  /** Returns the name under which the call is stored: its former one, in a job that has used that. */
+  admit(given: string, { kind, compare, was }: Pick<StepPlan, 'kind' | 'compare' | 'was'>, unfinished: Calls): string {
+    const names = was === undefined || was === given ? [given] : [given, was]
+    const name =
+      names.find((one) => this.#journal.get(one) !== undefined || this.#journal.replay.isResumed(one)) ?? given
+    const taken = names.find((one) => this.#calls.has(one) || this.#aliases.has(one))
+    if (taken !== undefined) throw mistake(`two steps have the name ${taken}`, 'In a loop, add the index to the name.')
     const record = this.#journal.get(name)
     const stored = record?.isReset === true ? undefined : record
-    if (this.#calls.has(name)) throw mistake(`two steps have the name ${name}`, 'In a loop, add the index to the name.')
     if (stored !== undefined && stored.kind !== kind)
       throw mistake(
         `the job has stored ${name} as a ${stored.kind}, and now calls it as a ${kind}`,
@@ -56,9 +58,14 @@ export class CallChecks {
       )
     this.#checkLimit(this.#calls.size, MAX_STEPS, 'steps', CONTINUE)
     this.#checkLimit(unfinished.length, MAX_PARALLEL_STEPS, 'unfinished steps at once', 'Use job.map.')
-    const difference = stored && compare?.(name, stored)
-    if (difference !== undefined) this.#warn('replay-diverged', 'a replay in', difference)
+    if (stored !== undefined) compare?.(name, stored)
     this.#calls.set(name, { deliveries: this.deliveries })
+    for (const other of names) if (other !== name) this.#aliases.set(other, name)
+    return name
+  }
+
+  storedName(given: string): string {
+    return this.#aliases.get(given) ?? given
   }
 
   track(name: string, promise: StepPromise<unknown>): void {
@@ -66,14 +73,7 @@ export class CallChecks {
     if (call !== undefined) call.promise ??= promise
   }
 
-  onStart(name: string, { kind, skipIfPassed }: StepPlan): void {
-    const isInserted = this.#journal.replay.expected() !== undefined && this.#journal.get(name) === undefined
-    if (isInserted && skipIfPassed !== true && kind !== 'race' && kind !== 'all')
-      this.#warn(
-        'replay-diverged',
-        'a replay in',
-        `runs the new step ${withoutNumbers(name)} at a point that its job had passed, in a loop for every past turn: see the option skipIfPassed`,
-      )
+  onStart(name: string, { kind }: StepPlan): void {
     if (kind === 'step' || kind === 'map') this.#warnIfLost(name)
   }
 
@@ -82,13 +82,17 @@ export class CallChecks {
     if (call !== undefined && reads.length > 0) call.reads = reads
   }
 
+  /** Call before the commit. */
+  checkEffects({ operations }: Effects): void {
+    const { session, claim } = this.#attempt
+    const own = { records: session.records, id: claim.job.key }
+    if (operations.some(({ request }) => isPushOf(own, request))) throw droppedSuccessor()
+  }
+
   onCommitted(name: string, { operations }: Effects, unfinished: Calls): void {
     if (this.#journal.get(name)?.kind === 'sleep') this.#noteOvertaken(unfinished)
     if (operations.length === 0) return
-    const { session, claim } = this.#attempt
     const requests = operations.map(({ request }) => request)
-    if (requests.some((request) => isPushOf({ records: session.records, id: claim.job.key }, request)))
-      session.warnSparingly('operation-dropped', droppedSuccessor(session.records.name))
     if (this.#journal.get(name)?.kind !== 'waitFor') return this.#warnIfLost(name)
     // An async function hides its race, but a wait that consumes the event of a later one was surely left behind.
     const written = new WriteSet()
@@ -130,39 +134,34 @@ export class CallChecks {
     )
   }
 
-  /** Returns the unstarted calls that have lost a native race at once, unlike those whose `await` is missing. */
-  onReturned(unfinished: Calls): ReadonlySet<string> {
-    const [name] = [...this.#calls].find(([, { promise }]) => promise?.isAwaited === false) ?? []
-    const promiseOf = (call: Calls[number]): CheckedCall['promise'] => this.#calls.get(call.name)?.promise
-    // As after `forEach(async …)`. A sleep or a wait that is left behind has merely lost a race.
-    const step = unfinished.find(({ kind }) => kind === 'step')
-    if (name !== undefined) this.#warn('operation-dropped', 'a handler of', `never awaited its step ${name}`)
-    else if (step !== undefined)
-      this.#warn('operation-dropped', 'a handler of', `returned during its step ${step.name}, so no later step runs`)
-    const hasLost = (call: Calls[number]): boolean =>
-      promiseOf(call)?.hasLost() === true || (this.#hasRaced && promiseOf(call)?.isAwaited === true)
-    return new Set(unfinished.filter((call) => call.phase.type === 'queued' && hasLost(call)).map((call) => call.name))
+  /** The unstarted calls that have lost a native race at once, unlike those whose `await` is missing. */
+  unstartedLosers(unfinished: Calls): ReadonlySet<string> {
+    const losers = unfinished.filter(({ name, phase }) => phase.type === 'queued' && this.#hasLost(name))
+    return new Set(losers.map(({ name }) => name))
   }
 
-  onContinueIgnored(): void {
-    this.#warn('operation-dropped', 'a handler of', 'has not returned its job.continue, which replaces its result')
+  /** The mistake of a handler that has returned, if completing its job would drop a step or its failure. */
+  droppedStep(unfinished: Calls): SkeinError | undefined {
+    // The run itself refuses to end before a call has started.
+    if (unfinished.some(({ phase }) => phase.type === 'queued' && phase.isNew)) return undefined
+    const isPending = (name: string): boolean => unfinished.some((call) => call.name === name)
+    for (const [name, { promise }] of this.#calls)
+      if (promise?.isAwaited === false && (isPending(name) || this.#journal.get(name)?.state === 'failed'))
+        return mistake(`the handler returned without awaiting its step ${name}`, 'Await every step.')
+    // As after `forEach(async …)`. A sleep or a wait that is left behind has merely lost a race.
+    const step = unfinished.find(({ name, kind }) => kind === 'step' && !this.#hasLost(name))
+    return step && mistake(`the handler returned during its step ${step.name}`, 'Await every step, or use job.race.')
+  }
+
+  #hasLost(name: string): boolean {
+    const promise = this.#calls.get(name)?.promise
+    return promise?.hasLost() === true || (this.#hasRaced && promise?.isAwaited === true)
   }
 
   onStalled(): void {
     if (this.#journal.waiting().every((name) => this.#calls.has(name))) return
     const advice = 'any lock from before its suspension is still held, so take locks inside a step, or use job.defer'
     this.#warn('step-delayed', 'a replay in', `is blocked outside its steps: ${advice}`)
-  }
-
-  onEnded({ type }: RunEnding): void {
-    if (type === 'suspend' || type === 'fail') this.#warnIfRenamed()
-    // A follow-up and a suspended job share `later/ID`, so `afterActive` cannot wait for the end of the run.
-    if (type === 'suspend' && this.#attempt.claim.about?.value.afterActive === true)
-      this.#warn(
-        'operation-dropped',
-        'a push with afterActive replaces a suspended job of',
-        'and drops its later steps: use an ordered group instead',
-      )
   }
 
   #checkLimit(count: number, limit: number, what: string, remedy: string): void {
@@ -178,15 +177,6 @@ export class CallChecks {
       'a handler of',
       `has left its step ${withoutNumbers(name)} behind, which still has effects: ${advice}`,
     )
-  }
-
-  /** A name with a time or a random number in it repeats its step at every replay, and its wait never ends. */
-  #warnIfRenamed(): void {
-    const unmatched = this.#loaded.filter((name) => !this.#calls.has(name) && this.#journal.get(name)?.isReset !== true)
-    const hasNewSteps = this.#journal.names().length > this.#loaded.length
-    if (!hasNewSteps || unmatched.length <= TOLERATED_UNMATCHED_STEPS) return
-    const problem = `ran new steps instead of stored ones, such as ${unmatched[0]}`
-    this.#warn('step-delayed', 'a replay in', `${problem}: a step’s name must be the same in every replay`)
   }
 
   #warn(code: WarningCode, subject: string, problem: string): void {

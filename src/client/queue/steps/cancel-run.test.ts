@@ -31,12 +31,12 @@ stepsTest('a resumed cancellation takes only its own runs, and none that an undo
   const stranger = await halfCancel(client, 'children', 'stranger')
   const remaining = async () => Promise.all([parent, child, stranger].map(async ({ exists }) => exists()))
 
-  assert.equal(await queue.cancel('buckeroo', { active: true }), false)
+  assert.equal(await queue.cancel('buckeroo', { force: true }), false)
   assert.deepEqual(await remaining(), [true, true, true])
   await parent.store()
   await resumeCancellation(hostOf(scene), parent, {})
   assert.deepEqual(await remaining(), [true, false, true])
-  assert.equal(await queue.cancel('plumless', { active: true }), true)
+  assert.equal(await queue.cancel('plumless', { force: true }), true)
   assert.deepEqual(await remaining(), [false, false, true])
 })
 
@@ -61,7 +61,7 @@ stepsTest('a map that begins during a cancellation leaves no children', async (s
     return header
   }
   const host = hostOf(scene, { ...records, workflows: { ...records.workflows, get } })
-  assert.equal(await cancelWithDescendants(host, 'a', {}), true)
+  assert.equal(await cancelWithDescendants(host, 'a', {}, true), true)
   assert.equal(await children.size(), 0)
 })
 
@@ -71,6 +71,6 @@ stepsTest('a parent continues at once when its last child is cancelled', async (
   await push()
   await reaches('delayed')
   const [child] = await recordsOf(client, 'children').about.scan().all()
-  assert.equal(await client.queue('children').cancel(child?.key ?? assert.fail(), { active: true }), true)
+  assert.equal(await client.queue('children').cancel(child?.key ?? assert.fail(), { force: true }), true)
   assert.deepEqual(await result(), [true])
 })

@@ -1,6 +1,8 @@
 /**
- * `cancel` with `active`: removes a job in any state, and then its descendants. The claim goes with the job, which fences
- * its worker. A parent goes before its children, or it could push more, or handle their removal as their failure.
+ * `cancel` with `active` or `force`: removes a job in any state. The claim goes with the job, which fences its worker.
+ * Without `force`, a run is handed to a worker instead (`cancellation.ts`), so that it can compensate.
+ *
+ * With it, the run's descendants go too. A parent goes before its children, or it could push more, or handle their removal as their failure.
  * Its header stays until they are gone, so a repeated call or the sweep finishes what was interrupted.
  */
 import { failure, isStoreFull, SkeinError } from '../../../platform/base/index.ts'
@@ -19,10 +21,11 @@ import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 import { leaveBatch } from '../state/claimed.ts'
+import { isLater } from '../state/job-state.ts'
 import { dropCollectedResults, markCancelled, removeRun } from '../state/runs.ts'
 import { cancelPacked } from '../state/segments.ts'
 import { branch, txnOf, type Writes } from '../state/transition.ts'
-import { terminate, type ObservedJob } from '../state/unclaimed.ts'
+import { interruptRun, terminate, type ObservedJob } from '../state/unclaimed.ts'
 import { checkChildAccess, headerIn, ignoreDenial, type RunHost } from './cleanup.ts'
 import { childPrefix, runNamedBy, runPrefix, type RunHeader } from './format.ts'
 import { wakeParent } from './wake.ts'
@@ -30,29 +33,37 @@ import { wakeParent } from './wake.ts'
 type RemovalHost = RunHost & Pick<Session, 'transactions'>
 type Children = { readonly queue: string; readonly prefix: string }
 type Parent = RunHeader & { readonly run: string; readonly modRevision: number }
-type Relatives = { readonly job: ObservedJob; readonly parent: Omit<Parent, 'modRevision'> | undefined }
+/** `job` is undefined for a run that stays until it has compensated. */
+type Relatives = { readonly job: ObservedJob | undefined; readonly parent: Omit<Parent, 'modRevision'> | undefined }
 /** After an interruption, a child may be gone although its own children are not. */
-type Cancelling = { readonly options: CallOptions; readonly isResumed: boolean }
+type Cancelling = { readonly options: CallOptions; readonly isResumed: boolean; readonly isForced: boolean }
 type Removed = { readonly result: Relatives; readonly revision: number }
 
 /** The children that are removed at once. */
 const PAGE = 32
 
 /** Resolves with false if no job with this id is waiting, delayed, active or half cancelled. */
-export async function cancelWithDescendants(host: RemovalHost, id: string, options: CallOptions): Promise<boolean> {
+export async function cancelWithDescendants(
+  host: RemovalHost,
+  id: string,
+  options: CallOptions,
+  isForced: boolean,
+): Promise<boolean> {
+  const how = { options, isResumed: false, isForced }
   await refuseIfBullmq(host.records, 'job.remove()', options)
   if (await cancelOrUnpack(host, id, options)) return true
-  const removed = await remove(host, id, options)
+  const removed = await remove(host, id, how)
   if (removed === undefined) {
     const marked = (await cancelledRuns(host, runPrefix(id), options).catch(ignoreDenial)) ?? []
     const own = marked.filter((parent) => parent.id === id)
     for (const parent of own) await resumeCancellation(host, parent, options)
     return own.length > 0
   }
+  if (removed.result.job === undefined) return true
   await dropEarlierRecords(host, [id], removed.revision, options).catch(() => undefined)
   await wakeParentOf(host, removed.result.job)
   try {
-    for (const parent of parentsAmong([removed])) await removeDescendants(host, parent, { options, isResumed: false })
+    for (const parent of parentsAmong([removed])) await removeDescendants(host, parent, how)
   } catch (error) {
     throw withProgress(error, id)
   }
@@ -60,12 +71,12 @@ export async function cancelWithDescendants(host: RemovalHost, id: string, optio
 }
 
 export async function resumeCancellation(host: RemovalHost, parent: Parent, options: CallOptions): Promise<void> {
-  await removeDescendants(host, parent, { options, isResumed: true })
+  await removeDescendants(host, parent, { options, isResumed: true, isForced: true })
 }
 
-/** Cancels the children of one map, with their descendants. */
+/** Cancels the children of one map. Those that have begun cancel their own. */
 export async function cancelChildrenOf(host: RemovalHost, children: Children): Promise<void> {
-  await removeChildren(host, children, { options: {}, isResumed: false })
+  await removeChildren(host, children, { options: {}, isResumed: false, isForced: false })
 }
 
 /** If this fails, the parent of a cancelled child finds out at its next poll. */
@@ -89,7 +100,11 @@ async function cancelOrUnpack(host: RunHost, id: string, options: CallOptions): 
   return false
 }
 
-async function remove(host: RemovalHost, id: string, given: CallOptions): Promise<Removed | undefined> {
+async function remove(
+  host: RemovalHost,
+  id: string,
+  { options: given, isForced }: Cancelling,
+): Promise<Removed | undefined> {
   const { client, records } = host
   const plan = async (mayMark: boolean, options: CallOptions = {}): Promise<Plan<Relatives> | undefined> => {
     const [job] = (await commitUnconditionally(client, [observe(host, id)], options)).results
@@ -104,6 +119,14 @@ async function remove(host: RemovalHost, id: string, given: CallOptions): Promis
 
     const stored = await records.workflows.get(run, options)
     const header = headerIn(run, stored?.bytes)
+    if (!isForced && header !== undefined && job.about !== undefined) {
+      const delayed = isLater(job.state) ? await records.later.get(id, options) : undefined
+      const { guards, writes } = interruptRun(records, { ...dated, about: job.about }, run, delayed?.bytes)
+      return {
+        guards,
+        operation: { ...branch(records, [], writes), read: () => ({ job: undefined, parent: undefined }) },
+      }
+    }
     for (const queue of header?.childQueues ?? [])
       await checkChildAccess({ client, records: recordsOf(client, queue) }, run, options)
     const isCancelled = mayMark && header !== undefined && header.childQueues.length > 0
@@ -163,7 +186,7 @@ async function removeChildren(
   const parents = isResumed ? (await cancelledRuns(host, '', options)).filter(({ id }) => id.startsWith(prefix)) : []
   const scan = { ...options, prefix, pageSize: PAGE }
   for await (const page of resumingPages(records.about, { ...scan, keysOnly: true }))
-    parents.push(...parentsAmong(await Promise.all(page.map(async ({ key }) => remove(host, key, options)))))
+    parents.push(...parentsAmong(await Promise.all(page.map(async ({ key }) => remove(host, key, how)))))
   // A dead child stays in the dead-letter queue, but it may have died beside an unfinished map.
   for await (const page of resumingPages(records.why, scan)) {
     const runs = page.flatMap(({ bytes }) => runNamedBy(bytes) ?? [])

@@ -1,7 +1,7 @@
 /** Tests that whatever removes a job frees its steps and its children's results, and nothing else. */
 import assert from 'node:assert/strict'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
-import { connectClient, type Client } from '../../index.ts'
+import { connectClient } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { queueOf } from '../workers.testkit.ts'
 import { Shop } from './orders.testkit.ts'
@@ -12,28 +12,18 @@ const EMPTY = { waiting: 0, active: 0, delayed: 0, dead: 0 }
 const OF_CHILD = ['parts/steps', 'parts/workflows']
 const REPLACE = { id: 'a', replace: true } as const
 
-const REMOVALS: Readonly<Record<string, (orders: Shop['orders'], client: Client) => Promise<unknown>>> = {
-  cancel: async (orders) => orders.cancel('a'),
-  'op.cancel': async (orders, client) => client.txn().do(orders.op.cancel('a')).commit(),
-  purge: async (orders) => orders.purge(),
-  replace: async (orders) => orders.push({}, REPLACE),
-  'op.replace': async (orders, client) => client.txn().do(orders.op.push({}, REPLACE)).commit(),
-}
-
-clusterTest('each removal frees the steps of a parent, and its children’s results', async (scene) => {
+clusterTest('a forced purge frees the steps of a parent, and its children’s results', async (scene) => {
   const [ann] = scene.clients
   const shop = new Shop(ann, scene.simulation)
-  for (const [name, remove] of Object.entries(REMOVALS))
-    for (const state of ['delayed', 'waiting']) {
-      await shop.begin('a', { pause: 'map' })
-      if (state === 'waiting') await shop.orders.promote('a')
-      assert.ok((await shop.stored()).includes('parts/results'))
-      if (!name.includes('replace')) await ann.maintenance.raise(FULL)
-      await remove(shop.orders, ann)
-      assert.deepEqual(await shop.stored(), OF_CHILD, `${name} of a ${state} job`)
-      await ann.maintenance.disarm()
-      await shop.orders.purge()
-    }
+  for (const state of ['delayed', 'waiting']) {
+    await shop.begin('a', { pause: 'map' })
+    if (state === 'waiting') await shop.orders.promote('a')
+    assert.ok((await shop.stored()).includes('parts/results'))
+    await ann.maintenance.raise(FULL)
+    await shop.orders.purge({ force: true })
+    assert.deepEqual(await shop.stored(), OF_CHILD, `a ${state} job`)
+    await ann.maintenance.disarm()
+  }
 })
 
 clusterTest('a dead job keeps its steps until it is deleted, also under another id', async (scene) => {
@@ -47,7 +37,7 @@ clusterTest('a dead job keeps its steps until it is deleted, also under another 
   assert.deepEqual(await shop.stored(), [])
 })
 
-clusterTest('only the option active cancels an active run, also in a full store', async (scene) => {
+clusterTest('only the option force removes an active run, also in a full store', async (scene) => {
   const {
     clients: [ann, bob],
     simulation,
@@ -64,7 +54,7 @@ clusterTest('only the option active cancels an active run, also in a full store'
   await orders.push({}, { ...REPLACE, afterActive: true, delay: '1h' })
   await bob.maintenance.raise(FULL)
   assert.deepEqual(
-    [await orders.cancel('a', { active: true }), await orders.cancel('a', { active: true })],
+    [await orders.cancel('a', { force: true }), await orders.cancel('a', { force: true })],
     [true, false],
   )
   await bob.maintenance.disarm()
@@ -81,41 +71,44 @@ for (const [title, batched] of [
     await queueOf(ann).configure({ batched })
     const ids = await queueOf(ann).pushMany(['active', 'waiting', 'kept'])
     const job = await queueOf(ann).take()
-    for (const id of ids.slice(0, 2)) assert.equal(await queueOf(bob).cancel(id, { active: true }), true)
+    for (const id of ids.slice(0, 2)) assert.equal(await queueOf(bob).cancel(id, { force: true }), true)
     await assert.rejects(job.complete(queueOf(ann).op.push('effect')), { code: 'lease-lost' })
     assert.deepEqual(await queueOf(bob).counts(), { ...EMPTY, waiting: 1 })
   })
 
-clusterTest('the option active cancels all descendants, and no other job', async ({ clients: [ann], simulation }) => {
+clusterTest('the option force removes all descendants, and no other job', async ({ clients: [ann], simulation }) => {
   const shop = new Shop(ann, simulation)
   await shop.begin('a', { pause: 'map', child: { pause: 'map', child: { pause: 'map' } } })
   await shop.begin('b', { pause: 'map' })
   assert.equal((await shop.parts.counts()).delayed, 4)
-  await shop.orders.cancel('a', { active: true })
+  await shop.orders.cancel('a', { force: true })
   assert.deepEqual(await shop.parts.counts(), { ...EMPTY, delayed: 1 })
   assert.deepEqual(await shop.resume(), ['made,made', 'after0'])
   assert.deepEqual(await shop.stored(), [])
 })
 
-for (const active of [false, true])
-  clusterTest(`cancelling its last child wakes a parent, with active ${active}`, async ({ clients, simulation }) => {
-    const shop = new Shop(clients[0], simulation)
-    await shop.begin('a', { pause: 'map' })
-    for (const { id } of await jobsIn(shop.parts, 'delayed')) await shop.parts.cancel(id, { active })
-    await shop.work()
-    assert.match(shop.log.join(), /made,the child was cancelled.*after0/)
-  })
+for (const options of [{ active: true }, { force: true }])
+  clusterTest(
+    `cancelling its last child wakes a parent, with ${Object.keys(options).join()}`,
+    async ({ clients, simulation }) => {
+      const shop = new Shop(clients[0], simulation)
+      await shop.begin('a', { pause: 'map' })
+      for (const { id } of await jobsIn(shop.parts, 'delayed')) await shop.parts.cancel(id, options)
+      await shop.work()
+      assert.match(shop.log.join(), /made,the child was cancelled.*after0/)
+    },
+  )
 
-clusterTest('a child can cancel its parent as it completes', async ({ clients: [ann], simulation }) => {
+clusterTest('a child that completes cannot drop its parent', async ({ clients: [ann], simulation }) => {
   const shop = new Shop(ann, simulation)
   await shop.parts.pause()
   await shop.begin('a', { pause: 'map' })
   await shop.parts.resume()
   await (await shop.parts.take()).complete(shop.orders.op.cancel('a'))
-  assert.deepEqual(await shop.stored(), ['parts/results'])
+  assert.notEqual(await shop.orders.get('a'), undefined)
 })
 
-clusterTest('a role without the children’s queue cancels only the parent', async ({ clients, simulation, cluster }) => {
+clusterTest('a role without the children’s queue purges only the parent', async ({ clients, simulation, cluster }) => {
   await new Shop(clients[0], simulation).begin('a', { pause: 'map' })
   const { users } = clients[0]
   await users.roles.add('clerk')
@@ -129,8 +122,8 @@ clusterTest('a role without the children’s queue cancels only the parent', asy
   const auth = { username: 'clerk', password: 'password' }
   const clerk = connectClient(simulation.process('clerk').world, { endpoints: cluster.endpoints, auth })
   const shop = new Shop(clerk, simulation)
-  await assert.rejects(shop.orders.cancel('a', { active: true }), { code: 'permission-denied' })
-  assert.equal(await shop.orders.cancel('a'), true)
+  await assert.rejects(shop.orders.cancel('a', { force: true }), { code: 'permission-denied' })
+  assert.equal(await shop.orders.purge({ force: true }), 1)
   assert.deepEqual(await shop.stored(), ['parts/results', ...OF_CHILD])
   clerk.close()
 })

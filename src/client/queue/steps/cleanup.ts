@@ -2,17 +2,14 @@
  * Plans what is deleted together with a job that has steps: those, and the results of its children. They are only
  * deletions, which a full store accepts. What a role may not delete is left to the sweep (`sweep.ts`), or expires.
  */
-import { startsWith } from '../../../platform/base/index.ts'
 import { jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { keyIn, recordsOf, type Records } from '../key-layout.ts'
-import type { Sibling } from '../producer/read-first.ts'
+import { recordsOf } from '../key-layout.ts'
 import { hasCode, type Session } from '../session.ts'
 import { dropChildResults } from '../state/finished.ts'
 import { removeRun } from '../state/runs.ts'
 import { branch, exists, missing, type Writes } from '../state/transition.ts'
-import type { ObservedJob } from '../state/unclaimed.ts'
 import { childPrefix, isMarkedPushTime, isRunName, runNamedBy, runPrefix, type RunHeader } from './format.ts'
 
 export type RunHost = Pick<Session, 'client' | 'records'>
@@ -24,7 +21,7 @@ const MAX_CHILD_QUEUES = 16
 export function headerIn(
   run: string,
   bytes: Uint8Array | undefined,
-): Required<Omit<RunHeader, 'keyPrefix' | 'isResting'>> | undefined {
+): Required<Omit<RunHeader, 'keyPrefix'>> | undefined {
   if (!isRunName(run) || bytes === undefined) return undefined
   const { id, pushedMs, childQueues, isCancelled } = jsonObjectIn(bytes) ?? {}
   if (typeof id !== 'string' || !run.startsWith(runPrefix(id))) return undefined
@@ -49,12 +46,10 @@ export async function checkChildAccess(children: RunHost, run: string, options?:
   await commitUnconditionally(client, [branch(records, never, [dropChildResults(records, run)])], options)
 }
 
-/** `siblings` are the other operations of the transaction. */
 export async function planRunRemoval(
   { client, records }: RunHost,
   run: string,
   options?: CallOptions,
-  siblings: readonly Sibling[] = [],
 ): Promise<Writes> {
   const writes: Writes[number][] = []
   const header = await records.workflows.getMany([run], options).catch(ignoreDenial)
@@ -62,31 +57,13 @@ export async function planRunRemoval(
   writes.push(...removeRun(records, run))
   for (const name of headerIn(run, header[0]?.bytes)?.childQueues.slice(0, MAX_CHILD_QUEUES) ?? []) {
     const children = recordsOf(client, name)
-    if (putsResult(siblings, children, run)) continue
     const isAllowed = await checkChildAccess({ client, records: children }, run, options).then(() => true, ignoreDenial)
     if (isAllowed === true) writes.push(dropChildResults(children, run))
   }
   return writes
 }
 
-/** A child may cancel its parent as it completes, and a transaction cannot both put and delete a key. */
-function putsResult(siblings: readonly Sibling[], { results }: Records, run: string): boolean {
-  const prefix = keyIn(results, childPrefix(run))
-  return siblings.some(({ request }) => request.type === 'put' && startsWith(request.put.key, prefix))
-}
-
-/** Adds what the job owns, for a transition that removes it. A job without steps costs no read. */
-export async function withOwned(
-  host: RunHost,
-  job: ObservedJob,
-  options?: CallOptions,
-  siblings?: readonly Sibling[],
-): Promise<ObservedJob> {
-  const run = runNamedBy(job.about?.bytes)
-  return run === undefined ? job : { ...job, owned: await planRunRemoval(host, run, options, siblings) }
-}
-
-/** The same for removals that do not compare the metadata: each job's writes apply only if that is unchanged. */
+/** What each job owns, for a transition that removes it. Its writes apply only if its metadata is unchanged. */
 export async function readOwned(
   host: RunHost,
   section: 'about' | 'why',

@@ -55,7 +55,7 @@ export function planCombination(kind: Combination['kind'], given: unknown): Comb
       `job.${kind} takes a name and functions, not promises, as in { late: () => job.sleep(…) }`,
     )
   const compare: Combination['compare'] = (name, { order, winner }) => {
-    if (order === undefined || winner === undefined || bodies.some(([key]) => key === winner)) return undefined
+    if (order === undefined || winner === undefined || bodies.some(([key]) => key === winner)) return
     throw mistake(
       `${name} was decided by its branch ${winner}, which is missing`,
       'Keep the branch while such jobs exist.',

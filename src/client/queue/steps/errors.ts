@@ -41,5 +41,5 @@ export const withoutNumbers = (name: string): string => name.replaceAll(/\d+/g, 
 export const ignoredEvent = (queue: string, step: string): string =>
   `the wait ${withoutNumbers(step)} in the queue ${queue} has ignored an event that was written after the deadline: give job.waitFor the deadline as its timeout, and close the record in onTimeout`
 
-export const droppedSuccessor = (queue: string): string =>
-  `a step of the queue ${queue} pushes its own job’s id, which is dropped as a duplicate: return job.continue(value)`
+export const droppedSuccessor = (): SkeinError =>
+  mistake('a step pushes its own job’s id, which would be dropped as a duplicate', 'Return job.continue(value).')

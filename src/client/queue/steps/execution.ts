@@ -5,8 +5,9 @@ import { describeThrown } from '../job-failure.ts'
 import type { AttemptOptions } from '../job-metadata.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
+import type { CodeChange, Divergence } from './divergence.ts'
 import type { EventClock, Occurrence } from './event-clock.ts'
-import { MAX_KEPT_FAILURES, type EnclosingBranches, type StepKind, type StepRecord } from './format.ts'
+import { isDecision, MAX_KEPT_FAILURES, type EnclosingBranches, type StepKind, type StepRecord } from './format.ts'
 import { Interruption, NO_EFFECTS, type Effects, type Journal, type StepCommit } from './journal.ts'
 import type { RunEvent } from './run.ts'
 
@@ -18,6 +19,7 @@ export type Execution = {
   readonly attempt: AttemptDriver
   readonly journal: Journal
   readonly clock: EventClock
+  readonly divergence: Divergence
   readonly name: string
   readonly branch: EnclosingBranches | undefined
   /** The stored record without its backoff, or a new one. */
@@ -32,6 +34,8 @@ export type Execution = {
   readonly others: () => readonly string[]
   /** Commits the call's outcome when its turn has come. Resolves with undefined if a compare fails. */
   readonly commit: (record: StepRecord, effects: Effects, occurrence?: DatedOutcome) => Promise<StepCommit | undefined>
+  /** Stores the call's failure if its job is cancelled. */
+  readonly concludeIfCancelled: (execution: Execution) => Promise<Progress> | undefined
   /** Resolves when it is the turn of a backoff that has ended. A deadline may have come first. */
   readonly awaitBackoff: (occurrence: Occurrence) => Promise<void>
 }
@@ -39,13 +43,11 @@ export type Execution = {
 export type Progress = Extract<RunEvent, { readonly type: 'finished' | 'blocked' }>
 
 /** A checked call. If `execute` rejects, that is a fault, and no outcome of the step. */
-export type StepPlan = {
+export type StepPlan = CodeChange & {
   readonly kind: StepKind
   readonly execute: (execution: Execution) => Promise<Progress>
-  /** Whether it completes without running if the run is already beyond it. */
-  readonly skipIfPassed?: boolean
-  /** Throws a mistake, or returns a warning, if the call differs from the stored one. */
-  readonly compare?: (name: string, stored: StepRecord) => string | undefined
+  /** Throws if the call differs from the stored one. */
+  readonly compare?: (name: string, stored: StepRecord) => void
 }
 
 export const nowMsOf = ({ attempt }: Pick<Execution, 'attempt'>): number =>
@@ -78,10 +80,12 @@ export async function conclude(execution: Execution, record: StepRecord, occurre
 }
 
 /** The stored record, or a new one. */
-function recordOf(context: Omit<Execution, 'record'>, kind: StepKind): StepRecord {
-  const { journal, name, branch } = context
+function recordOf(context: Omit<Execution, 'record'>, plan: StepPlan): StepRecord {
+  const { journal, divergence, name, branch } = context
+  const { kind, was } = plan
   const stored = journal.get(name)
   if (stored !== undefined && stored.isReset !== true) return stored
+  const overtaken = divergence.overtakenBy(plan)
   return {
     kind,
     state: 'running',
@@ -90,17 +94,27 @@ function recordOf(context: Omit<Execution, 'record'>, kind: StepKind): StepRecor
     startedMs: nowMsOf(context),
     ...(stored?.generation !== undefined && { generation: stored.generation }),
     ...(journal.replay.expected() !== undefined && { isInserted: true }),
+    ...(overtaken.length > 0 && { overtaken }),
+    ...(was !== undefined && was !== name && { was }),
   }
 }
 
 export async function execute(context: Omit<Execution, 'record'>, plan: StepPlan): Promise<Progress> {
-  const { journal, name, signal } = context
+  const { journal, divergence, name, signal } = context
   await journal.open()
-  await journal.setResting(false)
+  const isUnknown = journal.get(name) === undefined && !isDecision(plan)
+  const isPassed = isUnknown && divergence.displacedBy(plan.kind) !== undefined
+  if (isPassed && plan.ifPassed === undefined) await divergence.check(name, plan.kind, signal)
   journal.checkHeld()
   if (signal.aborted) throw new Interruption()
-  const { retryMs, endedMs: _endedMs, eventMs: _eventMs, ...record } = recordOf(context, plan.kind)
-  if (record.isInserted === true && plan.skipIfPassed === true)
+  const {
+    retryMs,
+    endedMs: _endedMs,
+    eventMs: _eventMs,
+    isCancelled: _isCancelled,
+    ...record
+  } = recordOf(context, plan)
+  if (isPassed && plan.ifPassed === 'skip')
     return conclude({ ...context, record }, { ...record, state: 'completed', endedMs: record.startedMs })
   const { kept } = journal.get(name) ?? {}
   if (kept !== undefined && plan.kind === 'waitFor') {
@@ -108,6 +122,8 @@ export async function execute(context: Omit<Execution, 'record'>, plan: StepPlan
     const again = { ...record, ...outcome, endedMs: record.startedMs, hasWritten: true }
     return conclude({ ...context, record }, again, timerAt(context, eventMs))
   }
+  const cancelled = context.concludeIfCancelled({ ...context, record })
+  if (cancelled !== undefined) return cancelled
   if (retryMs !== undefined && !isDue(context, retryMs)) return { type: 'blocked', wait: { name, untilMs: retryMs } }
   if (retryMs !== undefined && plan.kind === 'step') await context.awaitBackoff(timerAt(context, retryMs))
   return plan.execute({ ...context, record: record.state === 'failed' ? { ...record, failedAttempts: 0 } : record })

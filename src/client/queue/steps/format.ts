@@ -20,8 +20,6 @@ export type RunHeader = {
   readonly keyPrefix?: string
   /** The queues in which the run has pushed children. Their ids start with `childPrefix(run)`. */
   readonly childQueues?: readonly string[]
-  /** Its worker waits in memory (`resting.ts`). */
-  readonly isResting?: boolean
   /** The job is gone. Its header stays until its descendants are too. */
   readonly isCancelled?: boolean
 }
@@ -81,6 +79,12 @@ export type StepRecord = {
   readonly concurrent?: readonly string[]
   /** The stored steps that a replay has given up waiting for. */
   readonly passed?: readonly string[]
+  /** The unfinished steps that the handler had left out when this one started, and that count as removed. */
+  readonly overtaken?: readonly string[]
+  /** Its former name, which its idempotency key keeps. */
+  readonly was?: string
+  /** Whether it has `failed` because its job was cancelled. */
+  readonly isCancelled?: boolean
   /** Whether it first started before the end of a replay, as a step does that a deploy has added. */
   readonly isInserted?: boolean
   /** How often `dead.retry` has reset the step. With `isReset`, it has not started since. */

@@ -74,6 +74,7 @@ stepsTest('a later job with the same id inherits no steps', async ({ queue, ran,
   await until(() => ran.length === 3)
   await reaches('delayed')
   await queue.dead.delete('a')
+  await queue.cancel('a', { force: true })
   await queue.push('replacement', { id: 'a', replace: true })
   await reaches(undefined)
   assert.equal(new Set(ran).size, 4)

@@ -177,7 +177,7 @@ stepsTest('after an undo, current data decides', async (scene) => {
   const { client, queue, simulation, send } = scene
   const { result } = await behindBacklog(scene, awaitsBriefly(scene), async () => {
     const { revision } = await client.put('mark', '')
-    await queue.purge()
+    await queue.purge({ force: true })
     await simulation.sleep(20_000)
     await client.undo({ prefix: 'q/', revision })
     await simulation.sleep(20_000)

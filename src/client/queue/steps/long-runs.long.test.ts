@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { StepError } from '../../index.ts'
 import { inEveryDispatchMode, numbers } from '../workers.testkit.ts'
-import { stepsSceneOf, stepsTest } from './steps.testkit.ts'
+import { stepsSceneOf, stepsTest, type Handler } from './steps.testkit.ts'
 
 for (const [title, between] of [
   ['a replay keeps the winner of a native race across progress', 'progress'],
@@ -17,7 +17,8 @@ for (const [title, between] of [
         await note(job, 'charge')
         if (between === 'progress') await job.progress(50)
         if (between === 'I/O' && isLater) await simulation.sleep(3_000)
-        if (between === 'added steps' && isLater) for (const name of numbers(70)) await job.step(name, () => 1)
+        if (between === 'added steps' && isLater)
+          for (const name of numbers(70)) await job.step(name, () => 1, { ifPassed: 'run' })
         return note(job, 'pack').then(() => 'ship')
       }
       await note(job, await Promise.race([pipeline(), job.sleep('deadline', '2s').then(() => 'refund')]))
@@ -26,21 +27,21 @@ for (const [title, between] of [
     assert.deepEqual([ran, replays], [['charge', 'pack', 'ship'], 3])
   })
 
-for (const skipIfPassed of [false, true])
+for (const options of [{ ifPassed: 'run' }, { ifPassed: 'skip' }, { skipIfPassed: true }] as const)
   stepsTest(
-    `a step that is added to a loop ${skipIfPassed ? 'skips' : 'warns of'} past turns`,
+    `a step that is added to a loop with ${JSON.stringify(options)} does so for past turns`,
     async ({ warnings, ran, run }) => {
       let executions = 0
       await run(async (job) => {
         const isDeployed = ++executions > 3
         for (const month of numbers(5)) {
-          if (isDeployed) await job.step(`fee ${month}`, () => ran.push(month), { skipIfPassed })
+          if (isDeployed) await job.step(`fee ${month}`, () => ran.push(month), options)
           await job.step(`charge ${month}`, () => 1)
           await job.sleep(`month ${month}`, '2s')
         }
       })
-      assert.deepEqual(ran, numbers(5).slice(skipIfPassed ? 3 : 0))
-      assert.match(warnings.join(), skipIfPassed ? /^$/ : /^replay-diverged: .*new step fee N/)
+      assert.deepEqual(ran, numbers(5).slice('ifPassed' in options && options.ifPassed === 'run' ? 0 : 3))
+      assert.deepEqual(warnings, [])
     },
   )
 
@@ -60,11 +61,12 @@ stepsTest(
   },
 )
 
-stepsTest('a map with other values warns, and with another count is a mistake', async ({ queue, warnings, run }) => {
+stepsTest('a map with other values fails its attempt, and with another count is a mistake', async (scene) => {
+  const { queue, errors, run } = scene
   const mapping = async (...values: number[][]): Promise<unknown> =>
     run(async (job) => job.id !== 'a' || job.map('all', queue, values.shift() ?? []))
-  await mapping([1, 2], [2, 1])
-  assert.match(warnings.join(), /gives the map all other values/)
+  await mapping([1, 2], [2, 1], [1, 2])
+  assert.match(errors.join(), /the map all has other values than its children/)
   await assert.rejects(mapping([1, 2], [1]), /has other values or another queue/)
 })
 
@@ -114,8 +116,8 @@ stepsTest('a step’s time limit is a failure, after which it commits nothing', 
   assert.deepEqual([code, ran, await data.get('count')], ['timed-out', [true, true], undefined])
 })
 
-stepsTest('sleepUntil takes what a step returns, and sleep warns of a timestamp', async (scene) => {
-  const { queue, simulation, warnings, work, push, reaches } = scene
+stepsTest('sleepUntil takes what a step returns', async (scene) => {
+  const { queue, simulation, work, push, reaches } = scene
   const dueMs = Math.round(simulation.process('clock').world.clock.wallMs()) + 86_400_000
   work(async (job) => {
     const times = await job.step('due', () => [
@@ -123,8 +125,7 @@ stepsTest('sleepUntil takes what a step returns, and sleep warns of a timestamp'
       new Date(dueMs),
       new Date(dueMs - 9_000_000).toISOString().replace('Z', '-02:30'),
     ])
-    await job.sleepUntil('seconds', dueMs / 1_000)
-    await Promise.all([...times.map(async (time, i) => job.sleepUntil(`until ${i}`, time)), job.sleep('wrong', dueMs)])
+    await Promise.all(times.map(async (time, i) => job.sleepUntil(`until ${i}`, time)))
   })
   await push()
   await reaches('delayed')
@@ -133,7 +134,6 @@ stepsTest('sleepUntil takes what a step returns, and sleep warns of a timestamp'
     sleeps?.map(({ deadlineMs = 0 }) => Math.abs(deadlineMs - dueMs) < 60_000),
     [true, true, true],
   )
-  assert.match(warnings.join(), /not seconds.*use job.sleepUntil/)
 })
 
 inEveryDispatchMode('a job that continues has fresh steps, and keeps its parent', async (scene) => {
@@ -158,21 +158,16 @@ stepsTest('a job that continues keeps its place in an ordered group', async ({ q
   assert.deepEqual(ran, [1, 2, 3, 10])
 })
 
-stepsTest(
-  'a dropped successor and a child’s successor name job.continue',
-  async ({ queue, warnings, work, push, until }) => {
-    work(async (job) => {
-      const { id, value } = job
-      if (id !== 'a') return value === 1 ? queue.op.push(2, { id }) : undefined
-      await job.step('operation', async (step) => step.transact((tx) => tx.do(queue.op.push(1, { id }))))
-      await job.step('call', async () => queue.push(1, { id }))
-      return job.map('all', queue, [1])
-    })
-    await push()
-    await until(() => warnings.length > 2)
-    assert.match(warnings.join(), /(?:a step .*job.continue.*){2}a child .*job.continue/)
-  },
-)
+stepsTest('a step or a child that pushes its successor is refused, and names job.continue', async (scene) => {
+  const { queue, run } = scene
+  const { op } = queue
+  const inTransaction: Handler = async (job) =>
+    job.step('operation', async (step) => step.transact((tx) => tx.do(op.push(1, { id: job.id }))))
+  const inBody: Handler = async (job) => job.step('call', async () => queue.push(1, { id: job.id }), { attempts: 1 })
+  for (const handle of [inTransaction, inBody]) await assert.rejects(run(handle), /its own job’s id.*job\.continue/)
+  const outcomes = await run(async (job) => (job.id === 'a' ? job.map('all', queue, [1]) : op.push(2, { id: job.id })))
+  assert.match(JSON.stringify(outcomes), /a child cannot push its successor.*job\.continue/)
+})
 
 stepsTest('a wait on a busy key backs off, and ends while the key is busy', async (scene) => {
   const { queue, data, simulation, ran, work, push, result } = scene

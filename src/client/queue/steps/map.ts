@@ -18,6 +18,7 @@ import { MAX_RESULT_BYTES, type StoredResult } from '../results.ts'
 import { dropCollectedResults } from '../state/runs.ts'
 import { exists } from '../state/transition.ts'
 import { optionsOf } from './arguments.ts'
+import { CHANGE_OPTIONS, checkChange, diverged, type CodeChange } from './divergence.ts'
 import { mistake } from './errors.ts'
 import { completedRecord, finished, nowMsOf, type Execution, type StepPlan, type Progress } from './execution.ts'
 import { childPrefix, stepLabel, type StepRecord } from './format.ts'
@@ -67,18 +68,20 @@ type Mapping<T> = {
 export function planMap<T>(
   queue: ChildQueue<T, never>,
   values: readonly T[],
-  given: MapOptions<T> | undefined,
+  given: (MapOptions<T> & CodeChange) | undefined,
 ): StepPlan {
   const records = (queue as { readonly [QUEUE_RECORDS]?: Records } | undefined)?.[QUEUE_RECORDS]
   if (records === undefined || !Array.isArray(values))
     refuse('invalid-request', 'job.map takes a name, a queue from client.queue, and an array of values')
   if (values.length > MAX_CHILDREN)
     throw mistake(`job.map takes up to ${MAX_CHILDREN} values, not ${values.length}`, 'Give each child several values.')
-  const options = optionsOf('job.map', given, [...PUSH_OPTIONS, 'each'])
+  const { was, ifPassed, ...options } = optionsOf('job.map', given, [...PUSH_OPTIONS, ...CHANGE_OPTIONS, 'each'])
+  if (ifPassed === 'skip') refuse('invalid-request', 'job.map cannot be skipped, because it resolves with outcomes')
   const mapping: Mapping<T> = { queue, records, values: Array.from<T>(values), options, digest: digestOf(values) }
   return {
     kind: 'map',
-    compare: (name, { children }) => children && differenceOf(name, children, mapping),
+    ...checkChange({ was, ifPassed }),
+    compare: (name, { children }) => children && checkValues(name, children, mapping),
     execute: async (execution) => collect(execution, await pushChildren(execution, mapping)),
   }
 }
@@ -93,11 +96,7 @@ function digestOf(values: readonly unknown[]): number {
 }
 
 /** Outcomes are matched to values by their index. A map of 0.9.0 has no digest, and has been allowed to differ. */
-function differenceOf<T>(
-  name: string,
-  stored: MapChildren,
-  { records, values, digest }: Mapping<T>,
-): string | undefined {
+function checkValues<T>(name: string, stored: MapChildren, { records, values, digest }: Mapping<T>): void {
   const isPushing = stored.pushed < stored.count
   const hasOtherCount = stored.count !== values.length
   if ((hasOtherCount && (isPushing || stored.digest !== undefined)) || (isPushing && stored.queue !== records.name))
@@ -105,8 +104,8 @@ function differenceOf<T>(
       `the map ${name} has other values or another queue than when it began`,
       'Compute its values in a step.',
     )
-  if (!hasOtherCount && (stored.digest ?? digest) === digest) return undefined
-  return `gives the map ${name} other values than its children have got: compute them in a step`
+  if ((stored.digest ?? digest) !== digest)
+    throw diverged(`the map ${name} has other values than its children have got`, 'Compute its values in a step.')
 }
 
 async function pushChildren<T>(execution: Execution, mapping: Mapping<T>): Promise<MapChildren> {

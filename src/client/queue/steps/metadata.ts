@@ -10,6 +10,8 @@ export type RunMetadata = {
   readonly parent?: { readonly queue: string; readonly id: string }
   /** How long the handler may await something other than a step before the run is suspended. */
   readonly lingerMs?: number
+  /** Asks the worker to cancel this run. If it `wasActive`, a body may still be running elsewhere. */
+  readonly cancellation?: { readonly run: string; readonly wasActive: boolean }
   /** Since when workers have found no header. */
   readonly headerMissingMs?: number
 }

@@ -57,7 +57,7 @@ async function checkCancellation({ clients: [ann, bob], simulation }: Scene, dic
   const interruption = new AbortController()
   const interruptedMs = dice.deal(Infinity, 4, 8)
   if (interruptedMs < Infinity) void simulation.sleep(interruptedMs).then(() => interruption.abort())
-  const cancel = async (signal?: AbortSignal) => queue.cancel('victim', { active: true, ...(signal && { signal }) })
+  const cancel = async (signal?: AbortSignal) => queue.cancel('victim', { force: true, ...(signal && { signal }) })
   assert.equal(await cancel(interruption.signal).catch(async () => cancel()), true)
 
   const reasons = await Promise.all(QUEUES.map(async (name) => recordsOf(bob, name).why.scan().all()))

@@ -1,6 +1,6 @@
 /** What a retry from a step repeats, what `job.continue` ends, and what reaches a run in a short wait. */
 import assert from 'node:assert/strict'
-import type { Job, Operation, Tx } from '../../index.ts'
+import type { Job, Tx } from '../../index.ts'
 import { stepsTest, type Handler } from './steps.testkit.ts'
 
 stepsTest('a retry from a branch spares its siblings, again and again', async (scene) => {
@@ -97,7 +97,7 @@ stepsTest('job.continue acts after finally if it is returned, and otherwise warn
   for (const [handle, result, steps, warning] of [
     [returned, 'continued', ['release'], /^$/],
     [withRelease(async (job) => job.continue(1)), 'continued', [], /does not run/],
-    [withRelease(async (job) => void job.continue(1)), 'continued', ['release'], /has not returned its job.continue/],
+    [withRelease(async (job) => void job.continue(1)), 'continued', ['release'], /^$/],
     [withRelease(async (job) => void job.completeWith('done')), 'done', undefined, /does not run/],
   ] as const) {
     const before = warnings.length
@@ -105,6 +105,8 @@ stepsTest('job.continue acts after finally if it is returned, and otherwise warn
     assert.deepEqual(ran.splice(0), steps ?? [])
     assert.match(warnings.slice(before).join(), warning)
   }
+  const both: Handler = async (job) => [job.continue(1)].length
+  await assert.rejects(run(both), /called job.continue, but returned something else/)
 })
 
 stepsTest('a failure in finally overrides a returned job.continue', async ({ run }) => {
@@ -116,55 +118,6 @@ stepsTest('a failure in finally overrides a returned job.continue', async ({ run
     }
   })
   await assert.rejects(failing, /stuck/)
-})
-
-stepsTest('cancel and replace reach a run in a short backoff, but not in its body', async (scene) => {
-  const { client, queue, simulation, ran, warnings, work, push, until, keysOfRuns } = scene
-  const commit = async (operation: Operation<unknown>): Promise<unknown> => client.txn().do(operation).commit()
-  const replacing = { id: 'a', replace: true }
-  work(async (job) => {
-    if (job.value !== null) return ran.push(job.value)
-    return job.step('call', async (step) =>
-      simulation.sleep(500 * ran.push(step.attempt)).then(() => step.fail('busy')),
-    )
-  })
-  for (const [drop, expected] of [
-    [async () => queue.cancel('a'), []],
-    [async () => commit(queue.op.cancel('a')), []],
-    [async () => queue.push('new', replacing), ['new']],
-    [async () => commit(queue.op.push('new', replacing)), ['new']],
-  ] as const) {
-    await push()
-    await until(() => ran.length === 2)
-    assert.equal(await queue.cancel('a'), false)
-    await assert.rejects(queue.push('new', replacing), { code: 'already-exists' })
-    await simulation.sleep(1_500)
-    assert.ok(await drop())
-    await simulation.sleep(5_000)
-    assert.deepEqual([ran.splice(0), await keysOfRuns(), await queue.get('a')], [[1, 2, ...expected], [], undefined])
-  }
-  assert.deepEqual(
-    new Set(warnings.map((warning) => /^run-dropped: (\w+)/.exec(warning)?.[1])),
-    new Set(['cancel', 'replace']),
-  )
-})
-
-stepsTest('the rest of a lost worker does not expose the next one', async (scene) => {
-  const { client, queue, simulation, ran, work, push, until } = scene
-  work(
-    async (job) => job.step('call', async (step) => (ran.push(1) > 1 ? simulation.sleep(3_000) : step.fail('busy'))),
-    {
-      concurrency: 2,
-    },
-  )
-  await push({ backoffMs: 300 })
-  await until(async () => (await queue.get('a'))?.steps?.[0]?.state === 'retrying')
-  await queue.pause()
-  await client.delete('q/claims/a')
-  await simulation.sleep(2_000)
-  await queue.resume()
-  await until(() => ran.length === 2)
-  assert.equal(await queue.cancel('a'), false)
 })
 
 stepsTest('a retry does not repeat the writes of an onTimeout', async (scene) => {

@@ -38,6 +38,11 @@ export class Replay {
     return this.#ahead.values().next().value
   }
 
+  /** The step that has this outcome. */
+  expectedName(): string | undefined {
+    return this.#ahead.keys().next().value
+  }
+
   /** Whether an earlier attempt has made this call at the end of its replay. */
   isResumed(name: string): boolean {
     const record = this.#records.get(name)

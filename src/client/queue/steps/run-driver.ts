@@ -5,8 +5,10 @@ import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { Ending } from '../worker/attempt.ts'
 import { checkName } from './arguments.ts'
 import { CallChecks } from './call-checks.ts'
+import { concludeIfCancelled } from './cancellation.ts'
 import { cancelLostChildren, combine, type Combination, type Interrupted } from './combinators.ts'
 import { Deferred } from './deferred.ts'
+import { Divergence } from './divergence.ts'
 import { attemptEndingOf, faultOf } from './endings.ts'
 import { mistake, StepError } from './errors.ts'
 import { EventClock, type Occurrence } from './event-clock.ts'
@@ -27,11 +29,11 @@ const DRAIN_MS = 10_000
 const STALLED_REPLAY_MS = 10_000
 /** How long a commit keeps its key locks without a permit, which may wait for a body that needs them. */
 const LOCKED_WAIT_MS = 250
-/** A shorter rest is not worth the two writes that let `cancel` reach it. */
-const NOTED_REST_MS = 100
 
 type StepRequest = {
   readonly name: string
+  /** The name by which the handler knows it, if `name` is its former one. */
+  readonly calledAs?: string
   readonly kind: StepKind
   readonly branch: Branch | undefined
   readonly onStart: () => StepPlan
@@ -54,8 +56,13 @@ export class RunDriver {
   readonly #journal: Journal
   readonly #clock: EventClock
   readonly #checks: CallChecks
+  readonly #divergence: Divergence
   readonly #deferred: Deferred
+  /** The errors with which the job's cancellation has reached the handler. */
+  readonly #cancellations = new Set<unknown>()
   readonly #shortWaits = new ShortWaits()
+  /** A mistake may be found inside a transaction function, where the worker's own writes would be refused. */
+  readonly #dispatchOutside: (event: RunEvent) => void
   #state: RunState = OPEN
   readonly #pending = new Map<string, PendingStep>()
   readonly #tentativeOrders = new Map<string, number>()
@@ -78,6 +85,8 @@ export class RunDriver {
     this.#journal = journal
     this.#clock = new EventClock(() => attempt.session.world.clock.wallMs(), journal.written())
     this.#checks = new CallChecks(attempt, journal)
+    this.#divergence = new Divergence(attempt, journal)
+    this.#dispatchOutside = bindContext(attempt.session.world.asyncContext, (event: RunEvent) => this.#dispatch(event))
     this.#deferred = new Deferred(attempt.session)
     if (journal.waiting().length > 0)
       this.#after(STALLED_REPLAY_MS, () => void (this.#pending.size === 0 && this.#checks.onStalled()))
@@ -87,15 +96,16 @@ export class RunDriver {
   }
 
   /** Settles only with the step's outcome. */
-  call(name: string, planOf: () => StepPlan | Combination): Promise<unknown> {
+  call(given: string, planOf: () => StepPlan | Combination): Promise<unknown> {
     const branch = this.#enclosingBranch()
-    const promise = StepPromise.following(this.#call(name, branch, planOf), this.#reactions)
+    const promise = StepPromise.following(this.#call(given, branch, planOf), this.#reactions)
+    const name = this.#checks.storedName(given)
     this.#checks.track(name, promise)
     if (branch !== undefined) promise.onAwaited = () => this.#refuseIfInterrupted(name, branch)
     return promise
   }
 
-  async #call(name: string, branch: Branch | undefined, planOf: () => StepPlan | Combination): Promise<unknown> {
+  async #call(given: string, branch: Branch | undefined, planOf: () => StepPlan | Combination): Promise<unknown> {
     if (isWithin(branch, 'ended')) return never()
     if (this.#state.status.type === 'ended') {
       this.#onLate(undefined)
@@ -104,19 +114,21 @@ export class RunDriver {
     const outer = this.#enclosingBody()
     const remedy = 'Call steps from the handler, or from plain functions that it calls.'
     if (outer !== undefined)
-      return this.#fault(mistake(`the step ${name} is inside the step ${outer.name}`, remedy), outer.name)
+      return this.#fault(mistake(`the step ${given} is inside the step ${outer.name}`, remedy), outer.name)
     let plan: StepPlan | Combination
+    let name: string
     try {
-      checkName(name)
+      checkName(given)
       plan = planOf()
-      this.#checks.admit(name, plan, this.#state.calls)
+      name = this.#checks.admit(given, plan, this.#state.calls)
     } catch (error) {
       return this.#fault(error)
     }
+    this.#divergence.onCalled(name)
     if (!isWithin(branch, 'replaying')) this.#journal.replay.onCalled(name)
     if ('bodies' in plan) return this.#combine(name, branch, plan)
     const bound = { ...plan, execute: bindContext(this.#attempt.session.world.asyncContext, plan.execute) }
-    return this.#enqueue({ name, kind: plan.kind, branch, onStart: () => bound }, false)
+    return this.#enqueue({ name, calledAs: given, kind: plan.kind, branch, onStart: () => bound }, false)
   }
 
   async #combine(name: string, parent: Branch | undefined, combination: Combination): Promise<unknown> {
@@ -221,8 +233,9 @@ export class RunDriver {
   onSettled(ending: Ending): void {
     const prepared = this.#prepared
     if (ending.type === 'complete' && prepared !== undefined && !isWithin(prepared.branch, 'ended')) {
-      this.#checks.onContinueIgnored()
-      this.#continue(prepared.nextValue)
+      const problem = 'the handler has called job.continue, but returned something else'
+      if (ending.operations.length === 0 && ending.result === undefined) this.#continue(prepared.nextValue)
+      else return void this.#fault(mistake(problem, 'Return job.continue(value).'))
     }
     const error = ending.type === 'fail' ? ending.error : undefined
     this.#onLate(error)
@@ -230,10 +243,15 @@ export class RunDriver {
     if (this.#isContinued && ending.type === 'complete' && ending.operations.length > 0)
       this.#attempt.notify({ type: 'operations-dropped' })
     this.#isContinued ||= ending.type === 'requeue'
-    if (ending.type !== 'fail' && this.#state.status.type === 'open')
-      this.#dispatch({ type: 'interrupted', names: this.#checks.onReturned(this.#state.calls) })
+    if (ending.type !== 'fail' && this.#state.status.type === 'open') {
+      this.#dispatch({ type: 'interrupted', names: this.#checks.unstartedLosers(this.#state.calls) })
+      const dropped = this.#checks.droppedStep(this.#state.calls)
+      if (dropped !== undefined) return void this.#fault(dropped)
+    }
+    if (this.#cancellations.has(error))
+      return this.#dispatch({ type: 'settled', ending: { type: 'complete', operations: [], isCancelled: true } })
     // Another attempt would replay the same failure.
-    this.#dispatch({
+    return this.#dispatch({
       type: 'settled',
       ending: error instanceof StepError ? { type: 'fail', error, isFinal: true } : ending,
     })
@@ -288,7 +306,7 @@ export class RunDriver {
         this.#onBusy()
         return this.#deliver(effect.name)
       case 'rest':
-        return this.#onRest()
+        return this.#attempt.pauseTimeLimit()
       case 'gap':
         return this.#onGap()
       case 'end':
@@ -296,13 +314,6 @@ export class RunDriver {
       default:
         return effect satisfies never
     }
-  }
-
-  #onRest(): void {
-    const soonMs = this.#attempt.session.world.clock.wallMs() + NOTED_REST_MS
-    this.#attempt.pauseTimeLimit()
-    if (this.#state.calls.every(({ phase }) => phase.type !== 'waiting' || phase.wait.untilMs > soonMs))
-      handleRejection(this.#journal.setResting(true))
   }
 
   #onGap(): void {
@@ -334,6 +345,7 @@ export class RunDriver {
         attempt: this.#attempt,
         journal: this.#journal,
         clock: this.#clock,
+        divergence: this.#divergence,
         name,
         branch: step.branch?.path,
         signal: step.controller.signal,
@@ -341,6 +353,7 @@ export class RunDriver {
         runBody: (body, signal = step.controller.signal) => this.#runBody(step, body, signal),
         awaitBackoff: async (occurrence) => this.#awaitBackoff(step, occurrence),
         commit: async (...outcome) => this.#commit(step, ...outcome),
+        concludeIfCancelled,
         fault,
       },
       plan,
@@ -395,6 +408,7 @@ export class RunDriver {
     dated?: DatedOutcome,
   ): Promise<StepCommit | undefined> {
     const { name } = step
+    this.#checks.checkEffects(effects)
     const occurrence = dated?.isAlone === true ? undefined : dated
     if (step.kind === 'waitFor') this.#checks.onRead(name, effects.compares)
     const unlock =
@@ -451,20 +465,23 @@ export class RunDriver {
 
   #deliver(name: string): void {
     const step = this.#pending.get(name) as PendingStep
-    const { state, result, failures, order = this.#tentativeOrders.get(name) } = this.#journal.get(name) as StepRecord
+    const record = this.#journal.get(name) as StepRecord
+    const { state, result, failures, order = this.#tentativeOrders.get(name) } = record
     invariant(order !== undefined, 'delivered-outcome-has-an-order')
     this.#pending.delete(name)
     this.#journal.replay.onDelivered(name, order)
     this.#checks.onDelivered(step.kind, this.#state.calls)
     this.#linger()
-    if (state === 'failed' && !isDecision(step)) step.reject(new StepError(name, failures?.at(-1) ?? {}))
-    else step.resolve(result)
+    if (state !== 'failed' || isDecision(step)) return step.resolve(result)
+    const error = new StepError(step.calledAs ?? name, failures?.at(-1) ?? {})
+    if (record.isCancelled === true) this.#cancellations.add(error)
+    return step.reject(error)
   }
 
   /** The handler must not catch this: it would compensate for a step that may have committed. */
   async #fault(error: unknown, name?: string): Promise<never> {
-    this.#dispatch({ type: 'faulted', ending: faultOf(error) })
-    if (name !== undefined) this.#dispatch({ type: 'dropped', name })
+    this.#dispatchOutside({ type: 'faulted', ending: faultOf(error) })
+    if (name !== undefined) this.#dispatchOutside({ type: 'dropped', name })
     return never()
   }
 
@@ -481,7 +498,6 @@ export class RunDriver {
     const { world, pacer } = attempt.session
     const ending = attemptEndingOf(given, this.#journal, this.#state.unconfirmed)
     this.#cleanUp()
-    this.#checks.onEnded(given)
     if (given.type === 'suspend' && ending.type === 'requeue') this.#suspendedMs = world.clock.monotonicMs()
     // The attempt may be in the middle of the transition that has aborted this run.
     void Promise.resolve().then(() => {

@@ -1,36 +1,9 @@
 /** What the queue's calls do with a job that has begun its steps, and how an operator repairs one. */
 import assert from 'node:assert/strict'
-import type { Operation } from '../../index.ts'
 import { numbers } from '../workers.testkit.ts'
 import { stepsTest, type Handler } from './steps.testkit.ts'
 import { codecs } from '../../base/codec.ts'
 import { queueView } from '../key-layout.ts'
-
-stepsTest('a call that drops a run warns, unless it was asked to', async (scene) => {
-  const { client, queue, warnings, work, push, reaches } = scene
-  const commit = async (operation: Operation<unknown>): Promise<unknown> => client.txn().do(operation).commit()
-  const replacing = { id: 'a', replace: true }
-  for (const [expected, drop] of [
-    ['cancel', async (own) => own.cancel('a')],
-    ['cancel', async (own) => own.promote('a').then(async () => commit(own.op.cancel('a')))],
-    ['replace', async (own) => own.push(1, replacing)],
-    ['replace', async (own) => commit(own.op.push(1, replacing))],
-    ['purge', async (own) => own.purge()],
-    [undefined, async (own) => own.cancel('a', { active: true })],
-  ] satisfies [string | undefined, (own: typeof queue) => Promise<unknown>][]) {
-    const before = warnings.length
-    const worker = work(async (job) => job.sleep('nap', '1d'))
-    await push()
-    await reaches('delayed')
-    await worker.stop()
-    await drop(queue)
-    await push({ delay: '1d' })
-    await drop(queue)
-    await queue.purge()
-    const calls = warnings.slice(before).map((warning) => /^run-dropped: (\w+)/.exec(warning)?.[1])
-    assert.deepEqual(calls, expected === undefined ? [] : [expected])
-  }
-})
 
 stepsTest('listings say what a run waits for', async ({ queue, work, push, reaches, waitForEvent }) => {
   work(waitForEvent)
@@ -76,7 +49,7 @@ stepsTest('operations on one run combine while it waits', async (scene) => {
       await reaches('delayed')
       ran.splice(0, ran.length, ...new Set(ran))
     }
-  assert.deepEqual((await client.txn().do(op.wake('a'), op.cancel('a')).commit()).results, [true, true])
+  assert.deepEqual((await client.txn().do(op.wake('a'), op.cancel('a')).commit()).results, [true, false])
 })
 
 stepsTest('a run that an undo returns checks its waits again', async (scene) => {
@@ -85,7 +58,7 @@ stepsTest('a run that an undo returns checks its waits again', async (scene) => 
   await push()
   await reaches('delayed')
   const { revision } = await client.put('mark', '')
-  await queue.purge()
+  await queue.purge({ force: true })
   await send(7)
   await client.undo({ prefix: 'q/', revision })
   assert.equal(await result(), 7)
@@ -204,13 +177,13 @@ for (const [title, isSwept] of [
     void watch[Symbol.asyncIterator]()
       .next()
       .then(() => interruption.abort())
-    await assert.rejects(queue.cancel('a', { active: true, signal: interruption.signal }), /not all of its descendants/)
+    await assert.rejects(queue.cancel('a', { force: true, signal: interruption.signal }), /not all of its descendants/)
     assert.ok((await leaves.size()) > 0)
     if (isSwept) await simulation.sleep(70_000)
-    else assert.equal(await queue.cancel('a', { active: true }), true)
+    else assert.equal(await queue.cancel('a', { force: true }), true)
     for (const prefix of ['q/workflows/', 'children/workflows/', 'children/about/', 'leaves/about/'])
       assert.equal((await client.range({ prefix })).count, 0, prefix)
-    assert.equal(await queue.cancel('a', { active: true }), false)
+    assert.equal(await queue.cancel('a', { force: true }), false)
   })
 
 stepsTest('a cancelled job without steps gets its abort', async ({ queue, simulation, ran, work, push, until }) => {
@@ -222,7 +195,7 @@ stepsTest('a cancelled job without steps gets its abort', async ({ queue, simula
   await simulation.sleep(3_000)
   for (const [i, id] of ids.entries()) {
     assert.equal(ran.length, i)
-    await queue.cancel(id, { active: true })
+    await queue.cancel(id, { force: true })
     await until(() => ran.length > i)
   }
 })

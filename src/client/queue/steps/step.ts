@@ -6,6 +6,7 @@ import { checkBoolean, checkDelay, checkOptions } from '../producer/push-options
 import { pause } from '../session.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 import { checkFunction, optionsOf } from './arguments.ts'
+import { CHANGE_OPTIONS, checkChange, type CodeChange } from './divergence.ts'
 import { mistake } from './errors.ts'
 import {
   completedRecord,
@@ -22,7 +23,7 @@ import { asJson } from './result.ts'
 import { transactStep, type Transacted } from './step-transact.ts'
 import type { StepContext, StepOptions } from './types.ts'
 
-type AllOptions = StepOptions & { readonly skipIfPassed?: boolean }
+type AllOptions = StepOptions & CodeChange & { readonly skipIfPassed?: boolean }
 
 const OPTIONS: readonly (keyof AllOptions)[] = [
   'attempts',
@@ -34,6 +35,7 @@ const OPTIONS: readonly (keyof AllOptions)[] = [
   'jitter',
   'timeLimit',
   'timeLimitMs',
+  ...CHANGE_OPTIONS,
   'skipIfPassed',
 ]
 /** A quicker step is not worth a write that shows it as running. */
@@ -44,10 +46,10 @@ const RETURN_IT = 'End the step with return step.transact(…), and do the rest 
 
 export function planStep(body: (step: StepContext) => unknown, given?: AllOptions): StepPlan {
   checkFunction('job.step', body)
-  const { skipIfPassed = false, ...options } = optionsOf('job.step', given, OPTIONS)
-  checkBoolean('skipIfPassed', skipIfPassed)
+  const { was, ifPassed, skipIfPassed, ...options } = optionsOf('job.step', given, OPTIONS)
+  const change = checkChange({ was, ifPassed }, skipIfPassed)
   checkOptions(options)
-  return { kind: 'step', skipIfPassed, execute: async (execution) => new StepAttempt(execution).run(body, options) }
+  return { kind: 'step', ...change, execute: async (execution) => new StepAttempt(execution).run(body, options) }
 }
 
 class StepAttempt {
@@ -98,7 +100,7 @@ class StepAttempt {
     const step: StepContext = {
       idempotencyKey: stepKey(
         record.hasKeyPrefix === true ? journal.keyPrefix : journal.run,
-        stepLabel(name, record.generation),
+        stepLabel(record.was ?? name, record.generation),
       ),
       signal: this.#controller.signal,
       attempt: (record.failedAttempts ?? 0) + 1,

@@ -42,7 +42,10 @@ stepsTest('the first run gets a result as a replay does', async ({ ran, run }) =
 stepsTest('steps may be added, removed and reordered', async ({ ran, note, work, push, reaches, result }) => {
   const version = (names: readonly string[]) =>
     work(async (job) => {
-      for (const name of names) await (name === 'nap' ? job.sleep(name, '5s') : note(job, name))
+      for (const name of names)
+        if (name === 'nap') await job.sleep(name, '5s')
+        else if (name === 'new') await job.step(name, () => ran.push(name), { ifPassed: 'run' })
+        else await note(job, name)
     })
   const first = version([...numbers(40), 'nap'])
   await push()
@@ -125,7 +128,7 @@ stepsTest('a check polls, and only its last run writes', async ({ data, ran, war
   assert.deepEqual([result, ran, (await data.get('count'))?.version, warnings], [true, [1, 1, 1, 1], 1, []])
 })
 
-stepsTest('a missing wake-up, an untracked check and a missing await each warn', async (scene) => {
+stepsTest('a missing wake-up and an untracked check warn, and a missing await is a mistake', async (scene) => {
   const { data, warnings, work, push, reaches, result } = scene
   work(async (job) => {
     await job.waitFor('event', async (tx) => tx.get(data, 'event'), { timeout: '3s' })
@@ -135,39 +138,25 @@ stepsTest('a missing wake-up, an untracked check and a missing await each warn',
   await push()
   await reaches('delayed')
   await data.put('event', 1)
-  await result()
-  assert.match(warnings.join(), /only at the timeout.*reads nothing through tx.*never awaited its step nap/)
+  await assert.rejects(result(), /without awaiting its step nap/)
+  assert.match(warnings.join(), /only at the timeout.*reads nothing through tx/)
 })
 
-stepsTest('steps that a forEach leaves behind warn', async ({ simulation, warnings, ran, note, run }) => {
-  await run(async (job) => {
-    void job.step('slow', async () => simulation.sleep(100)).then(async () => note(job, 'lost'))
-    await note(job, 'awaited')
-  })
-  assert.deepEqual(ran, ['awaited'])
-  assert.match(warnings.join(), /returned during its step slow/)
-})
-
-stepsTest('a job with afterActive warns only if it is suspended', async ({ warnings, note, run }) => {
+stepsTest('a job with afterActive may wait as long as nothing follows it', async ({ run }) => {
   const debounced = { replace: true, afterActive: true }
-  await run(async (job) => note(job, 'one'), debounced)
-  assert.equal(warnings.length, 0)
-  await run(async (job) => job.sleep('nap', '5s'), debounced)
-  assert.match(warnings.join(), /afterActive replaces a suspended job/)
+  assert.equal(await run(async (job) => job.sleep('nap', '2s').then(() => 7), debounced), 7)
 })
 
 for (const cause of ['sleep', 'retry'])
-  stepsTest(`a name that changes at each ${cause} warns`, async ({ warnings, note, run }) => {
-    const warned: number[] = []
-    await run(async (job) => {
-      const replay = warned.push(warnings.filter((warning) => warning.startsWith('step-delayed')).length)
-      if (replay === 5) return
-      if (cause === 'sleep') await job.sleep(`at ${replay}`, '2s')
-      await note(job, `at ${replay}`)
+  stepsTest(`a name that changes at each ${cause} repeats nothing`, async ({ ran, note, run }) => {
+    let replays = 0
+    const handle: Handler = async (job) => {
+      await note(job, `at ${++replays}`)
+      if (cause === 'sleep') await job.sleep('nap', '2s')
       throw new Error('outside a step')
-    })
-    assert.deepEqual(warned, [0, 0, 0, 0, 1])
-    assert.match(warnings.join(), /new steps instead of stored ones, such as at 1/)
+    }
+    await assert.rejects(run(handle, { attempts: 3 }), /unknown step at \d where its job has stored at 1/)
+    assert.deepEqual(ran, ['at 1'])
   })
 
 stepsTest('the loser of a race suspends no call of the job', async ({ warnings, ran, note, increment, run }) => {
@@ -313,7 +302,7 @@ stepsTest(
     })
     await push()
     await reaches('delayed')
-    await client.with({ prefix: 'children/' }).deleteRange({})
+    await client.deleteRange({ prefix: 'children/' })
     await simulation.sleep(60_000)
     assert.match(JSON.stringify(await result()), /cancelled or deleted/)
   },
@@ -363,7 +352,7 @@ stepsTest('cancel stops an active run before its next checkpoint', async (scene)
   const { queue, data, ran, errors, note, increment, work, push, until, keysOfRuns } = scene
   work(async (job) => {
     await job
-      .step('one', async (step) => ran.push(await queue.cancel('a', { active: true })) && step.transact(increment))
+      .step('one', async (step) => ran.push(await queue.cancel('a', { force: true })) && step.transact(increment))
       .catch(() => ran.push('caught'))
     await note(job, 'two')
   })
@@ -387,7 +376,7 @@ stepsTest('cancel reaches the children of a dead child', async ({ client, queue,
   await grandchildren.push('unrelated')
   await push()
   await until(async () => (await children.counts()).dead === 1 && (await grandchildren.size()) === 5)
-  await queue.cancel('a', { active: true })
+  await queue.cancel('a', { force: true })
   assert.deepEqual(await children.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
   assert.deepEqual([await grandchildren.size(), (await grandchildren.take()).value], [1, 'unrelated'])
 })

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { codecs, type Client } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { numbers } from '../workers.testkit.ts'
+import { queueView } from '../key-layout.ts'
 import { Shop } from './orders.testkit.ts'
 
 const SWEPT_MS = 65_000
@@ -32,7 +33,7 @@ clusterTest('the sweep spares every run that has a job, and an application’s k
   const shop = new Shop(ann, scene.simulation)
   for (const id of ['renamed', 'renamed', 'unnamed', 'damaged']) await shop.begin(id, { pause: 'die' })
   await shop.begin('asleep', { pause: 'sleep' })
-  const keys = ann.with({ prefix: 'shop/orders/', codec: codecs.json<object>() })
+  const keys = queueView(ann, { prefix: 'shop/orders/', codec: codecs.json<object>() })
   await keys.update('why/unnamed', (metadata) => ({ ...metadata, run: undefined }))
   await ann.put('shop/orders/why/damaged', '{')
   const own = 'a'.repeat(32)

@@ -4,6 +4,7 @@ import type { Proposal } from '../../keys/transact/store.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import { backoffMs, hasCode } from '../session.ts'
 import { checkFunction, optionsOf } from './arguments.ts'
+import { CHANGE_OPTIONS, checkChange } from './divergence.ts'
 import { ignoredEvent, mistake } from './errors.ts'
 import type { Occurrence } from './event-clock.ts'
 import { completedRecord, finished, nowMsOf, recordFailure, timerAt } from './execution.ts'
@@ -19,7 +20,14 @@ import { block, isDelay, withDeadline } from './waits.ts'
 const MIN_EVERY_MS = 100
 /** After so many conflicts, a check that writes backs off without a worker. */
 const MAX_CONFLICTS = 8
-const OPTIONS: readonly (keyof WaitForOptions)[] = ['timeout', 'timeoutMs', 'every', 'everyMs', 'onTimeout']
+const OPTIONS: readonly (keyof WaitForOptions)[] = [
+  'timeout',
+  'timeoutMs',
+  'every',
+  'everyMs',
+  'onTimeout',
+  ...CHANGE_OPTIONS,
+]
 
 type AwaitedEvent = {
   readonly check: TransactionFunction<unknown>
@@ -30,14 +38,18 @@ type AwaitedEvent = {
 
 export function planWait(check: TransactionFunction<unknown>, given: WaitForOptions<unknown>): StepPlan {
   checkFunction('job.waitFor', check)
-  const { timeoutMs, everyMs = Infinity, onTimeout } = optionsOf('job.waitFor', given, OPTIONS)
+  const { timeoutMs, everyMs = Infinity, onTimeout, ...change } = optionsOf('job.waitFor', given, OPTIONS)
   if (!isDelay(timeoutMs))
     refuse('invalid-request', "job.waitFor needs a timeout of up to a hundred years, as in { timeout: '3d' }")
   if (typeof everyMs !== 'number' || !(everyMs >= MIN_EVERY_MS))
     refuse('invalid-request', `every is at least ${MIN_EVERY_MS} ms`)
   if (onTimeout !== undefined) checkFunction('onTimeout', onTimeout)
   const awaited = { check, onTimeout, timeoutMs, everyMs }
-  return { kind: 'waitFor', execute: async (execution) => new Checking(execution, awaited).run() }
+  return {
+    kind: 'waitFor',
+    ...checkChange(change),
+    execute: async (execution) => new Checking(execution, awaited).run(),
+  }
 }
 
 /** One start of a wait. Its methods resolve with undefined after a conflict. */

@@ -12,7 +12,10 @@ test('a sleep keeps its first deadline, in cluster time, and ends exactly then',
     const [startedMs, skewMs] = [1_800_000_000_000, dice.pick(0, -5_000, 5_000)]
     const drawSleep = () => {
       const [ms, date] = [dice.between(-2, 9) * 1_000, new Date(startedMs + dice.between(-2, 9) * 1_000)]
-      const untilDate = dice.pick(planSleep(date), ...[date, date.getTime(), date.toISOString()].map(planSleepUntil))
+      const untilDate = dice.pick(
+        planSleep(date),
+        ...[date, date.getTime(), date.toISOString()].map((time) => planSleepUntil(time)),
+      )
       return dice.pick(
         { plan: planSleep(ms + 0.25), dueMs: startedMs + ms + 1 },
         { plan: planSleep(`${Math.abs(ms) / 1_000}s`), dueMs: startedMs + Math.abs(ms) },

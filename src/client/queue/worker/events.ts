@@ -33,7 +33,7 @@ export type AttemptOutcome =
       readonly error: unknown
     }
 
-/** What a worker passes to `onEvent`. A requeue or a suspension has no event. */
+/** What a worker passes to `onEvent`. A requeue, a suspension or a cancellation has no event. */
 export type WorkerEvent<T, R = unknown> = AttemptOutcome & {
   /** The job, as its handler got it. */
   readonly job: Job<T, R>
@@ -44,7 +44,8 @@ export function outcomeOf(before: AttemptState, event: AttemptEvent, after: Atte
   if (before.type === 'ended' || after.type !== 'ended') return undefined
   if (event.type === 'committed' && before.type !== 'held') {
     const { ending } = before
-    if (ending.type === 'complete') return { type: 'completed', result: ending.result }
+    if (ending.type === 'complete')
+      return ending.isCancelled === true ? undefined : { type: 'completed', result: ending.result }
     return ending.type === 'fail' ? { type: event.isDead ? 'dead' : 'failed', error: ending.error } : undefined
   }
   const isLoss = event.type === 'claim-lost' ? event.by === 'loss' : event.type === 'rejected' && event.kind === 'loss'

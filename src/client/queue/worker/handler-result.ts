@@ -22,6 +22,10 @@ function tagOf(value: unknown): string {
 /** In a list with operations, the result is the first item that has none. Rejects if a promise in a list does. */
 export async function endingOf(returned: unknown, onDropped: () => void): Promise<Completion | FailedEnding> {
   if (returned === undefined) return NOTHING
+  if (typeof returned === 'function') {
+    const message = 'the handler returned a function, which never runs: return job.transact(async (tx) => …)'
+    return { type: 'fail', error: new SkeinError(failure('invalid-request', message)), isFinal: true }
+  }
   const isList = Array.isArray(returned)
   const items = isList ? await resolved(returned) : [returned]
   const found: Flattened = { operations: [], others: [], lists: new Set([items]) }

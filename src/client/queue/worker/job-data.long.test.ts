@@ -1,6 +1,7 @@
 /** Tests handlers that read and write data: `job.transact`, returned transactions, and reads of earlier jobs' writes. */
 import assert from 'node:assert/strict'
 import type { Client, Job, Tx, View } from '../../index.ts'
+import type { Comparison } from '../../keys/transaction.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, waitingIds, workOff } from '../workers.testkit.ts'
 
@@ -106,25 +107,41 @@ clusterTest('a returned transaction that is refused fails its job', async (scene
   assert.deepEqual([errors.length, (await queueOf(ann).counts()).dead, await sumOf(ann)], [5, 5, undefined])
 })
 
-clusterTest('a failed unchangedSince without an else completes its job with a warning', async (scene) => {
+clusterTest('a job does not complete without the writes of its transaction', async (scene) => {
   const [ann] = scene.clients
   const { when, op } = dataOf(ann)
   await dataOf(ann).put('sum', 1)
-  const stale = () => ann.txn().if(when('sum').unchangedSince(undefined)).do(op.put('sum', 2))
-  const warningsAfter = async (returned: unknown): Promise<string> => {
-    await queueOf(ann).push('a')
-    assert.deepEqual(await workOff(scene, async () => returned), [])
-    return scene.warnings.join()
+  const write = (...conditions: Comparison[]) =>
+    ann
+      .txn()
+      .if(...conditions)
+      .do(op.put('sum', 2))
+  const stale = when('sum').unchangedSince(undefined)
+  const errorsOf = async (returned: () => unknown): Promise<string> => {
+    await queueOf(ann).pushMany(['a', 'b'], { attempts: 2, backoffMs: 1 })
+    const errors = await workOff(scene, async () => returned())
+    return `${errors.length} ${errors.join()}`
   }
-  assert.equal(await warningsAfter(stale().else(op.put('other', 1))), '')
-  assert.equal(await warningsAfter(ann.txn().if(when('sum').missing()).do(op.put('sum', 2))), '')
-  assert.match(await warningsAfter(ann.txn().do(stale().nested())), /^operation-dropped.*job\.transact/)
+  const skipped = [() => write(stale).else(op.get('sum')), () => write(when('sum').missing(), stale)]
+  for (const returned of skipped) assert.equal(await errorsOf(returned), '0 ')
+  const lost = [
+    () => write(stale),
+    () => write(when('sum').value.equals(7)),
+    () => write(when('receipt').missing(), when('sum').version.equals(7)),
+  ]
+  for (const returned of lost) assert.match(await errorsOf(returned), /^4 .*job\.transact/)
+  const nested = () => [op.put('other', 3), ann.txn().if(when('other').missing()).do(write(stale).nested())]
+  assert.match(await errorsOf(nested), /^4 /)
+  assert.deepEqual(
+    [await sumOf(ann), await dataOf(ann).get('other'), (await queueOf(ann).counts()).dead],
+    [1, undefined, 8],
+  )
 })
 
-clusterTest('a transaction function that is returned without job.transact warns', async (scene) => {
+clusterTest('a transaction function that is returned without job.transact fails its job', async (scene) => {
   await queueOf(scene.clients[0]).push('a')
-  assert.deepEqual(await workOff(scene, async () => async () => assert.fail('it ran')), [])
-  assert.match(scene.warnings.join(), /^operation-dropped.*returned a function.*job\.transact/)
+  const errors = await workOff(scene, async () => async () => assert.fail('it ran'))
+  assert.match(errors.join(), /returned a function.*job\.transact/)
 })
 
 clusterTest('a handler’s calls follow the writes that earlier jobs returned', async (scene) => {

@@ -24,7 +24,6 @@ clusterTest('a job completes whatever its handler returns, and returned operatio
     ['a client of the store', client],
     ['a transaction', client.txn()],
     ['a value that nobody can read', unreadable],
-    ['a function', () => 'sent'],
     ...[
       true,
       false,

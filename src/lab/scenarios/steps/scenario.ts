@@ -80,8 +80,8 @@ async function act({ client, id, fraction, integer }: OperationContext, state: S
   const [name = '', order] = [...orders].at(-1 - integer(0, RECENT)) ?? []
   if (order === undefined || (fraction(1) < 0.1 && orders.size < MAX_ORDERS))
     return push(app, state, id, PLANS[integer(2, PLANS.length)] as Plan)
-  if (fraction(3) < 0.03) return remove(app, state, name, async () => app.orders.cancel(name, { active: true }))
-  if (fraction(4) < 0.05 && order.plan !== 'maps') return cancelUnlessActive(app, state, name)
+  if (fraction(3) < 0.03) return remove(app, state, name, async () => app.orders.cancel(name, { force: true }))
+  if (fraction(4) < 0.05 && order.plan !== 'maps') return cancelOrder(app, state, name)
   if ((order.plan === 'waits' || order.plan === 'expires') && fraction(5) < 0.4) return pay(app, state, name)
   if (order.plan === 'dies' && (await app.orders.get(name))?.state === 'dead') await repair(app, state, name)
   return undefined
@@ -133,9 +133,11 @@ async function remove(
   }
 }
 
-async function cancelUnlessActive(app: OrderService, state: StepsState, id: string): Promise<void> {
+async function cancelOrder(app: OrderService, state: StepsState, id: string, force = false): Promise<void> {
   const isOlder = state.stage.seed % SWEEP_EVERY_SEEDS === 0
-  return remove(app, state, id, async () => (isOlder ? removeWithoutSteps(app.client, id) : app.orders.cancel(id)))
+  return remove(app, state, id, async () =>
+    isOlder ? removeWithoutSteps(app.client, id) : app.orders.cancel(id, { force }),
+  )
 }
 
 /** Cancels an order in the middle of its run. */
@@ -146,7 +148,7 @@ async function abandonOne(app: OrderService, state: StepsState): Promise<void> {
   const workers = startWorkers(app, outsideOf(state), 1)
   const untilMs = simulation.nowMs + STALL_MS
   while ((await app.orders.get(id))?.state !== 'delayed' && simulation.nowMs < untilMs) await simulation.sleep(POLL_MS)
-  await cancelUnlessActive(app, state, id)
+  await cancelOrder(app, state, id, true)
   await Promise.all(workers.map(async (worker) => worker.stop({ withinMs: POLL_MS })))
   if (state.orders.get(id)?.removal === undefined) state.problems.push('coverage: no suspended run was cancelled')
 }
