@@ -226,7 +226,11 @@ const REGISTER: Table<Register<unknown>> = {
   all: [0, STALENESS],
   delete: [0, REPLICAS],
 }
-const AVAILABLE_COUNTER: Table<AvailableCounter> = { add: [1, EXPIRING], get: [0, STALENESS], delete: [0, REPLICAS] }
+const AVAILABLE_COUNTER: Table<AvailableCounter> = {
+  add: [1, EXPIRING],
+  get: [0, STALENESS],
+  delete: [0, { ...REPLICAS, force: true }],
+}
 const DEVICE_TOKEN: OptionNames<DeviceTokenOptions> = {
   ...CALL,
   person: true,

@@ -15,7 +15,7 @@ import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'
 import { REPLICAS_OPTION, show, STALE_OPTION, ttlSecondsOf, WRITTEN_OPTIONS } from './kv.ts'
 import { commandName } from '../command-name.ts'
-import { option, type Parsed } from '../options.ts'
+import { flag, option, type Parsed } from '../options.ts'
 import type { Command } from '../command.ts'
 import { DATA_OPTIONS, withSpace } from '../client-session.ts'
 import { noun, rejectUsage, type Verb } from '../noun.ts'
@@ -117,7 +117,7 @@ export const VALUE_COMMAND: Command = noun({
       name: 'delete',
       summary: 'delete a counter, a register, or an element of a set',
       usage: 'counter|register NAME | set NAME ELEMENT',
-      options: REPLICAS_OPTION,
+      options: { ...REPLICAS_OPTION, force: flag('delete a counter, with the increments that are still in flight') },
     }),
   ],
 })
@@ -136,6 +136,7 @@ async function value(
     word,
     reading: readOptions(parsed),
     writing: writeOptions(parsed),
+    force: entry.name === 'delete' && parsed.flag('force'),
   })
   if (name === '' || change === undefined) rejectUsage('value', entry)
   const result = await change()
@@ -151,19 +152,22 @@ type ValueRequest = {
   readonly word: string | undefined
   readonly reading: AvailableReadOptions
   readonly writing: AvailableWriteOptions
+  readonly force: boolean
 }
 type ValueResult = number | readonly string[] | Written
 
 function changeOf(
   values: AvailableValues,
   name: string,
-  { what, word, reading, writing: options }: ValueRequest,
+  { what, word, reading, writing: options, force }: ValueRequest,
 ): (() => Promise<ValueResult>) | undefined {
   if (word === undefined) {
     if (what === 'counter') return async () => values.counter(name).get(reading)
     if (what === 'set') return async () => values.set(name).values(reading)
     if (what === 'register') return async () => values.register(name).all(reading)
-    if (what === 'counter delete') return async () => values.counter(name).delete(options)
+    if (what === 'counter delete' && !force)
+      usage('deleting a counter also discards concurrent increments: subtract its value to reset it, or add --force')
+    if (what === 'counter delete') return async () => values.counter(name).delete({ ...options, force: true })
     return what === 'register delete' ? async () => values.register(name).delete(options) : undefined
   }
   if (what === 'counter add' && /^-?\d+$/.test(word)) return async () => values.counter(name).add(Number(word), options)

@@ -84,8 +84,11 @@ export interface AvailableCounter {
    * the sum in the message.
    */
   get(options?: AvailableReadOptions): Promise<number>
-  /** Deletes the counter, including increments that the serving replica has not received yet. */
-  delete(options?: AvailableDeleteOptions): Promise<Written>
+  /**
+   * Deletes a counter that is no longer used. That also discards the increments that other replicas, sites and devices
+   * accept until they have the delete, so it needs `force`. To reset a counter, subtract the value that `get` returns.
+   */
+  delete(options?: AvailableDeleteOptions & { readonly force?: boolean }): Promise<Written>
 }
 
 /** An add-wins set: an element that is concurrently added and deleted stays. */
@@ -311,6 +314,9 @@ function register<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): Reg
   }
 }
 
+const COUNTER_DELETION =
+  'deleting a counter also discards the increments that other replicas accept meanwhile: to reset it, subtract its value, or if it is no longer used, pass force: true'
+
 function counter(invoke: Invoke, valueName: ValueName): AvailableCounter {
   return {
     async add(by = 1, options) {
@@ -325,7 +331,11 @@ function counter(invoke: Invoke, valueName: ValueName): AvailableCounter {
       const why = `the counter ${JSON.stringify(text(valueName.name))} is at ${sum}, too large for a number, which is exact only below 2^53`
       return refuse('invalid-request', why)
     },
-    delete: async (options) => invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options),
+    async delete(given) {
+      const { force, ...options } = given ?? {}
+      if (force !== true) refuse('invalid-request', COUNTER_DELETION)
+      return invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options)
+    },
   }
 }
 

@@ -44,8 +44,8 @@ export interface EdgeCounter {
   readonly value: number
   /** Adds an integer, by default 1. */
   add(by?: number): EdgeWrite
-  /** Deletes the counter. */
-  delete(): EdgeWrite
+  /** Deletes a counter that is no longer used. That also discards the increments of others that this client lacks. */
+  delete(options: { readonly force: true }): EdgeWrite
 }
 
 /** An add-wins set of strings of an offline client. */
@@ -258,7 +258,10 @@ export function createEdge(
           if (Number.isSafeInteger(by)) return write(entryKey, 'add', { amount: BigInt(by) }, [name])
           return refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`)
         },
-        delete: () => write(entryKey, 'remove', {}),
+        delete: (options) =>
+          options?.force
+            ? write(entryKey, 'remove', {})
+            : refuse('invalid-request', 'increments would be lost: pass force'),
       }
     },
     set(name) {

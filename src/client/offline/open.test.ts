@@ -157,7 +157,7 @@ test('`sent` resolves on acceptance, and a rejected write is listed until dismis
     edge.set('a4').add('north'),
     edge.register('a5').delete(),
     edge.counter('a6').add(),
-    edge.counter('a7').delete(),
+    edge.counter('a7').delete({ force: true }),
   ]
   const outcomes: unknown[] = []
   for (const { sent } of writes)
@@ -186,7 +186,13 @@ test('`sent` resolves on acceptance, and a rejected write is listed until dismis
 test('a counter shows what was added since it was deleted, and sets do not share elements', async () => {
   const { edge } = await open()
   const counter = edge.counter('a')
-  const after = [() => counter.add(), () => counter.add(5), () => counter.delete(), () => counter.add(-2)]
+  assert.throws(() => counter.delete(undefined as never), /would be lost: pass force/)
+  const after = [
+    () => counter.add(),
+    () => counter.add(5),
+    () => counter.delete({ force: true }),
+    () => counter.add(-2),
+  ]
   assert.deepEqual(
     after.map((act) => act() && counter.value),
     [1, 6, 0, -2],

@@ -204,7 +204,8 @@ async function change(space: AvailableSpace, value: Value, effect: Effect, timeo
   const options = { timeoutMs }
   if (type === 'set')
     return effect.type === 'remove' ? at.set(name).delete(element, options) : at.set(name).add(element, options)
-  if (effect.type === 'remove') return at[type](name).delete(options)
+  if (effect.type === 'remove')
+    return type === 'counter' ? at.counter(name).delete({ ...options, force: true }) : at.register(name).delete(options)
   if (effect.type === 'add') return at.counter(name).add(effect.amount, options)
   return at.register(name).put(effect.value, options)
 }

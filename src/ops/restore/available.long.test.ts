@@ -161,7 +161,7 @@ clusterTest('a restore survives lost connections, and can be made again once the
   await assert.rejects(restore(it, 'S2'), { code: 'already-exists' })
   const space = at(it, 'S3')
   for (const name of Object.keys(SAVED).concat('filler')) {
-    await space.counter(name).delete()
+    await space.counter(name).delete({ force: true })
     await space.register(name).delete()
   }
   await restore(it, 'S2')

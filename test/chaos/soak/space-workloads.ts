@@ -137,7 +137,8 @@ async function readEntry(space: AvailableSpace, scope: string, entry: Entry, isF
 
 async function writeEntry(space: AvailableSpace, scope: string, entry: Entry, effect: Effect): Promise<unknown> {
   if (entry === 'counter' || entry === 'register') {
-    if (effect.type === 'remove') return space[entry](scope + entry).delete()
+    if (effect.type === 'remove' && entry === 'counter') return space.counter(scope + entry).delete({ force: true })
+    if (effect.type === 'remove') return space.register(scope + entry).delete()
     if (effect.type === 'add') return space.counter(scope + entry).add(effect.amount)
     return space.register(scope + entry).put(effect.value)
   }

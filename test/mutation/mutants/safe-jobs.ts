@@ -145,4 +145,14 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
     ],
     ofCancelling('a run that waits or fails beside its follow-up is dead-lettered with its steps'),
   ),
+  mutant(
+    'counter-deleted-by-default',
+    'a plain delete discards the increments that it has not observed',
+    [
+      'src/client/available/available.ts',
+      "if (force !== true) refuse('invalid-request', COUNTER_DELETION)",
+      'void force',
+    ],
+    { file: 'src/client/available/counter-deletion.test.ts', name: 'a counter is deleted only with force' },
+  ),
 ]

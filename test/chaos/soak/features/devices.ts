@@ -165,7 +165,7 @@ const workloadOf = (fleet: Fleet): SoakWorkload => ({
       async clear() {
         const { edge } = devices[index % devices.length] as Device
         const set = edge.set(SHARED_SET)
-        await stored(...set.values.map((element) => set.delete(element)), edge.counter(counter).delete())
+        await stored(...set.values.map((element) => set.delete(element)), edge.counter(counter).delete({ force: true }))
         fleet.ledger = createLedger(devices.length)
       },
     }

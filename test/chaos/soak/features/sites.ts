@@ -74,7 +74,7 @@ function workloadOf(earth: LinkedSite, mars: LinkedSite): SoakWorkload {
         async clear() {
           const set = mars.space.set(SHARED_SET)
           for (const element of await set.values()) await set.delete(element)
-          await mars.space.counter(counter).delete()
+          await mars.space.counter(counter).delete({ force: true })
         },
       }
     },
