@@ -11,12 +11,12 @@ import type { MvccStore } from '../../storage/mvcc/index.ts'
 const JOB = /^(.+?)\/jobs\/(.+)$/s
 
 /** `guarded` has the queues that were seen guarded at `checkedRevision`. */
-type Space = { checkedIndex: number; checkedRevision: number; readonly guarded: Set<string> }
+type CheckedQueues = { checkedIndex: number; checkedRevision: number; readonly guarded: Set<string> }
 
 export function createQueuePrefixInvariant(report: (problem: string) => void): (group: GroupId) => ReplicaObserver {
-  const spaces = new Map<GroupId, Space>()
+  const spaces = new Map<GroupId, CheckedQueues>()
 
-  const check = ({ checkedRevision, guarded }: Space, store: MvccStore): void => {
+  const check = ({ checkedRevision, guarded }: CheckedQueues, store: MvccStore): void => {
     const isGuarded = (queue: string): boolean => store.queues.find(fromLatin1(queue))?.isGuarded === true
     for (const queue of guarded) if (!isGuarded(queue)) guarded.delete(queue)
     const suspects: { readonly queue: string; readonly id: string; readonly main: number }[] = []

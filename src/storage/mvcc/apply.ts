@@ -33,6 +33,7 @@ import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import type { IndexedQueue } from './queue/index.ts'
 import {
+  checkQueuePut,
   countLostAttempt,
   dropQueue,
   etcdQueueOps,
@@ -248,7 +249,7 @@ function finish(state: StoreState, write: Write): void {
 
 function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
   const write = begin(state)
-  const problem = checkLease(request, state.leases) ?? state.queues.checkPut(write, request)
+  const problem = checkLease(request, state.leases) ?? checkQueuePut(state.queues, write, request)
   if (problem !== undefined) return err(problem)
   const body = write.put(request)
   if (!body.ok) return body
@@ -258,7 +259,7 @@ function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
 
 function putConstrained(state: StoreState, request: PutRequest): Work<Result<ApplyResponse>> {
   return change(state, function* (write) {
-    const problem = checkLease(request, state.leases) ?? state.queues.checkPut(write, request)
+    const problem = checkLease(request, state.leases) ?? checkQueuePut(state.queues, write, request)
     const body = problem === undefined ? write.put(request) : err(problem)
     const violation = body.ok ? yield* write.checkUnique([request]) : undefined
     return violation === undefined ? body : err(violation)

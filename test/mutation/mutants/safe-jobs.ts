@@ -13,7 +13,6 @@ const APPLY = 'src/storage/mvcc/apply.ts'
 const UNIQUE = 'src/storage/mvcc/indexes/unique-values.ts'
 const ofWriters = (name: string): NamedTest => ({ file: 'src/client/keys/unique/other-writers.long.test.ts', name })
 const PLAIN_WRITER = ofWriters('a writer without the option cannot store a duplicate')
-const QUEUE_INDEX = 'src/storage/mvcc/queue/queue-index.ts'
 const ofPrefixes = (name: string): NamedTest => ({ file: 'src/client/queue/foreign-keys.long.test.ts', name })
 const NO_WRITER = ofPrefixes('no writer creates a key among the jobs of a queue')
 const QUEUE = 'src/client/queue'
@@ -84,7 +83,7 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
   mutant(
     'queue-starts-over-foreign-keys',
     'a worker runs and deletes the records that were there before its queue',
-    [QUEUE_INDEX, 'foreign ??= found', 'void found'],
+    ['src/storage/mvcc/queue/foreign-keys.ts', 'problem ??= foreignJob(found)', 'void foreignJob(found)'],
     ofPrefixes('a queue does not start over an application’s keys, even behind a backlog'),
   ),
   mutant(

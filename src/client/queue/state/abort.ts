@@ -18,5 +18,5 @@ export const abortRequest = (reason: AbortReason, key: Uint8Array): RequestOp =>
 
 export function isAborted(error: unknown, reason: AbortReason): boolean {
   if (!(error instanceof SkeinError) || error.code !== 'future-revision') return false
-  return error.message.includes(`${REVISIONS[reason]} ${PHRASE.revisionRequested}`)
+  return error.message.includes(PHRASE.revisionRequested) && error.message.includes(String(REVISIONS[reason]))
 }

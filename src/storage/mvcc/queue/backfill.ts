@@ -6,6 +6,11 @@ import { storedKey } from '../version-encoding.ts'
 import { versionInterval, visitLive } from '../versions.ts'
 import type { Section } from './indexed-queue.ts'
 
+/** The sections that each backfill covers, in key order. */
+export const PACKED_SECTIONS = ['about', 'held', 'segments'] as const
+export const FLOW_SECTIONS = ['about', 'claims', 'groups', 'held'] as const
+export const ORDER_SECTIONS = ['about', 'done', 'why'] as const
+
 export type Backfill = {
   readonly reader: EngineReader
   readonly space: SpaceId

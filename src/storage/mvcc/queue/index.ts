@@ -21,3 +21,4 @@ export { etcdQueueOps, queueOps, queueToIndex, stepAfterDeniedTake, unpackingSte
 export { planTake, type TakePlan } from './take-plan.ts'
 export { unpackingChanges } from './unpacked-export.ts'
 export { dropQueue, findFinishedQueues } from './finished-queues.ts'
+export { checkQueuePut } from './foreign-keys.ts'

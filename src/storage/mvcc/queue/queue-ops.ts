@@ -6,6 +6,7 @@ import { adjustPacking, adoptAsChoice, unpackSegments } from './auto-packing.ts'
 import { takeJobs, type TakeCommand } from './dequeue.ts'
 import { listJobs, NO_PAGE } from './list-jobs.ts'
 import { checkGroupKeys, listGroups, NOTHING } from './flow-ops.ts'
+import { checkQueuePut } from './foreign-keys.ts'
 import { changeBatch, countHeld, createHeldCompare, holdsForPacked, unpackBatchesOf } from './held-batches.ts'
 import type { QueueIndex } from './queue-index.ts'
 import { queueNamed, type PackedWrite } from './queue-keys.ts'
@@ -37,7 +38,7 @@ export function queueToIndex({ compare, success, failure }: TxnRequest, timeMs: 
 export function etcdQueueOps(queues: QueueIndex): QueueOps {
   return {
     holds: (write, compare) => holdsForPacked(write, queues, compare),
-    checkPut: (write, put) => queues.checkPut(write, put),
+    checkPut: (write, put) => checkQueuePut(queues, write, put),
   }
 }
 
@@ -49,7 +50,7 @@ export function queueOps(context: Context): QueueOps {
       if (compare.batch === undefined) return holdsForPacked(write, queues, compare)
       return withBatches ? holdsForClaim(write, compare) : undefined
     },
-    checkPut: (write, put) => queues.checkPut(write, put),
+    checkPut: (write, put) => checkQueuePut(queues, write, put),
     *run(write, op) {
       if (op.type === 'take') return takeJobs(write, queues, op.take, context)
       if (op.type === 'enqueue') {
