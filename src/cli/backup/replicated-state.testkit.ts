@@ -7,7 +7,7 @@ import { toHex } from '../../platform/base/index.ts'
 import { ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
 import { jobsIn } from '../../client/queue/listing.testkit.ts'
 
-type Cluster = { readonly client: Client; readonly endpoint: string }
+type Cluster = { readonly client: Client; readonly endpoint: string; readonly hasHistory?: boolean }
 type Item = { set(cluster: Cluster): Promise<unknown>; get(cluster: Cluster): Promise<unknown> }
 
 const RULE = `<LifecycleConfiguration><Rule><ID>drafts</ID><Status>Enabled</Status><Filter><Prefix>drafts/</Prefix></Filter><Expiration><Days>90</Days></Expiration></Rule></LifecycleConfiguration>`
@@ -30,15 +30,17 @@ function replicatedState(): Readonly<Record<string, Item>> {
       await queue.push('later', { delayMs: 3_600_000 })
       await queue.pause()
     },
-    async get({ client }) {
+    async get({ client, hasHistory }) {
       const space = of(client)
       const { kvs, header } = await space.range({ prefix: '' })
       const queue = space.queue('mails', codecs.text)
       return {
         kvs,
-        revision: header?.revision,
-        old: (await space.range({ key: 'a', revision: 2 })).kvs,
-        compacted: await space.range({ key: 'a', revision: 1 }).catch(({ code }: { code: string }) => code),
+        ...(hasHistory === true && {
+          revision: header?.revision,
+          old: (await space.range({ key: 'a', revision: 2 })).kvs,
+          compacted: await space.range({ key: 'a', revision: 1 }).catch(({ code }: { code: string }) => code),
+        }),
         leases: await space.leaseHolders(),
         auth: (await space.users.status()).enabled,
         users: [await space.users.list(), await space.users.get('ann'), await space.users.roles.get('reader')],
@@ -113,8 +115,10 @@ function replicatedState(): Readonly<Record<string, Item>> {
 export type FilledCluster = {
   readonly endpoint: string
   /** Reads the state of the cluster at an endpoint. */
-  readonly read: (endpoint: string) => Promise<unknown>
+  readonly read: (endpoint: string, hasHistory?: boolean) => Promise<unknown>
   readonly before: unknown
+  /** Also what only `--keep-revisions` restores. */
+  readonly beforeWithHistory: unknown
 }
 
 export async function startFilledCluster(t: TestContext): Promise<FilledCluster> {
@@ -126,12 +130,12 @@ export async function startFilledCluster(t: TestContext): Promise<FilledCluster>
     await users.enable()
   })
   const items = Object.entries(replicatedState())
-  const read = async (endpoint: string): Promise<unknown> =>
+  const read = async (endpoint: string, hasHistory = false): Promise<unknown> =>
     withClient(
       [endpoint],
       async (client) => {
         const state: Record<string, unknown> = {}
-        for (const [name, item] of items) state[name] = await item.get({ client, endpoint })
+        for (const [name, item] of items) state[name] = await item.get({ client, endpoint, hasHistory })
         return state
       },
       ROOT,
@@ -144,5 +148,5 @@ export async function startFilledCluster(t: TestContext): Promise<FilledCluster>
     },
     ROOT,
   )
-  return { endpoint, read, before: await read(endpoint) }
+  return { endpoint, read, before: await read(endpoint), beforeWithHistory: await read(endpoint, true) }
 }

@@ -17,6 +17,7 @@ import {
 import { ROOT, withClient } from './backup-files.testkit.ts'
 import { type FilledCluster, startFilledCluster } from './replicated-state.testkit.ts'
 import { advised, pathsOf, run } from './restore-advice.testkit.ts'
+import { saveSpaceFiles } from './space-files.testkit.ts'
 import { startSource, variablesOf } from './targets.testkit.ts'
 
 const ROOT_ENV = { SKEIN_USER: `${ROOT.username}:${ROOT.password}` }
@@ -58,11 +59,15 @@ async function runFromManual(
   return stdout
 }
 
-async function restoreByServer(t: TestContext, { read, before }: FilledCluster, saved: string): Promise<void> {
+async function restoreByServer(
+  t: TestContext,
+  { read, beforeWithHistory }: FilledCluster,
+  saved: string,
+): Promise<void> {
   const { data, root } = pathsOf(t)
   const address = `127.0.0.1:${await freePortRange(1)}`
   const server = ['--data', data, '--name', 'S1', '--cluster', `S1=${address}`, '--cluster-token', 'a token']
-  const printed = await run(['restore', saved, ...server], { env: ROOT_ENV })
+  const printed = await run(['restore', saved, '--keep-revisions', ...server], { env: ROOT_ENV })
   const keyFile = join(root, 'cluster-key')
   writeFileSync(keyFile, '07'.repeat(32), { mode: 0o600 })
   startSkein([...advised(printed, 'start it with'), '--cluster-key-file', keyFile, '--zone', 'east'])
@@ -73,7 +78,7 @@ async function restoreByServer(t: TestContext, { read, before }: FilledCluster, 
     ),
   )
   await run(advised(printed, 'restore the rest'), { env: ROOT_ENV })
-  assert.deepEqual(await read(address), before)
+  assert.deepEqual(await read(address, true), beforeWithHistory)
 }
 
 async function followRunbook(t: TestContext, { read, before }: FilledCluster, saved: string): Promise<void> {
@@ -99,7 +104,7 @@ async function followRunbook(t: TestContext, { read, before }: FilledCluster, sa
 async function failToRestore(t: TestContext, { endpoint }: FilledCluster): Promise<void> {
   const directory = temporaryDirectory()
   t.after(async () => directory.remove())
-  await ends(0, 'backup', 'create', directory.path, '--all-spaces', '--endpoints', endpoint, ...AS_ROOT)
+  await saveSpaceFiles(directory.path, ['default', 'carts', 'orders', 'visits'], ['--endpoints', endpoint, ...AS_ROOT])
   const restoreInto = async (): Promise<readonly [restore: readonly string[], at: readonly string[]]> => {
     const fresh = await startCluster(1, { bcryptCost: 4 })
     t.after(async () => fresh.close())

@@ -47,7 +47,11 @@ async function prepare(it: ClusterTest): Promise<void> {
     for (const changes of RECORDS)
       yield await Promise.resolve(AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false }))
   }
-  const source = { spaces: client.spaces, space: () => ({ backup: { save } }) } as unknown as Client
+  const source = {
+    spaces: client.spaces,
+    users: client.users,
+    space: () => ({ backup: { save } }),
+  } as unknown as Client
   const parts: Uint8Array[] = []
   for await (const part of saveAvailableSpace(worldOf(it), source, info)) parts.push(part)
   await new Promise((done) => worldOf(it).disk.replace('backup', [concatBytes(parts)], done))

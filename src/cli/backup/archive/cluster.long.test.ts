@@ -46,6 +46,8 @@ test('one command restores a lost cluster, even with the archive of a removed me
   assert.match(stderr, /this is a rescue/)
   assert.match(stdout, /The restore of the cluster is complete/)
   assert.equal(await valueOf(fresh.client, 'order'), 'paid')
+  assert.equal(await fresh.client.space('shop').queue('mails').tryTake(), undefined)
+  await run(['queue', 'resume', '--restored', '--endpoints', fresh.address])
   assert.equal((await fresh.client.space('shop').queue('mails').tryTake())?.value, 'hello')
   assert.deepEqual(await seen(s3Client(fresh.address, accessKey), 'photos'), objects)
   assert.ok((await fresh.client.put('order', 'shipped')).revision > revision + 1_000_000)
