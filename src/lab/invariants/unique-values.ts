@@ -22,7 +22,7 @@ function valuesOf(layout: IndexLayout, key: string, kv: Uint8Array | undefined):
     const value = indexedValue(record, path)
     const items: readonly unknown[] = path.isArray && Array.isArray(value) ? value : [value]
     const scalars = items.filter((item) => item !== undefined && typeof item !== 'object')
-    tuples = tuples.flatMap((tuple) => scalars.map((item) => [...tuple, item]))
+    tuples = tuples.flatMap((tuple) => scalars.map((item) => tuple.concat([item])))
   }
   return tuples.map((tuple) => JSON.stringify(tuple))
 }

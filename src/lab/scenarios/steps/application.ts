@@ -80,9 +80,11 @@ async function handleOrder(app: OrderService, outside: Outside, release: 1 | 2, 
       if (job.value === 'sleeps' && step.attempt === 1) throw new Error('the bank is busy')
       return step.transact((tx) => write(tx, 'charge'))
     })
-  // The second release adds a step, and starts the others at once and in another order.
+  const audit = async (): Promise<void> =>
+    job.step(`${job.id}/audit`, async (step) => step.transact((tx) => write(tx, 'audit')), { ifPassed: 'run' })
+  // The second release adds a step, and starts the others at once and in another order. The first may refuse its jobs.
   if (release === 1) await reserve().then(charge)
-  else await Promise.all([effectStep(app, job, `${job.id}/audit`), charge(), reserve()])
+  else await Promise.all([audit(), charge(), reserve()])
   await followPlan(app, outside, job)
   return job.transact(async (tx) => {
     const completed = (await tx.get(facts, 'completed')) ?? 0

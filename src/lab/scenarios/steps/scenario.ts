@@ -155,8 +155,8 @@ async function abandonOne(app: OrderService, state: StepsState): Promise<void> {
 
 /** Removes a delayed job as a client does that knows no steps. */
 async function removeWithoutSteps(client: Client, id: string): Promise<boolean> {
-  const keys = client.with({ prefix: `${PREFIX}orders/` })
-  const [later, about] = [`later/${id}`, `about/${id}`]
+  const keys = client.with({})
+  const [later, about] = [`${PREFIX}orders/later/${id}`, `${PREFIX}orders/about/${id}`]
   const removal = client.txn().if(keys.when(later).exists()).do(keys.op.delete(later), keys.op.delete(about))
   return (await removal.commit()).succeeded
 }
