@@ -30,7 +30,7 @@ test('the main calls of a client take the objects of a second copy', async (t) =
   const other = copy.Skein.open({ ...site.options, handleSignals: false, thread: false }).client
   const raw = client.with({ prefix: 'users/' })
   const schema = z.object({ visits: z.number(), role: z.string().default('guest') })
-  const users = client.with({ prefix: 'users/', codec: copy.codecs.json(schema), keepUnknownFields: true })
+  const users = client.with({ prefix: 'users/', codec: copy.codecs.json(schema) })
   await raw.put('ann', { visits: 1, phone: '555' })
 
   await t.test('a schema keeps its safeguards', async () => {
@@ -40,10 +40,9 @@ test('the main calls of a client take the objects of a second copy', async (t) =
     await assert.rejects(users.put('bob', { visits: 'many' } as never), copy.SkeinError)
   })
 
-  await t.test('a JSON codec warns of lost data', async (t) => {
-    const warnings = t.mock.method(process, 'emitWarning', () => undefined)
-    await client.with({ prefix: 'lossy/', codec: copy.codecs.json() }).put('a', { tags: new Set([1]) })
-    assert.equal(warnings.mock.callCount(), 1)
+  await t.test('a JSON codec refuses to lose data', async () => {
+    const lossy = client.with({ prefix: 'lossy/', codec: copy.codecs.json() })
+    await assert.rejects(lossy.put('a', { tags: new Set([1]) }), { code: 'invalid-request', message: /type Set/ })
   })
 
   await t.test('a transaction takes views, queries and operations', async () => {

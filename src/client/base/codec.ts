@@ -174,7 +174,8 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
   return {
     name: codec.name,
     encode(value) {
-      if (hasSchema(codec)) return (codec.encode as (value: T, warn?: Warn) => Uint8Array)(value, warn)
+      const encodeWithWarning: (value: T, warn?: Warn) => Uint8Array = codec.encode
+      if (hasSchema(codec)) return encodeWithWarning(value, warn)
       const encoded = codec.encode(value)
       // A custom codec may serialize a Map correctly, so data counts as lost only if its output is `{}`.
       const loss = isEmptyObject(encoded) ? jsonLossIn(value) : undefined

@@ -95,8 +95,8 @@ clusterTest('parsed JSON is never an operator', async (scene) => {
   assert.throws(() => gte(1).gte(2), INVALID)
 
   for (const status of [gt(null as never), gte(null as never), lt(null as never)])
-    assert.throws(() => byStatus.where({ status } as never), /null cannot bound status/)
-  assert.equal(await byStatus.where({ status: gte(null as never).lte(null as never) } as never).count(), 0)
+    assert.throws(() => byStatus.where({ status }), /null cannot bound status/)
+  assert.equal(await byStatus.where({ status: gte(null as never).lte(null as never) }).count(), 0)
 })
 
 clusterTest('a cursor belongs to its index and fixed fields, but not to its bounds', async ({ clients: [ann] }) => {
