@@ -83,7 +83,9 @@ test('a production store that a deploy would erase is not created, but opens', a
 test('Skein.start and skein server create no production store in memory either', async (t) => {
   const dataDirectory = join((await createSite(t)).root, 'cache')
   const { statfs } = fs.promises
-  t.mock.method(fs.promises, 'statfs', async (path: string) => Object.assign(await statfs(path), { type: 0x01_02_19_94 }))
+  t.mock.method(fs.promises, 'statfs', async (path: string) =>
+    Object.assign(await statfs(path), { type: 0x01_02_19_94 }),
+  )
   const { env } = process
   process.env = { ...env, NODE_ENV: 'production' }
   t.after(() => void (process.env = env))
