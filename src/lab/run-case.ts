@@ -111,7 +111,9 @@ export async function runCase(
   }
   const away = workload.planet === undefined ? undefined : TOPOLOGIES[workload.planet].away
   const isAway = (id: MemberId): boolean => away !== undefined && cluster.servers[away]?.member?.id === id
-  const budget = workload.isHopeless === true ? NO_BUDGET : createLossBudget(() => cluster.configs(), isAway)
+  // A new cluster needs all its founders until it has committed its first leader's entry.
+  const isFounded = (): boolean => cluster.facts.highestCommitted() > 1
+  const budget = workload.isHopeless === true ? NO_BUDGET : createLossBudget(() => cluster.configs(), isAway, isFounded)
   const stage = {
     seed,
     simulation,

@@ -21,11 +21,12 @@ export interface LossBudget {
 export function createLossBudget(
   configs: () => Iterable<Config>,
   isAway: (member: MemberId) => boolean = () => false,
+  isFounded: () => boolean = () => true,
 ): LossBudget {
   const lost = new Set<MemberId>()
   return {
     take(member) {
-      if (lost.has(member) || isAway(member)) return false
+      if (!isFounded() || lost.has(member) || isAway(member)) return false
       const isLost = (id: MemberId): boolean => id === member || lost.has(id) || isAway(id)
       for (const { voters, votersOutgoing, learners } of configs()) {
         // A damaged learner may be promoted before the leader knows of its loss.

@@ -72,7 +72,11 @@ export const IDENTITY_MUTANTS: readonly Mutant[] = [
     name: 'founders-vote-unasked',
     bug: 'empty founders elect a leader before their list has answered',
     edits: [
-      { file: 'src/cluster/member/members/peer-events.ts', text: ' && member.discovery.mayVote()', replacement: '' },
+      {
+        file: 'src/cluster/member/members/peer-events.ts',
+        text: ' && member.discovery.admits(frame)',
+        replacement: '',
+      },
     ],
     test: {
       file: TWO_CLUSTERS,

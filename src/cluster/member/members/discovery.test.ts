@@ -86,7 +86,7 @@ function drawServer(dice: Dice) {
   const facts = {
     isBlankFounder,
     isWaiting,
-    isUnconfirmed: isWaiting || (it.isEmbedded && !joined && it.awaitsFounders),
+    isUnconfirmed: it.isEmbedded && !joined && it.awaitsFounders,
     isAlone: members.length === 0,
   }
   const discovery = new PeerDiscovery(() => member as unknown as MemberState)
@@ -112,17 +112,21 @@ test('a server that may be a second cluster asks its peers before it is ready, a
       discovery.addresses().toSorted(),
       asked.map(({ address }) => address),
     )
-    assert.equal(discovery.problem() !== undefined, mustAsk)
+    assert.equal(discovery.problem() !== undefined, mustAsk || isWaiting)
     assert.equal(discovery.mayVote(), !isWaiting)
     discovery.onAsked([])
     const mayVote = !isWaiting || foundsByMajority
     assert.deepEqual([discovery.problem() === undefined, discovery.mayVote()], [mayVote, mayVote])
+    const admits = (message: object): boolean => discovery.admits({ type: 'raft', messages: [{ message }] } as never)
+    assert.equal(admits({ type: 'vote', lastIndex: 1 }), mayVote)
+    assert.ok(admits(dice.pick({ type: 'vote', lastIndex: 2 }, { type: 'append' })))
+    assert.ok(discovery.mayVote())
   })
 })
 
 function checkResponses(dice: Dice, reach: Reach): void {
   const { discovery, peers, status, effects, isBlankFounder, isAlone, ...drawn } = drawServer(dice)
-  let isWaiting = drawn.isWaiting && !drawn.foundsByMajority
+  const isWaiting = drawn.isWaiting && !drawn.foundsByMajority
   // The first entry only lists the founders. A later one may be a write, until it is applied.
   const mayHaveWrites = !isBlankFounder || (status.lastIndex > status.appliedIndex && status.lastIndex > 1)
   const [problems, warned] = [new Set<string>(), new Set<string>()]
@@ -144,10 +148,6 @@ function checkResponses(dice: Dice, reach: Reach): void {
     }
     const isFound = kind === 'ours' && hasSameKey && !isUp
     const isOutdated = isFound && isAlone && !isMember && !isRemoved
-    if (isWaiting && kind === 'ours' && hasSameKey && isUp && appliedIndex === 2) {
-      isWaiting = false
-      reach('follows')
-    }
     const expected = { guest: isOutdated, address: isFound, warning: kind === 'other' && !warned.has(address) }
     assert.deepEqual(
       effects.splice(0),
@@ -166,5 +166,5 @@ function checkResponses(dice: Dice, reach: Reach): void {
 }
 
 test('only an empty founder stops for another cluster, and a server is unready while the evidence lasts', async () => {
-  await checkCases({ word, count: 2_000, reaches: ['stops', 'follows', 'outdated'] }, checkResponses)
+  await checkCases({ word, count: 600, reaches: ['stops', 'outdated'] }, checkResponses)
 })

@@ -4,6 +4,7 @@
  */
 import { failure, memberId, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { Address } from '../../../platform/world/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import type { DiscoveredServer, Discovery } from './identity-checks.ts'
 import { memberIdOf, type InitialMember } from './identity.ts'
@@ -22,7 +23,7 @@ export class PeerDiscovery implements Discovery {
   /** A pinned instance id is not enough: this server also pins that of a peer that goes on to reject it. */
   readonly #connected = new Set<MemberId>()
   #hasAsked = false
-  /** Whether a connected member has reported that this cluster has had a leader. */
+  /** Whether a connected member has shown that this cluster has had a leader. */
   #isFoundedByOthers = false
 
   constructor(member: () => MemberState) {
@@ -34,7 +35,7 @@ export class PeerDiscovery implements Discovery {
     const { directory, links, settings, options } = member
     if (member.isLeaving || member.isClosed) return []
     const isUp = (id: MemberId): boolean => links.isUp(id, 'control')
-    const isUnconfirmed = isUnconfirmedFounder(member) || this.#awaitedFounders().length > 0
+    const isUnconfirmed = isUnconfirmedFounder(member)
     const isCutOff = directory.peers.some(
       (id) => !isUp(id) && directory.roleOf(id) !== 'data' && !directory.isOptional(id),
     )
@@ -52,7 +53,7 @@ export class PeerDiscovery implements Discovery {
     this.#problems.delete(address)
     if (server === undefined || isLeaving || isClosed) return
     if (server.clusterId !== identity.current.cluster) this.#onOtherCluster(address, server)
-    else if (server.hasSameKey) this.#onMember(address, server)
+    else if (server.hasSameKey) this.#onMember(address, memberId(server.memberId))
   }
 
   onAsked(addresses: readonly Address[]): void {
@@ -62,6 +63,20 @@ export class PeerDiscovery implements Discovery {
 
   onConnected(peer: MemberId): void {
     if (isBlankFounder(this.#member())) this.#connected.add(peer)
+  }
+
+  admits(frame: PeerFrame): boolean {
+    if (this.mayVote()) return true
+    // The sender accepts this server, so this is no empty disk in the place of a former member.
+    this.#isFoundedByOthers =
+      frame.type === 'raft' &&
+      frame.messages.some(
+        ({ message }) =>
+          message.type === 'append' ||
+          message.type === 'heartbeat' ||
+          (message.type === 'vote' && message.lastIndex > BOOTSTRAP_INDEX),
+      )
+    return this.#isFoundedByOthers
   }
 
   mayVote(): boolean {
@@ -97,16 +112,10 @@ export class PeerDiscovery implements Discovery {
     return hasHadLeader ? [] : foundersOf(member).filter(({ id }) => !this.#connected.has(id))
   }
 
-  #onMember(address: Address, server: DiscoveredServer): void {
+  #onMember(address: Address, id: MemberId): void {
     const member = this.#member()
     const { directory, links } = member
-    const id = memberId(server.memberId)
-    if (id === member.self) return
-    if (links.isUp(id, 'control')) {
-      // The link proves that the member does not take this server for one that has lost its disk.
-      if (server.appliedIndex > BOOTSTRAP_INDEX) this.#isFoundedByOthers = true
-      return
-    }
+    if (id === member.self || links.isUp(id, 'control')) return
     // A directory from before the cluster grew is a quorum by itself. The handshake with that member will refuse it.
     if (isAlone(member) && !directory.knows(id)) {
       this.#problems.set(address, `${address} is a member that this directory does not know, which may be outdated`)

@@ -1,6 +1,7 @@
 /** The interfaces of the checks that a server is the member that it claims to be, in the cluster that was meant. */
 import type { MemberId } from '../../../platform/base/index.ts'
 import type { Address } from '../../../platform/world/index.ts'
+import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { LineageMark } from '../../../protocol/wire/index.ts'
 import type { LineageCheck } from '../../../replication/transport/index.ts'
 
@@ -32,6 +33,8 @@ export interface Discovery {
   onAsked(addresses: readonly Address[]): void
   /** Call when a link is up, which shows that the peer accepts this server. */
   onConnected(peer: MemberId): void
+  /** Whether the replicas may get this frame. One that shows a leader, past or present, ends the wait for the founders. */
+  admits(frame: PeerFrame): boolean
   /** Whether this server may take part in Raft. Empty founders would otherwise elect a leader beside an old cluster. */
   mayVote(): boolean
   /** Why this server must not be ready, if so. */

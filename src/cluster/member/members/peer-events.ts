@@ -109,7 +109,7 @@ function onFrame(member: MemberState, from: MemberId, bytes: Uint8Array): void {
   else if (frame?.type === 'mark') member.lineage.onMark(from, frame.mark)
   else if (frame?.type === 'markRequest') member.lineage.advance()
   else if (frame?.type === 'addresses') member.directory.learnAddresses(frame.servers, from)
-  else if (frame !== undefined && member.discovery.mayVote()) groups.onFrame(from, frame)
+  else if (frame !== undefined && member.discovery.admits(frame)) groups.onFrame(from, frame)
 }
 
 /** Publishing an address needs a leader. After all have moved, servers that know one common peer find each other here. */
