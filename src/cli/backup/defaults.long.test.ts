@@ -134,7 +134,7 @@ test('every kind of space comes back with its permissions, and never open', asyn
   await assertAllowed(whole.root, ...names)
 
   const open = await start(false)
-  const intoOpen = names.map((name) => [saved, '--space', name, ...open.at])
+  const intoOpen = names.map((name) => [saved, '--space', name].concat(open.at))
   for (const words of [...intoOpen, [saved, '--all-spaces', ...open.at], [file, '--up-data', `${saved}-up`]]) {
     const { code, stderr } = await runHere(['restore', ...words])
     assert.equal(code, 1, words.join(' '))

@@ -53,13 +53,22 @@ function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[];
 
 test('queue metrics report the next job’s wait and when repeating jobs are due', () => {
   assert.deepEqual(metricsWith(5).figures, [
-    { name: 'idle', waitsSinceMs: undefined, groups: 0, hungHandlers: 0, unattendedSinceMs: undefined, ticks: [] },
+    {
+      name: 'idle',
+      waitsSinceMs: undefined,
+      groups: 0,
+      hungHandlers: 0,
+      unattendedSinceMs: undefined,
+      isPausedByRestore: undefined,
+      ticks: [],
+    },
     {
       name: 'mails',
       waitsSinceMs: 2_000,
       groups: 0,
       hungHandlers: 0,
       unattendedSinceMs: 2_000,
+      isPausedByRestore: undefined,
       ticks: [
         { name: 'nightly', dueMs: 5_000 },
         { name: 'stored', dueMs: 7_000 },

@@ -22,7 +22,7 @@ export type QueueMetrics = {
   readonly hungHandlers: number
   /** Since when a job or a tick is due that no worker takes, unless a user has paused the queue. */
   readonly unattendedSinceMs: number | undefined
-  readonly isPausedByRestore?: true
+  readonly isPausedByRestore?: true | undefined
   /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
 }
@@ -87,8 +87,15 @@ export function readQueueMetrics(
     const { isPaused, isPausedByRestore } = index.settings({ prefix })
     const isUnattended = firstMs <= nowMs && (isPausedByRestore ?? (!isPaused && !hasWorker(source, index, queue)))
     const unattendedSinceMs = isUnattended ? firstMs : undefined
-    const metrics = { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, unattendedSinceMs, ticks }
-    return isPausedByRestore === true ? { ...metrics, isPausedByRestore } : metrics
+    return {
+      name: text(prefix.subarray(0, -1)),
+      waitsSinceMs,
+      groups,
+      hungHandlers,
+      unattendedSinceMs,
+      ticks,
+      isPausedByRestore,
+    }
   })
 }
 
