@@ -71,6 +71,15 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
     NO_WRITER,
   ),
   mutant(
+    'queue-guard-skips-lone-put',
+    'a put outside a transaction stores a record among the jobs of a queue',
+    [APPLY, ' ?? checkQueuePut(state.queues, write, request)\n  if (problem', '\n  if (problem'],
+    {
+      file: 'src/lab/scenarios/mixed/queue-intruders.long.test.ts',
+      name: 'no record gets among the jobs of a queue that a worker has used',
+    },
+  ),
+  mutant(
     'queue-guard-forgotten',
     'a queue accepts foreign keys once its record is read again',
     [

@@ -91,14 +91,15 @@ clusterTest(
 
 clusterTest('a take waits while the servers build the index of a backlog', async ({ clients: [ann], callsOf }) => {
   const jobs = queueView(ann, { codec: codecs.text, prefix: 'q/jobs/' })
+  const idOf = (revision: number): string => `${String(revision).padStart(16, '0')}-${'0'.repeat(16)}`
   for (let first = 0; first < 11_000; first += 1_000) {
-    const puts = Array.from({ length: 1_000 }, (_, i) => jobs.op.put(`z${first + i}`, `${first + i}`))
+    const puts = Array.from({ length: 1_000 }, (_, i) => jobs.op.put(idOf(1 + first + i), `${first + i}`))
     await ann
       .txn()
       .do(...puts)
       .commit()
   }
-  await jobs.put('a', 'first by key, last by age')
+  await jobs.put(idOf(0), 'first by key, last by age')
   const calls = await callsOf(async () => assert.equal((await queueOf(ann).tryTake())?.value, '0'))
   assert.ok(calls.filter((method) => method === 'v1.Store/Do').length > 2, calls.join())
 })
