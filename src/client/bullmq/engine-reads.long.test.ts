@@ -48,7 +48,7 @@ async function fill(on: Machine, name: string, rounds: number): Promise<void> {
   const nowMs = on.nowMs() - rounds
   // As a worker does, before the jobs arrive.
   await start(on.open({}, name))
-  await transact(session, async (tx) => tx.ensure(queue.single('last-id'), 0))
+  await transact(session, async (tx) => tx.put(queue.single('last-id'), 0))
   for (let first = 0; first < rounds; first += ROUNDS_PER_COMMIT)
     await transact(session, async (tx) => {
       for (let round = first; round < Math.min(first + ROUNDS_PER_COMMIT, rounds); round++)

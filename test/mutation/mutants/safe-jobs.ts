@@ -52,7 +52,11 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
   mutant(
     'undo-gives-up-on-swaps',
     'an undo leaves two records that have swapped their unique values',
-    ['src/client/undo/blocked-steps.ts', 'holder !== undefined && pending', 'holder !== undefined && !pending'],
+    [
+      'src/client/undo/blocked-steps.ts',
+      'holder !== undefined && pending',
+      'holder !== undefined && group.length < 0 && pending',
+    ],
     ofWriters('an undo reverts swaps and chains, and leaves a duplicate as a conflict'),
   ),
   mutant(
