@@ -18,7 +18,6 @@ export function createQueuePrefixInvariant(report: (problem: string) => void): (
 
   const check = ({ checkedRevision, guarded }: CheckedQueues, store: MvccStore): void => {
     const isGuarded = (queue: string): boolean => store.queues.find(fromLatin1(queue))?.isGuarded === true
-    for (const queue of guarded) if (!isGuarded(queue)) guarded.delete(queue)
     const suspects: { readonly queue: string; readonly id: string; readonly main: number }[] = []
     const touched = new Set<string>()
     store.visitChanges(Math.max(checkedRevision, store.compactedRevision) + 1, store.revision, ({ key, kv, main }) => {
@@ -27,7 +26,7 @@ export function createQueuePrefixInvariant(report: (problem: string) => void): (
       touched.add(queue)
       const pair = kv === undefined || isGeneratedId(id) ? undefined : KEY_VALUE.decode(kv)
       const isNewJob = pair?.ok === true && pair.value.version === 1 && pair.value.lease === 0n
-      if (isNewJob && guarded.has(queue)) suspects.push({ queue, id, main })
+      if (isNewJob && guarded.has(queue) && isGuarded(queue)) suspects.push({ queue, id, main })
       return true
     })
     for (const { queue, id, main } of suspects) {
@@ -35,7 +34,10 @@ export function createQueuePrefixInvariant(report: (problem: string) => void): (
       if (!exists(`about/${id}`) && !exists('bullmq/last-id'))
         report(`queue-prefixes: revision ${main} gives the queue ${queue} the key ${id}, which no push has made`)
     }
-    for (const queue of touched) if (isGuarded(queue)) guarded.add(queue)
+    // Only these are looked up, because tests count the engine's reads.
+    for (const queue of touched)
+      if (isGuarded(queue)) guarded.add(queue)
+      else guarded.delete(queue)
   }
 
   return (group) => ({
