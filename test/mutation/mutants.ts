@@ -56,6 +56,7 @@ import { QUICK_MODEL_MUTANTS } from './mutants/quick-models.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
+import { SUCCESSION_MUTANTS } from './mutants/succession.ts'
 import { OWNER_MUTANTS } from './mutants/owner.ts'
 import { RECOVERY_MUTANTS } from './mutants/recovery.ts'
 import { SAFE_JOB_MUTANTS } from './mutants/safe-jobs.ts'
@@ -122,6 +123,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EAGER_TAKE_MUTANTS,
   ...RUN_MUTANTS,
   ...OWNER_MUTANTS,
+  ...SUCCESSION_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...WORKFLOW_MUTANTS,
   ...SAFE_JOB_MUTANTS,

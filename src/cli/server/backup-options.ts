@@ -20,6 +20,10 @@ const WITH_TARGET: OptionSpecs = {
     'NAME',
     'with --backup-hand-over: the name of this deployment (default: the hosting platform’s, or none)',
   ),
+  'backup-acknowledge': option(
+    'WHEN',
+    'acknowledge a write once the archive, or the disk, has it (default: archive with --backup-hand-over or without a volume, else disk)',
+  ),
   'backup-single-writer': flag(
     'promise that no two servers use the target at once, so that it needs no conditional writes',
   ),
@@ -52,8 +56,12 @@ export function backupOf(parsed: Parsed): { readonly backup?: BackupOptions | fa
     usage('--backup-hand-over needs conditional writes, so it excludes --backup-single-writer')
   const deployment = parsed.text('backup-deployment')
   if (deployment !== undefined && !handOver) usage('--backup-deployment needs --backup-hand-over')
-  const backup = {
+  const acknowledge = parsed.text('backup-acknowledge')
+  if (acknowledge !== undefined && acknowledge !== 'archive' && acknowledge !== 'disk')
+    usage(`--backup-acknowledge must be archive or disk, not ${JSON.stringify(acknowledge)}`)
+  const backup: BackupOptions = {
     to,
+    ...(acknowledge !== undefined && { acknowledge }),
     handOver: deployment ?? handOver,
     singleWriter,
     ...(intervalMs !== undefined && { intervalMs }),

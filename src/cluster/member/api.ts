@@ -59,7 +59,13 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const traffic = new Traffic(world.cpu)
   member.traffic.groups.set(replica.group, traffic)
   const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
-  const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
+  const leases = createLeaseRequests(
+    world,
+    requestTimeoutMs,
+    replica,
+    users,
+    member.options.archiveHooks?.beforeRenewal,
+  )
   const jobs = createJobWaiters(world, replica)
   const unpacker = startJobUnpacker(member, replica)
   const stored = trackStoredBytes(member, copy)

@@ -4,10 +4,12 @@
  */
 import type { Done } from '../../platform/base/index.ts'
 import { withFreshDeadline } from './request.ts'
-import type { S3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
 import { addVersion, UNVERSIONED } from './versioning/add-version.ts'
 import { writeUnversioned, VERSIONED, OUTDATED, type ObjectWrite, type WriteResult } from './write-unversioned.ts'
+
+const ABANDONED = s3Error('SlowDown', 'The upload was abandoned before it was complete: send it again.')
 
 /**
  * Writes or deletes an object, re-evaluating preconditions after a conflict. If the new blob's placement group has
@@ -15,7 +17,12 @@ import { writeUnversioned, VERSIONED, OUTDATED, type ObjectWrite, type WriteResu
  */
 export function writeObject(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
   const { request: req, content } = change
-  routeWrite(context, change, (result) => {
+  // Storing the blob can take long, as when it waits for the archive. Its client may have written something newer since.
+  if (content !== undefined && 'written' in content && req.isCancelled?.() === true) {
+    context.blobs.abandon(content.written)
+    return done(ABANDONED)
+  }
+  return routeWrite(context, change, (result) => {
     const isUsed = result.ok && result.value.isNew
     if (isUsed || content === undefined || !('written' in content)) return done(result)
     const { blobs, clock } = context

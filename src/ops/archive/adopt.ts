@@ -55,6 +55,7 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
       store,
       writers: [{ id }],
       awaitsTarget: undefined,
+      supersedable: undefined,
     })
     const prepare: Parameters<typeof takeOver>[0]['prepare'] = async ({ number, state }) => {
       if (!state.isAlone) refuseCluster(of.location)
@@ -65,7 +66,11 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
       await local.change({ writers: [...(known?.writers ?? []), { id }] })
       return { revision, lastBreak: number + 1, logs: [] }
     }
-    await takeOver({ archive, id, onRecord: async () => undefined, onWait, prepare }, head)
+    const ignore = async (): Promise<void> => undefined
+    await takeOver(
+      { archive, id, role: { type: 'replacement' }, onRecord: ignore, catchUp: ignore, onWait, prepare },
+      head,
+    )
   })
 }
 

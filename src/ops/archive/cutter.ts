@@ -1,6 +1,7 @@
 /**
  * Takes cuts: the applied index of every local replica, read in one turn. A write is applied before it is acknowledged,
- * so a cut is a causally consistent prefix across all spaces.
+ * so a cut is a causally consistent prefix across all spaces. So are the durable entries of a single server, which it
+ * never truncates: a cut for `ack-gate.ts` has those, and is ahead of what is applied.
  */
 import type { ArchiveSource } from '../../cluster/member/index.ts'
 import type { GroupId } from '../../platform/base/index.ts'
@@ -22,6 +23,9 @@ export type CutterHost = {
   readonly isAlone: () => boolean
   readonly onCut: () => void
 }
+
+/** What a cut must have. `applied` has nothing more, for an image. The others also keep what the last cut has. */
+export type CutKind = 'changes' | 'forced' | 'durable' | 'applied'
 
 export class Cutter {
   readonly pending: PendingCuts = new PendingCuts()
@@ -75,11 +79,18 @@ export class Cutter {
     })
   }
 
-  /** Takes a cut if anything but timekeeping has changed, or if `isForced`. Returns false during recovery. */
-  take(isForced: boolean = false): boolean {
+  /** Whether the engine lacks entries of the last cut. */
+  get isAhead(): boolean {
+    const { engine } = this.#host.source
+    return Array.from(this.#logs).some(([group, { index }]) => engine.appliedIndex(group) < index)
+  }
+
+  /** `changes` takes none unless more than timekeeping has changed. Returns false during recovery. */
+  take(kind: CutKind = 'changes'): boolean {
+    const isForced = kind !== 'changes'
     const { world, source, tap, chunks, onCut } = this.#host
     if (this.unreplayedEntries() > 0) return false
-    const logs = this.#currentLogs()
+    const logs = this.#currentLogs(kind)
     if (this.serial === 0 && logs.size === 0 && !isForced && source.isAlone()) return false
     const changes = this.#changesTo(logs)
     const isAlone = this.#host.isAlone()
@@ -107,11 +118,14 @@ export class Cutter {
     this.#timer?.cancel()
   }
 
-  #currentLogs(): ReadonlyMap<GroupId, ArchivedLog> {
+  #currentLogs(kind: CutKind): ReadonlyMap<GroupId, ArchivedLog> {
     const { source, tap } = this.#host
     const logs = new Map<GroupId, ArchivedLog>()
     for (const { group, replica } of source.replicas()) {
-      const index = source.engine.appliedIndex(group)
+      const before = this.#logs.get(group)
+      const kept = kind !== 'applied' && before?.replica === replica ? before.index : 0
+      const durable = kind === 'durable' ? (tap.ends.get(group)?.durable ?? 0) : 0
+      const index = Math.max(source.engine.appliedIndex(group), kept, durable)
       if (index >= tap.firstCompleteIndex(group)) logs.set(group, { group, replica, index })
     }
     return logs

@@ -15,10 +15,13 @@ const MAX_IDENTITY_BYTES = 256 * 1024 * 1024
 /** `half-restored`: a restore from an archive was interrupted, and no server has run since. */
 export type Content = 'empty' | 'half-restored' | 'data'
 
-export async function contentOf(world: World, directory: string): Promise<Content> {
+export async function readIdentityFile({ disk }: World, directory: string): Promise<Uint8Array | undefined> {
   const path = `${directory}/${IDENTITY_FILE}`
-  const read = resultOf<Uint8Array>((done) => world.disk.readWhole(path, MAX_IDENTITY_BYTES, done))
-  const identity = await read.catch(unlessMissing)
+  return resultOf<Uint8Array>((done) => disk.readWhole(path, MAX_IDENTITY_BYTES, done)).catch(unlessMissing)
+}
+
+export async function contentOf(world: World, directory: string): Promise<Content> {
+  const identity = await readIdentityFile(world, directory)
   if (identity === undefined) {
     for (const name of STORES) if ((await listNames(world, `${directory}/${name}`)).length > 0) return 'data'
     return 'empty'
@@ -47,8 +50,8 @@ async function removeDurably(world: World, directory: string, names: readonly st
 }
 
 /** Call it only for a directory that has no `data`. The chunks stay, since the next attempt can use them. */
-export async function removeStores(world: World, directory: string): Promise<void> {
-  for (const name of STORES)
+export async function removeStores(world: World, directory: string, keepsEngine: boolean = false): Promise<void> {
+  for (const name of keepsEngine ? ['log'] : STORES)
     await removeDurably(world, `${directory}/${name}`, await listNames(world, `${directory}/${name}`))
   await removeDurably(world, directory, SERVER_FILES)
 }

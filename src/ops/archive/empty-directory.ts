@@ -3,11 +3,12 @@ import type { Identity, ServerEvent, ServerOptions } from '../../cluster/member/
 import { refuse } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { removeRestored, withLock, contentOf } from './data-directory.ts'
-import { LocalStateFile } from './local-state.ts'
+import { LocalStateFile, readLocalState, type Supersedable } from './local-state.ts'
 import { requireFencing, withoutImage } from './mark.ts'
 import type { RestoreProgress } from './replay.ts'
-import { requireAvailable } from './reservation.ts'
-import { refuseCluster, restoreAndClaim, type RestoreReport } from './restore.ts'
+import { deploymentOf, requireAvailable } from './reservation.ts'
+import { refuseCluster, restoreAndClaim, type ClaimRequest, type RestoreReport } from './restore.ts'
+import type { ArchiveSettings } from './settings.ts'
 import { soleMember, survey } from './survey.ts'
 import { TargetFiles, type ArchiveTarget } from './target-files.ts'
 
@@ -24,10 +25,11 @@ export type StartContext = {
 export const restoresItself = ({ cluster, join, onEmptyDirectory }: ServerOptions): boolean =>
   join === undefined && cluster?.length === 1 && onEmptyDirectory !== 'awaits-restore'
 
-/** Resolves with undefined if a new store begins. */
+/** Resolves with undefined if a new store begins. A directory that is `superseded` has data, which it brings up to date. */
 export async function fillEmptyDirectory(
   context: StartContext,
-  deployment: string | undefined,
+  settings: ArchiveSettings,
+  superseded?: Supersedable,
 ): Promise<RestoreReport | undefined> {
   const { world, options, target } = context
   const { dataDirectory, engine } = options
@@ -52,9 +54,15 @@ export async function fillEmptyDirectory(
   if (mark.type !== 'used') return beginStore(context)
   if (members.every(({ images }) => images.length === 0)) throw withoutImage(location)
   const { archive } = soleMember(found) ?? refuseCluster(location)
-  await requireAvailable(files, deployment)
-  const request = { archive, store: mark.store, dataDirectory, engine, onProgress }
-  return restoreAndClaim(request, (identity) => requireSameServer(identity, options, location))
+  await requireAvailable(files, deploymentOf(settings, target))
+  const isStandby = superseded !== undefined || (await readLocalState(world, dataDirectory))?.isStandby === true
+  const role: ClaimRequest['role'] = !settings.handOver
+    ? { type: 'replacement' }
+    : isStandby
+      ? { type: 'standby', sinceMs: world.clock.monotonicMs() }
+      : { type: 'successor' }
+  const check = (identity: Identity): void => requireSameServer(identity, options, location)
+  return restoreAndClaim({ archive, store: mark.store, dataDirectory, engine, onProgress, role, check, superseded })
 }
 
 async function beginStore({ world, options: { dataDirectory }, target }: StartContext): Promise<undefined> {
@@ -82,6 +90,7 @@ function requireSameServer({ name, token }: Identity, options: ServerOptions, lo
 
 export function describeProgress({ step, done, total }: RestoreProgress): string {
   if (step === 'takeover') return 'waiting for the last server to hand over, or to stay silent'
+  if (step === 'standby') return 'another server has the store, and this one stands by in case it ends'
   const what = { image: 'loading the image', log: 'loading the log', objects: 'loading objects' }[step]
   return `${what}, ${Math.floor((100 * done) / Math.max(1, total))}%`
 }

@@ -34,6 +34,8 @@ export class LocalChunks {
   #changes = new Map<string, boolean>()
   /** The chunks on disk that are not uploaded. */
   readonly #unsent = new Set<string>()
+  /** Those that `beforeAdd` holds, unless they were deleted meanwhile. */
+  readonly #completing = new Set<string>()
   /** Deleted chunks that a cut needs. Otherwise a steady stream of short-lived objects would spoil every cut. */
   readonly #held = new Map<string, DiskFile>()
   #state: 'holding' | 'not-holding' | 'closed' = 'holding'
@@ -44,8 +46,8 @@ export class LocalChunks {
     this.#onChange = onChange
   }
 
-  /** The disk for the blob store, which completes a chunk by renaming it. */
-  observe(disk: Disk): Disk {
+  /** The disk for the blob store, which completes a chunk by renaming it. `beforeAdd` may delay that completion. */
+  observe(disk: Disk, beforeAdd: (path: string, proceed: () => void) => void): Disk {
     const prefix = `${chunkDirectory(this.#dataDirectory)}/`
     const chunkAt = (file: string): string | undefined => {
       const path = file.slice(prefix.length)
@@ -56,8 +58,12 @@ export class LocalChunks {
       rename: (from, to, done) =>
         disk.rename(from, to, (renamed) => {
           const path = renamed.ok ? chunkAt(to) : undefined
-          if (path !== undefined) this.#add(path)
-          done(renamed)
+          if (path === undefined) return done(renamed)
+          this.#completing.add(path)
+          return beforeAdd(path, () => {
+            if (this.#completing.delete(path) && this.#state !== 'closed') this.#add(path)
+            done(renamed)
+          })
         }),
       remove: (file, done) => {
         const path = chunkAt(file)
@@ -151,6 +157,7 @@ export class LocalChunks {
   #remove(path: string, done: Done<void>): void {
     const { disk } = this.#world
     const remove = (): void => {
+      this.#completing.delete(path)
       this.#unsent.delete(path)
       this.#change(path, false)
       disk.remove(this.#fileOf(path), done)

@@ -18,6 +18,15 @@ export type LogEnds = Readonly<Partial<Record<string, number>>>
 /** A process that may have written to the archive. The next start records the ends of the logs that it `left`. */
 export type KnownWriter = { readonly id: string; readonly left?: LogEnds }
 
+/** The archive has all that the directory has acknowledged, up to the `record` with this number. */
+export type Supersedable = {
+  readonly record: number
+  /** The last index of each group's log. A longer log voids the note. */
+  readonly logEnds: Readonly<Partial<Record<number, number>>>
+  /** Whether another server has asked for the archive, and is about to claim it. */
+  readonly isAwaited: boolean
+}
+
 export type LocalState = {
   /** Known once the store has its identity. */
   readonly store?: string
@@ -28,6 +37,9 @@ export type LocalState = {
   readonly needsImage?: boolean
   /** The directory must not serve before it has reached the target: it is `new`, or may have been `handed-over`. */
   readonly awaitsTarget?: 'new' | 'handed-over' | undefined
+  readonly supersedable?: Supersedable | undefined
+  /** The directory is being restored as a standby, which displaces no running server. */
+  readonly isStandby?: boolean
 }
 
 export const logKey = ({ group, replica }: SourceReplica): string => `${group}:${replica.toString(16)}`

@@ -19,15 +19,19 @@ export type TapEvents = {
   readonly onDeferred: () => void
   /** Entries are about to be erased from the disk. */
   readonly beforePurge: (proceed: () => void) => void
-  /** Calls `done` of an append that is durable. It may delay the calls, but keeps their order. */
-  readonly acknowledge: ((done: () => void) => void) | undefined
+  /** Calls `done` of a durable append with so many entries that are worth a request. It may delay the calls, in order. */
+  readonly acknowledge: (entries: number, done: () => void) => void
 }
+
+type LogProgress = { appended: number; durable: number; acknowledged: number }
 
 export class LogTap {
   /** The WAL that the replicas use. */
   readonly log: WriteAheadLog
   /** For each group, the last entry that is more than timekeeping. */
   readonly wanted: Map<GroupId, number> = new Map()
+  /** For each group, the last entry that was appended, the last that is durable, and the last that was acknowledged. */
+  readonly ends: Map<GroupId, LogProgress> = new Map()
   appendedBytes: number = 0
   readonly #inner: WriteAheadLog
   readonly #events: TapEvents
@@ -44,6 +48,7 @@ export class LogTap {
     for (const { group, hardState, lastIndex } of inner.recovered) {
       this.#founded.set(group, Math.min(MAX_FOUNDING_ENTRIES, hardState.commit))
       this.wanted.set(group, lastIndex)
+      this.ends.set(group, { appended: lastIndex, durable: 0, acknowledged: 0 })
     }
     this.log = {
       recovered: inner.recovered,
@@ -91,12 +96,28 @@ export class LogTap {
   }
 
   #append(writes: readonly LogWrite[], done: () => void): void {
-    for (const write of writes) this.#note(write)
-    const { acknowledge } = this.#events
-    this.#inner.append(writes, acknowledge === undefined ? done : () => acknowledge(done))
+    let wanted = 0
+    const ends: (readonly [LogProgress, number])[] = []
+    for (const write of writes) {
+      wanted += this.#note(write)
+      const last = write.entries?.at(-1)?.index ?? write.base?.index
+      if (last === undefined) continue
+      const progress = this.ends.get(write.group) ?? { appended: 0, durable: 0, acknowledged: 0 }
+      this.ends.set(write.group, progress)
+      progress.appended = last
+      ends.push([progress, last])
+    }
+    this.#inner.append(writes, () => {
+      for (const [progress, last] of ends) progress.durable = last
+      this.#events.acknowledge(wanted, () => {
+        for (const [progress, last] of ends) progress.acknowledged = last
+        done()
+      })
+    })
   }
 
-  #note({ group, base, entries = [], hardState }: LogWrite): void {
+  /** Returns how many entries the archive must have. A group's founding entries are written again after a restore. */
+  #note({ group, base, entries = [], hardState }: LogWrite): number {
     if (base !== undefined) {
       const isReset = base.index > 0 || this.#founded.has(group)
       this.#founded.set(group, base.index === 0 ? (hardState?.commit ?? 0) : 0)
@@ -104,17 +125,20 @@ export class LogTap {
       this.#removed.delete(group)
       if (isReset) this.#events.onReset()
     }
-    let wanted = 0
+    let [wanted, count] = [0, 0]
     for (const { index, data } of entries) {
       this.appendedBytes += data.length
-      if (!isTimekeeping(group, data)) wanted = index
+      if (isTimekeeping(group, data)) continue
+      wanted = index
+      count++
     }
     const last = entries.at(-1)?.index
     // A new leader may have replaced the wanted entry with a shorter log.
     if (last !== undefined && last < (this.wanted.get(group) ?? 0)) wanted = last
-    if (wanted === 0) return
+    if (wanted === 0) return 0
     this.wanted.set(group, wanted)
     this.#events.onWork()
+    return base === undefined ? count : 0
   }
 
   #compact(group: GroupId, base: LogBase): void {
@@ -145,5 +169,6 @@ export class LogTap {
   #forget(group: GroupId): void {
     this.#deferred.delete(group)
     this.wanted.delete(group)
+    this.ends.delete(group)
   }
 }

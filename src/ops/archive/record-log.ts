@@ -1,18 +1,18 @@
 /**
- * The owner's end of the chain of records, and its fence. Only one writer can create each number. A server with an empty
- * directory appends a request, and claims the archive if no answer follows within `REQUEST_WAIT_MS`.
+ * The owner's end of the chain of records, and its fence. Only one writer can create each number, so the owner
+ * meets every record of another server. `succession.ts` says what follows from it.
  */
-import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
+import { invariant } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { NO_CONTENT, REQUEST_BYTES, type Head, type NewRecord, type ServerArchive } from './server-archive.ts'
 import type { StoredRecord } from './server-archive.ts'
-import { stopwatch, Wakeup } from './waits.ts'
+import { LEASE_MS, recordTypeOf, type Succession } from './succession.ts'
+import { sleep, stopwatch, Wakeup } from './waits.ts'
 
 /** How often an idle owner looks for a request. That costs $0.42 a month on AWS. */
 export const POLL_MS = 2_500
-/** No other server can claim the archive for this long after the owner has found the next number free. */
-export const LEASE_MS = 5_000
-export const REQUEST_WAIT_MS = 7_000
+/** How often a busy one looks for a request that it has to append itself. */
+const RELAY_POLL_MS = 1_000
 
 export type RecordContent = Omit<NewRecord, 'type' | 'writer'>
 
@@ -22,12 +22,11 @@ export type RecordLogHost = {
   readonly id: string
   /** After a longer silence, a successor may have pruned the record that would reveal it. */
   readonly maxSilenceMs: number
-  /** Whether the owner is stopping, so that a requester should wait. */
-  readonly isLeaving: () => boolean
-  /** Runs before the request is answered. */
-  readonly onRequest: (requester: string) => Promise<void>
+  readonly succession: () => Succession
+  /** Runs before the answer. Throws if the owner is displaced, as by `undefined`: a chain that is not its own. */
+  readonly onForeign: (record: StoredRecord | undefined) => Promise<void>
+  readonly onWritten: () => void
   readonly onConfirmed: () => void
-  readonly onDisplaced: (reason: Failure) => void
 }
 
 export class RecordLog {
@@ -37,7 +36,7 @@ export class RecordLog {
   /** The time since the start of the last request that found no other writer. */
   #unconfirmedMs: () => number
   #queue: Promise<unknown> = Promise.resolve()
-  #isAwaited = false
+  #lastRelayed: string | undefined
 
   constructor(host: RecordLogHost, head: Head, sinceHeadMs: () => number) {
     this.#host = host
@@ -72,11 +71,31 @@ export class RecordLog {
       // A timer may fire a little early.
       if (!isAlone || isClosed || this.#unconfirmedMs() < POLL_MS - 1) return
       const elapsedMs = stopwatch(this.#host.world)
-      const next = this.#isAwaited ? undefined : await this.#host.archive.record(this.#head.number + 1, true)
-      if (next === undefined && !this.#isAwaited) return this.#confirm(elapsedMs)
+      const succession = this.#host.succession()
+      const isAwaited = succession.type === 'draining' && succession.isAwaited
+      const next = isAwaited ? undefined : await this.#host.archive.record(this.#head.number + 1, true)
+      if (next === undefined && !isAwaited) return this.#confirm(elapsedMs)
       if (next !== undefined) await this.#onForeign(next)
       await this.#append((_, { state }) => ({ ...NO_CONTENT, state }))
     })
+  }
+
+  /** Waits a while. If the owner has been busy in it, appends the request of a server that cannot get a number. */
+  async relay(): Promise<void> {
+    const { world, archive, id } = this.#host
+    const { number } = this.#head
+    await sleep(world, RELAY_POLL_MS)
+    if (this.#head.number - number <= 2 || !this.#head.state.isAlone || archive.files.of.isSingleWriter) return
+    const { owner, requester } = (await archive.leftRequest()) ?? {}
+    if (owner !== id || requester === undefined || requester === this.#lastRelayed) return
+    await this.#exclusively(async () => {
+      const { state } = this.#head
+      if (state.isClosed || requester === this.#lastRelayed) return
+      const request = { ...NO_CONTENT, type: 'request', writer: requester, state } as const
+      await this.#onForeign(await archive.append(this.#head, request))
+      await this.#append((_, head) => ({ ...NO_CONTENT, state: head.state }))
+    })
+    await archive.removeRequest()
   }
 
   async #exclusively<T>(action: () => Promise<T>): Promise<T> {
@@ -86,11 +105,12 @@ export class RecordLog {
   }
 
   async #append(contentAt: (number: number, head: Head) => RecordContent): Promise<Head> {
-    const { world, archive, id, isLeaving } = this.#host
+    const { world, archive, id, succession } = this.#host
     for (;;) {
+      invariant(!this.#head.state.isClosed, 'closed-archive-is-final')
       const content = contentAt(this.#head.number + 1, this.#head)
       const replayBytes = content.state.replayBytes + REQUEST_BYTES
-      const type = isLeaving() ? 'leaving' : 'data'
+      const type = recordTypeOf(succession())
       const elapsedMs = stopwatch(world)
       const record = { ...content, type, writer: id, state: { ...content.state, replayBytes } } as const
       const winner = await archive.append(this.#head, record)
@@ -99,44 +119,33 @@ export class RecordLog {
         continue
       }
       this.#head = { number: winner.number, checksum: winner.checksum, state: winner.state }
+      this.#host.onWritten()
       await this.#confirm(elapsedMs)
       return this.#head
     }
   }
 
-  async #onForeign({ type, writer, number, checksum, previous, state }: StoredRecord): Promise<void> {
+  async #onForeign(record: StoredRecord): Promise<void> {
+    const { type, writer, number, checksum, previous } = record
+    invariant(number === this.#head.number + 1, 'owner-reads-next-record', () => `${number}, ${this.#head.number}`)
     if (type === 'filler') {
       // The record behind it continues the one before it.
       this.#head = { ...this.#head, number }
       return
     }
-    if (type !== 'request' || state.owner !== this.#host.id || previous !== this.#head.checksum) this.#displace()
+    await this.#host.onForeign(previous === this.#head.checksum ? record : undefined)
     this.#head = { ...this.#head, number, checksum }
-    await this.#host.onRequest(writer)
-    // The requester takes silence for this server's death, so it gets a record at each poll.
-    this.#isAwaited = this.#host.isLeaving()
+    this.#lastRelayed = writer
   }
 
   async #confirm(elapsedMs: () => number): Promise<void> {
-    const { archive, id, maxSilenceMs, onConfirmed } = this.#host
+    const { archive, id, maxSilenceMs, onForeign, onConfirmed } = this.#host
     if (this.#unconfirmedMs() > maxSilenceMs) {
       const [later] = await archive.list('log', this.#head.number + 1, 1)
-      if (later !== undefined && (await archive.record(later.label))?.state.owner !== id) this.#displace()
+      if (later !== undefined && (await archive.record(later.label))?.state.owner !== id) await onForeign(undefined)
     }
     this.#unconfirmedMs = elapsedMs
     onConfirmed()
-  }
-
-  #displace(): never {
-    const reason = {
-      ...failure(
-        'wrong-instance',
-        `another server has taken over the archive in ${this.#host.archive.files.of.location}`,
-      ),
-      hint: ADOPT_HINT,
-    }
-    this.#host.onDisplaced(reason)
-    throw new SkeinError(reason)
   }
 }
 

@@ -51,6 +51,8 @@ export class RecordSender implements Losses {
   readonly #chunks = new Map<string, number>()
   /** The labels of chunks that are in the target, and in no record of this process yet. */
   readonly #uploaded: Map<string, number>
+  /** The labels of chunks that were uploaded ahead of their cut, since the last image. */
+  #early = new Map<string, number>()
   #files: readonly ArchivedFile[] = []
   #isFirst = true
   /** Whether the last process has applied writes without a cut. */
@@ -72,11 +74,23 @@ export class RecordSender implements Losses {
 
   /** Whether the archive needs the chunk with this label now, or is about to. */
   isLive({ path, label }: ArchivedChunk): boolean {
-    return this.#chunks.get(path) === label || this.#uploaded.get(path) === label
+    return this.#chunks.get(path) === label || this.#uploaded.get(path) === label || this.#early.get(path) === label
   }
 
   imageContent(): ImageContent {
+    // A prune takes a chunk with an older label for garbage, unless the image lists it.
+    this.#early = new Map()
     return { head: this.#host.records.head, files: this.#files, chunks: inventoryOf(this.#chunks) }
+  }
+
+  /** Uploads a chunk that no cut has yet, so that no record waits for it. */
+  async uploadEarly(path: string): Promise<void> {
+    const { archive, chunks, records } = this.#host
+    const [early, label] = [this.#early, records.head.number + 1]
+    const bytes = await chunks.read(path)
+    if (bytes === undefined) return
+    await archive.files.put(archive.pathOfChunk({ path, label }), bytes)
+    early.set(path, label)
   }
 
   /** Resolves with false if one of their chunks is gone. */
@@ -130,6 +144,9 @@ export class RecordSender implements Losses {
 
   async #uploadChunk(path: string): Promise<boolean> {
     const { archive, chunks, records, onUnreadable } = this.#host
+    const earlyLabel = this.#early.get(path)
+    if (earlyLabel !== undefined) this.#uploaded.set(path, earlyLabel)
+    this.#early.delete(path)
     if (this.#uploaded.has(path)) {
       chunks.markSent(path)
       return true
@@ -252,7 +269,11 @@ export class RecordSender implements Losses {
         else this.#chunks.delete(path)
       }
     // A chunk that is added again, by a repair, is uploaded again.
-    for (const { chunks } of cuts) for (const path of chunks.keys()) this.#uploaded.delete(path)
+    for (const { chunks } of cuts)
+      for (const [path, exists] of chunks) {
+        this.#uploaded.delete(path)
+        if (!exists) this.#early.delete(path)
+      }
   }
 
   #pieceUpload(): PieceUpload {

@@ -22,9 +22,9 @@ import { inOrder, inParallel, resultOf } from './waits.ts'
 const PARALLEL_PIECES = 3
 const PARALLEL_CHUNKS = 8
 
-/** `done` and `total` count pieces of the image, records, or chunks. A `takeover` has none. */
+/** `done` and `total` count pieces of the image, records, or chunks. The other steps have none. */
 export type RestoreProgress = {
-  readonly step: 'image' | 'log' | 'objects' | 'takeover'
+  readonly step: 'image' | 'log' | 'objects' | 'takeover' | 'standby'
   readonly done: number
   readonly total: number
 }
@@ -35,6 +35,8 @@ export type ReplayRequest = {
   readonly dataDirectory: string
   readonly image: ImageName
   readonly manifest: ArchiveManifest
+  /** Whether the directory itself is the image, with its chunks. */
+  readonly isLocal: boolean
   /** No later cut is applied. */
   readonly untilMs: number
   readonly onProgress: (progress: RestoreProgress) => void
@@ -82,7 +84,7 @@ export class Replay {
   }
 
   async loadImage(): Promise<void> {
-    const { archive, builder, dataDirectory, manifest, onProgress } = this.#request
+    const { archive, builder, dataDirectory, manifest, isLocal, onProgress } = this.#request
     const { pieces, inventory, state } = manifest
     let done = 0
     for await (const piece of inOrder(pieces, PARALLEL_PIECES, async (name) => archive.piece(name))) {
@@ -90,8 +92,9 @@ export class Replay {
       onProgress({ step: 'image', done: ++done, total: pieces.length })
     }
     await builder.endImage(state.logs)
-    this.#chunks = await archive.inventory(inventory)
-    this.#fetched = new Map((await listChunks(this.#world, dataDirectory)).map((path) => [path, undefined]))
+    const onDisk = await listChunks(this.#world, dataDirectory)
+    this.#chunks = isLocal ? new Map(onDisk.map((path) => [path, 0])) : await archive.inventory(inventory)
+    this.#fetched = new Map(onDisk.map((path) => [path, undefined]))
   }
 
   /** Applies the next record, up to the requested time. */
@@ -110,14 +113,21 @@ export class Replay {
     const cuts = tooLate < 0 ? record.cuts : record.cuts.slice(0, tooLate)
     if (cuts.length === 0) return
     for (const cut of cuts) await this.#addCut(cut)
-    await this.#addEntries(record)
     this.#files = record.files ?? this.#files
+    // This throws `data-newer` before an entry of a later release is applied.
+    if (record.files !== undefined) this.identity()
+    await this.#addEntries(record)
     this.isAlone = record.state.isAlone
     this.counts.records++
   }
 
-  /** Makes the chunks on disk those of the current cut. */
-  async fetchChunks(): Promise<void> {
+  /** Makes the directory that of the current cut, so that a start has little left to do. */
+  async catchUp(): Promise<void> {
+    await this.#fetchChunks()
+    await this.#request.builder.apply()
+  }
+
+  async #fetchChunks(): Promise<void> {
     const { archive, dataDirectory, onProgress } = this.#request
     const { disk } = this.#world
     const root = chunkDirectory(dataDirectory)

@@ -5,10 +5,11 @@
  *     servers/NAME/images/NUMBER-TIME    the manifest of an image, at the last cut of that record
  *     servers/NAME/pieces/LABEL-WRITER-K an image's key-value pairs, a list of chunks, or entries of a large record
  *     servers/NAME/chunks/LABEL-PATH     a chunk file, as it is on disk
+ *     servers/NAME/request               a request that a busy owner is asked to append. Only this name is written again
  *
  * A label is the number of the next record at the time of the upload. Pruning goes by it.
  */
-import { EMPTY, failure, memberId, SkeinError, toHex, type MemberId } from '../../platform/base/index.ts'
+import { EMPTY, failure, memberId, SkeinError, text, toHex, utf8, type MemberId } from '../../platform/base/index.ts'
 import type { Identity } from '../../cluster/member/index.ts'
 import { ARCHIVE_INVENTORY, ARCHIVE_MANIFEST, ARCHIVE_RECORD } from '../../protocol/wire/index.ts'
 import type { ArchivedChunk, ArchiveManifest, ArchiveRecord, ArchiveState } from '../../protocol/wire/index.ts'
@@ -23,6 +24,7 @@ export type NewRecord = Omit<ArchiveRecord, 'previous'>
 export type ImageName = { readonly number: number; readonly atMs: number }
 /** The last record that can be read, and why a later one cannot. */
 export type End = { readonly head: Head; readonly damage: SkeinError | undefined }
+export type LeftRequest = { readonly owner: string; readonly requester: string }
 export type Folder = 'images' | 'pieces' | 'chunks' | 'log'
 export type Listed = { readonly name: string; readonly label: number; readonly sizeBytes: number }
 
@@ -121,6 +123,7 @@ export class ServerArchive {
   }
 
   async deleteAll(): Promise<void> {
+    await this.removeRequest()
     for (const folder of FOLDERS) {
       const names = (await this.list(folder)).map(({ name }) => name)
       await this.delete(folder, names)
@@ -252,6 +255,25 @@ export class ServerArchive {
     const filler = await this.append(head, { ...NO_CONTENT, type: 'filler', writer: record.writer, state: head.state })
     if (filler.writer !== record.writer) return filler
     return this.append({ number: filler.number, checksum: head.checksum }, record)
+  }
+
+  /** An owner that writes without a pause takes each number before a requester can learn that it is free. */
+  async leaveRequest({ owner, requester }: LeftRequest): Promise<void> {
+    await this.files.put(this.#requestPath, utf8(`${owner} ${requester}`))
+  }
+
+  async leftRequest(): Promise<LeftRequest | undefined> {
+    const bytes = await this.files.get(this.#requestPath, true)
+    const [owner, requester] = text(bytes ?? EMPTY).split(' ')
+    return owner === undefined || requester === undefined ? undefined : { owner, requester }
+  }
+
+  async removeRequest(): Promise<void> {
+    await this.files.delete(this.#requestPath)
+  }
+
+  get #requestPath(): string {
+    return `servers/${this.name}/request`
   }
 
   #decoded<T>(path: string, result: Result<T>): T {

@@ -1,14 +1,14 @@
 /** Continuous backup as a server sees it: before it opens its directory, before it listens, and while it runs. */
 import { CLUSTER_KEY_FILE, type ArchiveHooks, type ArchiveSource } from '../../cluster/member/index.ts'
-import { failure, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
-import type { World } from '../../platform/world/index.ts'
+import { err, failure, ok, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
+import type { Timer, World } from '../../platform/world/index.ts'
 import { contentOf } from './data-directory.ts'
 import { fillEmptyDirectory, restoresItself, type StartContext } from './empty-directory.ts'
 import { listNames } from './local-chunks.ts'
-import { LocalStateFile } from './local-state.ts'
-import { deploymentOf } from './reservation.ts'
+import { LocalStateFile, type Supersedable } from './local-state.ts'
 import type { RestoreReport } from './restore.ts'
 import type { ArchiveSettings } from './settings.ts'
+import { standingOf, type Standing } from './standby.ts'
 import { settle, sleep } from './waits.ts'
 import type { WarningCode, WriterStatus } from './writer-types.ts'
 import { ArchiveWriter } from './writer.ts'
@@ -37,17 +37,23 @@ export function openServerBackup(context: StartContext, settings: ArchiveSetting
   const { world, options } = context
   const open = async (): Promise<ServerBackup> => {
     const isEmpty = restoresItself(options) && (await contentOf(world, options.dataDirectory)) !== 'data'
-    const hadKey = isEmpty && (await listNames(world, options.dataDirectory)).includes(CLUSTER_KEY_FILE)
-    const restored = isEmpty ? await fillEmptyDirectory(context, deploymentOf(settings, context.target)) : undefined
+    const mayStandBy = !isEmpty && settings.handOver && restoresItself(options) && options.onEmptyDirectory !== 'guest'
+    const standing: Standing = mayStandBy ? await standingOf(context) : { type: 'ordinary' }
+    const superseded = standing.type === 'superseded' ? standing.note : undefined
+    const isRestored = isEmpty || superseded !== undefined
+    const hadKey = isRestored && (await listNames(world, options.dataDirectory)).includes(CLUSTER_KEY_FILE)
+    const restored = isRestored ? await fillEmptyDirectory(context, settings, superseded) : undefined
     if (restored !== undefined && !restored.hasClusterKey && !hadKey && options.clusterKey === undefined)
       context.onEvent({ type: 'warning', code: 'backup-incomplete', message: NEW_CLUSTER_KEY })
-    return new Backup(context, settings, restored)
+    return new Backup(context, settings, restored, standing.type === 'current' ? standing.note : undefined)
   }
   settle(world, open(), done)
 }
 
 const NEW_CLUSTER_KEY =
   'the restored store has a new cluster key, so its S3 access keys, presigned links and tokens must be issued again. To keep them, set `clusterKey`, or encrypt the archive with `backup.key`'
+
+const UNCONFIRMED = failure('no-leader', 'this server cannot tell whether another has taken over its archive')
 
 class Backup implements ServerBackup {
   readonly hooks: ArchiveHooks
@@ -56,12 +62,21 @@ class Backup implements ServerBackup {
   readonly #restored: RestoreReport | undefined
   readonly #writer: ArchiveWriter
   readonly #local: LocalStateFile
+  /** The directory's note, for as long as it has served nothing since. */
+  #note: Supersedable | undefined
   #isServing = false
+  #yielding: Timer | undefined
 
-  constructor(context: StartContext, settings: ArchiveSettings, restored: RestoreReport | undefined) {
-    const { world, options, target, onEvent } = context
+  constructor(
+    context: StartContext,
+    settings: ArchiveSettings,
+    restored: RestoreReport | undefined,
+    note: Supersedable | undefined,
+  ) {
+    const { world, options, target } = context
     this.#context = context
     this.#restored = restored
+    this.#note = note
     const local = (this.#local = new LocalStateFile(world, options.dataDirectory, { writers: [] }))
     const writer = (this.#writer = new ArchiveWriter({
       world,
@@ -70,10 +85,13 @@ class Backup implements ServerBackup {
       target,
       local,
       warn: (code, message) => this.#warn(code, message),
-      onYield: (reason) => world.endOfTurn(() => onEvent({ type: 'removed', reason })),
+      onYield: (reason) => world.endOfTurn(() => this.#yield(reason)),
       onRefused: (reason) => this.#onRefused(reason, settings.handOver),
     }))
-    this.blobWorld = { ...world, disk: writer.chunks.observe(world.disk) }
+    this.blobWorld = {
+      ...world,
+      disk: writer.chunks.observe(world.disk, (path, proceed) => writer.beforeChunk(path, proceed)),
+    }
     const leftMs = (deadlineMs: number): number => deadlineMs - world.clock.monotonicMs()
     this.hooks = {
       beforeOpen: (done) => settle(world, local.load(), done),
@@ -84,16 +102,26 @@ class Backup implements ServerBackup {
         settle(world, writer.recordGrowth(leftMs(deadlineMs)), (recorded) =>
           done(recorded.ok ? recorded : { ok: false, error: cannotGrow(recorded.error) }),
         ),
-      beforeClose: (proceed) => settle(world, writer.close(), () => local.whenIdle(proceed)),
+      beforeRenewal: (deadlineMs, done) => {
+        if (writer.mayRenew) return done(ok())
+        return settle(world, writer.confirmOwner(leftMs(deadlineMs)), (confirmed) =>
+          done(confirmed.ok && confirmed.value ? ok() : err(UNCONFIRMED)),
+        )
+      },
+      beforeClose: (proceed) => settle(world, this.#close(), () => local.whenIdle(proceed)),
     }
   }
 
   attach(source: ArchiveSource, done: Done<void>): void {
-    settle(this.#context.world, this.#attach(source), (attached) => {
-      if (attached.ok) this.#isServing = true
-      else this.#writer.stop(attached.error)
-      done(attached)
-    })
+    settle(
+      this.#context.world,
+      this.#attach(source).then(async () => this.#holdWrites(source)),
+      (attached) => {
+        if (attached.ok) this.#isServing = true
+        else this.#writer.stop(attached.error)
+        done(attached)
+      },
+    )
   }
 
   flush(deadlineMs: number, done: Done<void>): void {
@@ -113,6 +141,7 @@ class Backup implements ServerBackup {
     // The store's identity may be in the entries that are yet to be replayed.
     if (store === undefined && source.isAlone()) await this.#replay(false)
     if (awaitsTarget !== undefined) return this.#requireTarget(awaitsTarget)
+    if (writer.ackMode !== 'open' && source.isAlone()) return undefined
     // A member gets the cluster's identity from its peers, which cannot reach it yet.
     if (store === undefined && !source.isAlone() && (!source.isFounded() || source.storeId() === undefined))
       return undefined
@@ -120,11 +149,52 @@ class Backup implements ServerBackup {
     return this.#warn('backup-behind', `the server starts without its archive, and keeps trying: ${this.#problem()}`)
   }
 
+  /** If writes wait for the archive, the start does too: a crash may have left entries that only this directory has. */
+  async #holdWrites(source: ArchiveSource): Promise<void> {
+    const writer = this.#writer
+    if (writer.ackMode !== 'open' && source.isAlone()) {
+      await this.#replay(false)
+      await this.#requireTarget('handed-over')
+      await this.#flushAll()
+    }
+    if (this.#local.current.supersedable !== undefined) await this.#local.change({ supersedable: undefined })
+    this.#note = undefined
+    writer.holdWrites()
+  }
+
+  /** An image may take long, so this waits for as long as the target answers. */
+  async #flushAll(): Promise<void> {
+    const writer = this.#writer
+    try {
+      await writer.flush(REQUIRED_CONNECT_MS, 'imaged')
+    } catch (error) {
+      const isProgressing = writer.status().problem === undefined && writer.unreplayedEntries() === 0
+      if (!(error instanceof SkeinError) || error.code !== 'timed-out' || !isProgressing) throw error
+      return this.#flushAll()
+    }
+  }
+
+  async #close(): Promise<void> {
+    this.#yielding?.cancel()
+    await this.#writer.close()
+    // A start that has lost the race for the archive has appended entries, but acknowledged none.
+    if (this.#note !== undefined) await this.#writer.noteSupersedable(this.#note.record, false)
+  }
+
+  /** An application drains first, and stops the server itself. One that hangs must not keep its successor waiting. */
+  #yield(reason: Failure): void {
+    const { world, options, onEvent } = this.#context
+    const remove = (): void => onEvent({ type: 'removed', reason: { ...reason, details: { mayReturn: true } } })
+    if (options.drainForMs === undefined) return remove()
+    this.#yielding = world.clock.setTimer(options.drainForMs, remove)
+    return onEvent({ type: 'handing-over', message: reason.message })
+  }
+
   /** A new store acknowledges nothing before the mark has its id, nor leaves a mark without an image. */
   async #requireTarget(why: 'new' | 'handed-over'): Promise<void> {
     const writer = this.#writer
     if (await this.#until(() => (why === 'new' ? writer.isRestorable : writer.isConnected), REQUIRED_CONNECT_MS))
-      return this.#local.change({ awaitsTarget: undefined })
+      return this.#local.current.awaitsTarget && this.#local.change({ awaitsTarget: undefined })
     const what = why === 'new' ? 'the new store has no archive yet' : 'another server may have taken over the archive'
     throw new SkeinError({
       ...failure('unreachable', `cannot start: ${what}, and ${this.#problem()}`),
@@ -189,11 +259,16 @@ class Backup implements ServerBackup {
   #onRefused({ code, message, hint }: Failure, handsOver: boolean): void {
     const { world, onEvent } = this.#context
     if (!this.#isServing) return
-    if (!handsOver || code !== 'wrong-instance')
+    if (!this.#writer.isFatal)
       return this.#warn('backup-stopped', `this server is no longer backed up: ${message}. ${hint}`)
-    return world.endOfTurn(() =>
-      onEvent({ type: 'removed', reason: failure('handed-over', `${message}, so this one stops`) }),
-    )
+    // Otherwise a restart during an outage would serve again.
+    const saved = this.#local.change({ awaitsTarget: 'handed-over' })
+    const stopping = `${message}, so this one stops`
+    const reason =
+      handsOver && code === 'wrong-instance'
+        ? failure('handed-over', stopping, { mayReturn: this.#writer.ackMode === 'archive' })
+        : { ...failure(code, code === 'wrong-instance' ? stopping : `${message}, so this server stops`), hint }
+    return settle(world, saved, () => onEvent({ type: 'removed', reason }))
   }
 }
 

@@ -1,6 +1,7 @@
 /** Checks the option `backup`, and applies its defaults. */
 import type { BackupOptions } from '../../cluster/member/index.ts'
 import { ARCHIVE_DEFAULTS, refuse, unknownOption, type OptionNames } from '../../platform/base/index.ts'
+import type { AckMode } from './ack-gate.ts'
 
 const MIN_INTERVAL_MS = 100
 const MAX_INTERVAL_MS = 3_600_000
@@ -9,6 +10,8 @@ const MIN_IMAGE_BYTES = 64 * 1024 * 1024
 
 export type ArchiveSettings = Required<Pick<BackupOptions, 'intervalMs' | 'keepMs' | 'minImageBytes'>> & {
   readonly handOver: boolean
+  /** Undefined leaves it to `ackModeOf`. */
+  readonly acknowledge?: BackupOptions['acknowledge']
   /** The name that was given as `handOver`. */
   readonly deployment?: string
 }
@@ -17,6 +20,7 @@ const NAMES: OptionNames<BackupOptions> = {
   to: true,
   key: true,
   handOver: true,
+  acknowledge: true,
   singleWriter: true,
   intervalMs: true,
   keepMs: true,
@@ -42,6 +46,9 @@ export function settingsOf(backup: BackupOptions): ArchiveSettings {
   const { intervalMs = ARCHIVE_DEFAULTS.intervalMs, keepMs = ARCHIVE_DEFAULTS.keepMs } = backup
   if (typeof handOver !== 'boolean')
     return invalid('backup.handOver must be true or false, or the name of a deployment')
+  const { acknowledge } = backup
+  if (acknowledge !== undefined && acknowledge !== 'archive' && acknowledge !== 'disk')
+    invalid(`backup.acknowledge must be 'archive' or 'disk', not ${JSON.stringify(acknowledge)}`)
   if (typeof singleWriter !== 'boolean') invalid('backup.singleWriter must be true or false')
   if (handOver && singleWriter)
     invalid('backup.handOver needs a target with conditional writes, so it excludes backup.singleWriter')
@@ -51,7 +58,21 @@ export function settingsOf(backup: BackupOptions): ArchiveSettings {
     )
   if (typeof keepMs !== 'number' || !(keepMs >= MIN_KEEP_MS))
     invalid(`backup.keepMs must be a number of at least ${MIN_KEEP_MS}, not ${JSON.stringify(keepMs)}`)
-  return { handOver, intervalMs, keepMs, minImageBytes, ...(deployment !== undefined && { deployment }) }
+  return {
+    handOver,
+    intervalMs,
+    keepMs,
+    minImageBytes,
+    ...(acknowledge && { acknowledge }),
+    ...(deployment !== undefined && { deployment }),
+  }
+}
+
+/** Where the bucket is the only disk, a write waits for it. With `acknowledge: 'disk'`, the lease then bounds the loss. */
+export function ackModeOf({ handOver, acknowledge }: ArchiveSettings, isOnlyDisk: boolean = false): AckMode {
+  if (acknowledge === 'archive') return 'archive'
+  if (!handOver && !isOnlyDisk) return 'open'
+  return acknowledge === 'disk' ? 'lease' : 'archive'
 }
 
 /** The string 'false' of an environment variable must pass neither for a value nor for a name. */

@@ -1,10 +1,13 @@
-/** Writes an engine and a WAL as a crash at a cut would have left them. The server's ordinary recovery replays the entries. */
+/**
+ * Writes an engine and a WAL as a crash at a cut would have left them. It applies the Raft groups' entries as they come, so
+ * the WAL stays small and the start is quick. The server's ordinary recovery replays the rest.
+ */
 import { HOME_GROUP, LIMITS } from '../../cluster/member/index.ts'
 import { failure, logIndex, SkeinError, spaceId, term, type GroupId, type Term } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { ArchivedLog } from '../../protocol/wire/index.ts'
 import { encodeConfig, type Config } from '../../raft/index.ts'
-import { readPosition, restoredInterval } from '../../replication/replica/index.ts'
+import { openLogReplay, readPosition, restoredInterval, type LogReplay } from '../../replication/replica/index.ts'
 import { openEngine, type Engine, type EngineKind } from '../../storage/engine/index.ts'
 import { openLog, type GroupEntries, type LogWrite, type WriteAheadLog } from '../../storage/wal/index.ts'
 import { readPairs } from './pieces.ts'
@@ -12,22 +15,26 @@ import { skipEntry } from './skip.ts'
 import { resultOf } from './waits.ts'
 
 const NO_CONFIG: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-const MAX_UNSYNCED_BYTES = 8 * 1024 * 1024
+/** After this many bytes of entries, they are applied, and the WAL is compacted. */
+const SLICE_BYTES = 8 * 1024 * 1024
 const ENTRY_OVERHEAD_BYTES = 100
 
 /** The end of a group's log. An available space's log has no Raft state. */
 type LogEnd = { index: number; term: Term; isRaft: boolean }
 
 export class StoreBuilder {
+  readonly #world: World
   readonly #engine: Engine
   readonly #log: WriteAheadLog
   /** Rejects once the WAL finds the disk full. It would wait for room. */
   readonly #onFull: Promise<never>
   readonly #ends = new Map<GroupId, LogEnd>()
   #checkpoint: Promise<void> = Promise.resolve()
-  #unsyncedBytes = 0
+  readonly #replays = new Map<GroupId, LogReplay>()
+  #uncompactedBytes = 0
 
-  private constructor(engine: Engine, log: WriteAheadLog, onFull: Promise<never>) {
+  private constructor(world: World, engine: Engine, log: WriteAheadLog, onFull: Promise<never>) {
+    this.#world = world
     this.#engine = engine
     this.#log = log
     this.#onFull = onFull
@@ -53,7 +60,7 @@ export class StoreBuilder {
       onFull: () => onFull(),
     }
     try {
-      return new StoreBuilder(engine, await resultOf((done) => openLog(world, logOptions, done)), full)
+      return new StoreBuilder(world, engine, await resultOf((done) => openLog(world, logOptions, done)), full)
     } catch (error) {
       await new Promise((done) => engine.close(done))
       throw error
@@ -93,12 +100,32 @@ export class StoreBuilder {
     const end = this.#ends.get(group) ?? this.#beginLog(group, 0)
     Object.assign(end, { index: last.index, term: last.term, isRaft: end.isRaft || entries[0]?.type === 'config' })
     this.#append({ group, entries })
-    for (const { data } of entries) this.#unsyncedBytes += data.length + ENTRY_OVERHEAD_BYTES
-    if (this.#unsyncedBytes > MAX_UNSYNCED_BYTES) await this.#sync()
+    for (const { data } of entries) this.#uncompactedBytes += data.length + ENTRY_OVERHEAD_BYTES
+    if (this.#uncompactedBytes > SLICE_BYTES) await this.#compact()
+  }
+
+  /** Whether the engine, which a server has left, is exactly at this cut. */
+  isAt(logs: readonly ArchivedLog[]): boolean {
+    return logs.every(({ group, index }) => this.#engine.appliedIndex(group) === index)
+  }
+
+  /** Applies the entries so far. A space needs the catalogue, so the home group goes first. */
+  async apply(): Promise<void> {
+    const isBehind = ([group, { index, isRaft }]: readonly [GroupId, LogEnd]): boolean =>
+      isRaft && this.#engine.appliedIndex(group) < index
+    const behind = [...this.#ends].filter(isBehind).toSorted(([one], [other]) => one - other)
+    if (behind.length === 0) return
+    await this.#sync()
+    for (const [group, { index }] of behind) {
+      const replay = this.#replayOf(group)
+      if (replay !== undefined) await resultOf<void>((done) => replay.applyThrough(logIndex(index), done))
+    }
   }
 
   async removeGroup(group: GroupId): Promise<void> {
     if (!this.#ends.delete(group)) return
+    this.#replays.get(group)?.close()
+    this.#replays.delete(group)
     const { start, end } = restoredInterval(spaceId(group))
     await this.#unlessFull((done) => this.#engine.erase(group, start, end, () => this.#log.removeGroup(group, done)))
   }
@@ -116,8 +143,32 @@ export class StoreBuilder {
   }
 
   async close(): Promise<void> {
+    for (const replay of this.#replays.values()) replay.close()
     await new Promise<void>((done) => this.#log.close(done))
     await resultOf((done) => this.#engine.close(done))
+  }
+
+  /** Undefined for a space that no applied catalogue lists, as on a data server. */
+  #replayOf(group: GroupId): LogReplay | undefined {
+    const known = this.#replays.get(group)
+    if (known !== undefined || !this.#ends.has(HOME_GROUP)) return known
+    const home = group === HOME_GROUP ? undefined : this.#replayOf(HOME_GROUP)?.catalogue
+    if (home?.spaces.some(({ number }) => number === group) === false) return undefined
+    const replay = openLogReplay(this.#world, { engine: this.#engine, log: this.#log }, group, home)
+    this.#replays.set(group, replay)
+    return replay
+  }
+
+  async #compact(): Promise<void> {
+    this.#uncompactedBytes = 0
+    await this.#sync()
+    await this.apply()
+    await resultOf((done) => this.#engine.checkpoint(done))
+    for (const group of this.#replays.keys()) {
+      const [index, position] = [this.#engine.durableIndex(group), readPosition(this.#engine, spaceId(group))]
+      if (position === undefined || index !== this.#engine.appliedIndex(group)) continue
+      this.#log.compact(group, { index, term: position.term, config: encodeConfig(position.config) })
+    }
   }
 
   #beginLog(group: GroupId, index: number): LogEnd {
@@ -136,7 +187,6 @@ export class StoreBuilder {
   }
 
   async #sync(): Promise<void> {
-    this.#unsyncedBytes = 0
     await this.#unlessFull((done) => this.#log.append([], done))
   }
 

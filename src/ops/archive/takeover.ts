@@ -1,27 +1,30 @@
-/** Takes an archive from its owner: asks for it, and claims it once the owner has closed it, or stays silent. */
+/** Drives `succession.ts` for a server that wants an archive: follows the owner's records, asks, and claims. */
+import { failure, invariant, SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveState } from '../../protocol/wire/index.ts'
-import { REQUEST_WAIT_MS } from './record-log.ts'
-import {
-  NO_CONTENT,
-  refuseWriter,
-  type Head,
-  type NewRecord,
-  type ServerArchive,
-  type StoredRecord,
-} from './server-archive.ts'
+import { NO_CONTENT, refuseWriter, type Head, type NewRecord } from './server-archive.ts'
+import type { ServerArchive, StoredRecord } from './server-archive.ts'
+import { step, type Candidate, type Succession, type SuccessionEffect, type SuccessionEvent } from './succession.ts'
 import { sleep } from './waits.ts'
+import { needsTarget } from './writer-id.ts'
 
-const POLL_MS = 100
+const POLL_MS = { asking: 50, following: 200 } as const
+/** A candidate asks only once it is this close behind a busy owner, or comes no closer. */
+const CAUGHT_UP_MS = 1_000
+/** Some providers take one write a second to a name. */
+const RELAY_EVERY_MS = 2_000
 
 export type Takeover = {
   readonly archive: ServerArchive
   readonly id: string
-  /** Gets each record that the owner still writes. */
+  readonly role: Candidate['role']
+  /** Gets each record that others still write. */
   readonly onRecord: (record: StoredRecord) => Promise<void>
+  /** Runs after each batch of records, or none. The owner serves until this has caught up. */
+  readonly catchUp: () => Promise<void>
   readonly onWait: () => void
   /**
-   * Runs before each attempt to claim, and resolves with what the claim changes. `isHandover`: the owner has answered the
-   * request by closing the archive, so nothing is missing.
+   * Runs before each attempt to claim, and resolves with what the claim changes. `isHandover`: the owner has closed the
+   * archive, and will issue no further revision.
    */
   readonly prepare: (
     head: Head,
@@ -29,48 +32,109 @@ export type Takeover = {
   ) => Promise<Partial<ArchiveState> & Partial<Pick<NewRecord, 'holes'>>>
 }
 
-/** Throws `data-in-use` if the owner refuses, or another server is first. */
-export async function takeOver({ archive, id, onRecord, onWait, prepare }: Takeover, start: Head): Promise<void> {
-  const { world, of } = archive.files
-  let head = start
-  let request: { readonly number: number; silentSinceMs: number } | undefined
-  let closedAt = start.state.isClosed ? start.number : undefined
-  let isFirst = true
-  const append = async (record: Omit<NewRecord, 'writer'>): Promise<StoredRecord> => {
-    const own = { ...record, writer: id }
-    const winner = await (isFirst ? archive.appendFirst(head, own) : archive.append(head, own))
-    isFirst &&= winner.writer !== id
-    return winner
+/** Throws `data-in-use` if the owner refuses, and `handed-over` when a standby is no longer needed. */
+export async function takeOver(takeover: Takeover, start: Head): Promise<void> {
+  const { type } = await new Follower(takeover, start).run()
+  const { location } = takeover.archive.files.of
+  if (type === 'retired')
+    throw new SkeinError(failure('handed-over', `another server has the archive in ${location}, and keeps running`))
+  if (type === 'refused')
+    refuseWriter(
+      'data-in-use',
+      `another server is running, and writes the archive in ${location}`,
+      'A copy, as for staging, needs a target of its own. For deploys that overlap without a volume, set `backup.handOver`.',
+    )
+  invariant(type === 'owning', 'takeover-ends-in-claim', type)
+}
+
+class Follower {
+  readonly #takeover: Takeover
+  readonly #self: Candidate
+  #state: Succession
+  #head: Head
+  #hasAppended = false
+  #relayedMs = -Infinity
+
+  constructor(takeover: Takeover, head: Head) {
+    const { archive, id, role } = takeover
+    this.#takeover = takeover
+    this.#self = { id, role, isSingleWriter: archive.files.of.isSingleWriter }
+    this.#state = { type: 'following', quietSinceMs: this.#nowMs() }
+    this.#head = head
   }
-  for (;;) {
-    let next: StoredRecord | undefined
-    const isSilent = request !== undefined && world.clock.monotonicMs() - request.silentSinceMs > REQUEST_WAIT_MS
-    if (head.state.isClosed || isSilent) {
-      const isHandover = request !== undefined && closedAt !== undefined && closedAt > request.number
-      const { holes = [], ...changes } = await prepare(head, isHandover)
-      const state = { ...head.state, ...changes, owner: id, isClosed: false }
-      next = await append({ ...NO_CONTENT, type: 'claim', state, holes })
-    } else if (request === undefined) next = await append({ ...NO_CONTENT, type: 'request', state: head.state })
-    else {
-      onWait()
-      await sleep(world, POLL_MS)
-      next = await archive.record(head.number + 1, true)
+
+  async run(): Promise<Succession> {
+    const { archive, catchUp, onWait } = this.#takeover
+    for (let lastRoundMs = Infinity; this.#isWaiting();) {
+      const startMs = this.#nowMs()
+      const hasRead = await this.#read()
+      await catchUp()
+      const roundMs = this.#nowMs() - startMs
+      const isBehind = hasRead && roundMs > CAUGHT_UP_MS && roundMs < lastRoundMs
+      lastRoundMs = roundMs
+      if (isBehind || !this.#isWaiting()) continue
+      // The time of the read, which has shown the silence.
+      const effect = this.#dispatch({ type: 'caught-up', head: this.#head.state, nowMs: startMs })
+      if (effect?.type === 'append') await this.#append(effect)
+      else if (!hasRead) {
+        onWait()
+        await sleep(archive.files.world, this.#state.type === 'asking' ? POLL_MS.asking : POLL_MS.following)
+      }
     }
-    if (next === undefined) continue
-    if (next.writer === id && next.type === 'claim') return
-    // Without conditional writes, any other record shows a second server.
-    const isAnswer = request !== undefined || of.isSingleWriter
-    if (next.type === 'claim' || (isAnswer && next.writer !== id && next.type !== 'request' && next.type !== 'leaving'))
-      refuseWriter(
-        'data-in-use',
-        `another server is running, and writes the archive in ${of.location}`,
-        'A copy, as for staging, needs a target of its own. For deploys that overlap without a volume, set `backup.handOver`.',
-      )
-    head = next
-    closedAt = next.state.isClosed ? (closedAt ?? next.number) : undefined
-    await onRecord(next)
-    const nowMs = world.clock.monotonicMs()
-    if (next.writer === id) request = { number: next.number, silentSinceMs: nowMs }
-    else if (request !== undefined && next.type === 'leaving') request.silentSinceMs = nowMs
+    return this.#state
+  }
+
+  #isWaiting(): boolean {
+    return this.#state.type === 'following' || this.#state.type === 'asking'
+  }
+
+  #nowMs(): number {
+    return this.#takeover.archive.files.world.clock.monotonicMs()
+  }
+
+  #dispatch(event: SuccessionEvent): SuccessionEffect | undefined {
+    const { state, effect } = step(this.#self, this.#state, event)
+    this.#state = state
+    return effect
+  }
+
+  /** Resolves with whether there was a record. A busy owner writes faster than single requests could follow. */
+  async #read(): Promise<boolean> {
+    const { archive } = this.#takeover
+    const next = await archive.record(this.#head.number + 1, true)
+    if (next === undefined) return false
+    await this.#take(next)
+    if (next.state.isClosed || !this.#isWaiting()) return true
+    const last = (await archive.list('log', next.number + 1)).at(-1)?.label ?? next.number
+    for await (const record of archive.recordsAfter(next, last)) if (this.#isWaiting()) await this.#take(record)
+    return true
+  }
+
+  async #take(record: StoredRecord): Promise<void> {
+    this.#dispatch({ type: 'record', record, nowMs: this.#nowMs() })
+    this.#head = record
+    if (this.#isWaiting()) await this.#takeover.onRecord(record)
+  }
+
+  async #append({ record: type, writer }: Extract<SuccessionEffect, { type: 'append' }>): Promise<void> {
+    const { archive } = this.#takeover
+    const head = this.#head
+    const record = { ...NO_CONTENT, type, writer, state: head.state, ...(type === 'claim' && (await this.#claim())) }
+    const winner = await (this.#hasAppended ? archive.append(head, record) : archive.appendFirst(head, record))
+    this.#hasAppended ||= winner.writer === writer
+    await this.#take(winner)
+    const hasLostToOwner = type === 'request' && winner.writer === head.state.owner && this.#isWaiting()
+    if (!hasLostToOwner || this.#nowMs() - this.#relayedMs < RELAY_EVERY_MS) return
+    this.#relayedMs = this.#nowMs()
+    await archive.leaveRequest({ owner: head.state.owner, requester: writer })
+  }
+
+  async #claim(): Promise<Pick<NewRecord, 'state' | 'holes'>> {
+    const { id, role, prepare } = this.#takeover
+    const { state } = this.#head
+    invariant(this.#state.type === 'claiming', 'claim-was-decided', this.#state.type)
+    const isHandedBack = role.type === 'standby' && state.isClosed && needsTarget(state.owner)
+    const { holes = [], ...changes } = await prepare(this.#head, this.#state.isAnswer || isHandedBack)
+    return { state: { ...state, ...changes, owner: id, isClosed: false }, holes }
   }
 }

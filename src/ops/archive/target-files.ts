@@ -22,6 +22,8 @@ export type ArchiveTarget = {
   readonly cipher: Cipher | undefined
   /** Whether the target may lack conditional writes, because no two servers use it at once. */
   readonly isSingleWriter: boolean
+  /** Whether the server's data directory is ephemeral. */
+  readonly isOnlyDisk?: boolean
   /** The hosting platform's name for this application. */
   readonly platformDeployment?: string | undefined
 }

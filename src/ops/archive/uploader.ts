@@ -1,6 +1,7 @@
 /** Decides what a connected archive gets next: a record, a break, an image or a prune. */
 import type { ArchiveSource } from '../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../platform/base/index.ts'
+import type { AckGate } from './ack-gate.ts'
 import type { Cutter } from './cutter.ts'
 import { ImageUpload, type Image } from './image.ts'
 import type { LocalChunks } from './local-chunks.ts'
@@ -14,11 +15,14 @@ import type { RecordLog } from './record-log.ts'
 import type { RecordSender } from './record-sender.ts'
 import type { ServerArchive } from './server-archive.ts'
 import type { ArchiveSettings } from './settings.ts'
+import { sleep } from './waits.ts'
 
 /** A record ends at the last cut within these limits, so that a backlog reaches the archive in steps. */
 const RECORD_BYTES = 8 * 1024 * 1024
 const RECORD_CHUNKS = 64
 const IMAGE_RETRY_MS = 10_000
+/** An image waits this long for the entries that the gate has released to be applied. */
+const APPLY_WAIT = { pollMs: 2, totalMs: 1_000 } as const
 
 export type UploaderHost = {
   readonly settings: ArchiveSettings
@@ -28,6 +32,7 @@ export type UploaderHost = {
   readonly tap: LogTap
   readonly chunks: LocalChunks
   readonly cutter: Cutter
+  readonly gate: AckGate
   readonly needs: Needs
   readonly records: RecordLog
   readonly sender: RecordSender
@@ -52,6 +57,8 @@ export class Uploader {
   #imageNotBeforeMs = 0
   /** The number of the last record with cuts. */
   #lastChange = 0
+  /** The feature level at the last cut of held appends. */
+  #cutLevel = 0
 
   constructor(host: UploaderHost, image: Image | undefined) {
     this.#host = host
@@ -83,15 +90,32 @@ export class Uploader {
   }
 
   /** Sends what is due. Resolves with the time until that is next the case, unless something changes. */
-  async step(isUrgent: boolean, isStopping: boolean): Promise<number> {
-    const { cutter, needs, settings, tap, maxLogBytes } = this.#host
-    const nowMs = this.#nowMs()
+  async step(isUrgent: boolean, isStopping: boolean, isClosing: boolean): Promise<number> {
+    const { cutter, gate } = this.#host
+    if (gate.isReleasing) await new Promise<void>((resolve) => this.#host.archive.files.world.endOfTurn(resolve))
     if (cutter.serial === 0) return Infinity
-    const wantsImage = !this.isRestorable || this.#isImageOutdated() || (!isStopping && this.#isImageDue())
+    // Only an image can end an unrestorable state, and it could not wait for entries that only its end releases.
+    const cutInMs = this.isRestorable && !isClosing ? gate.cutInMs() : Infinity
+    const cutsHeld = cutInMs === 0 || (cutInMs < Infinity && cutter.pending.sinceMs !== undefined)
+    const waitMs = await this.#sendDue(isUrgent || gate.isHolding, isStopping, cutsHeld)
+    return cutsHeld ? waitMs : Math.min(waitMs, cutInMs)
+  }
+
+  async #sendDue(isUrgent: boolean, isStopping: boolean, cutsHeld: boolean): Promise<number> {
+    const { cutter, gate, needs, settings, tap, maxLogBytes } = this.#host
+    const nowMs = this.#nowMs()
+    // The record of a raise goes first. By its end the identity file, which the image takes, has the new level too.
+    const isRaiseHeld = cutsHeld && this.#cutLevel < this.#host.source.identity().level
+    const wantsImage =
+      !this.isRestorable || (this.#isImageOutdated() && !isRaiseHeld) || (!isStopping && this.#isImageDue())
     if (wantsImage && this.#upload === undefined && !needs.isMerging) {
       const waitMs = Math.max(this.#imageNotBeforeMs, needs.isBroken ? this.#sentMs + settings.intervalMs : 0) - nowMs
       if (waitMs <= 0) return this.#beginImage().then(() => 0)
-      if (needs.isBroken || cutter.pending.sinceMs === undefined) return waitMs
+      if (needs.isBroken || (cutter.pending.sinceMs === undefined && !cutsHeld)) return waitMs
+    }
+    if (cutsHeld && cutter.take('durable')) {
+      gate.onCut(cutter.serial)
+      this.#cutLevel = this.#host.source.identity().level
     }
     if (needs.isBroken || cutter.pending.sinceMs === undefined) return Infinity
     const hasBacklog = tap.appendedBytes - this.#sentBytes > Math.min(RECORD_BYTES, maxLogBytes() / 4)
@@ -175,6 +199,28 @@ export class Uploader {
     return true
   }
 
+  /**
+   * An image has only what is applied. That must be all that was acknowledged, and without a break all that was cut.
+   * Resolves with whether it is so in this turn.
+   */
+  async #awaitApplied(): Promise<boolean> {
+    const { archive, source, tap, cutter, gate, needs } = this.#host
+    if (!gate.awaitsArchive && !cutter.isAhead) return true
+    if (!needs.isBroken && cutter.isAhead) await this.#send(cutter.pending.cuts.length, false)
+    const isApplied = (): boolean =>
+      (needs.isBroken || !cutter.isAhead) &&
+      source
+        .replicas()
+        .every(({ group }) => source.engine.appliedIndex(group) >= (tap.ends.get(group)?.acknowledged ?? 0))
+    for (
+      const endMs = this.#nowMs() + APPLY_WAIT.totalMs;
+      !isApplied();
+      await sleep(archive.files.world, APPLY_WAIT.pollMs)
+    )
+      if (this.#nowMs() > endMs) return false
+    return true
+  }
+
   /** Ends a record at the cut of a new snapshot, and starts the upload of that. */
   async #beginImage(): Promise<void> {
     const { archive, source, local, cutter, sender, needs, nextCount, inBackground } = this.#host
@@ -186,11 +232,13 @@ export class Uploader {
     const backlog = cutter.pending.cuts.slice()
     if (backlog.reduce((sum, { chunks }) => sum + chunks.size, 0) > 0) await sender.uploadChunks(backlog)
     archive.files.throwIfClosed()
-    if (needs.isMerging) return
+    this.#imageNotBeforeMs = this.#nowMs() + (this.isRestorable ? IMAGE_RETRY_MS : 0)
+    if (!(await this.#awaitApplied()) || needs.isMerging) return
     const isBreak = needs.isBroken
     this.#imageNotBeforeMs = this.#nowMs() + IMAGE_RETRY_MS
     if (source.isDiskFull()) refuse('disk-full', 'cannot take an image: the disk is full')
-    cutter.take(true)
+    cutter.take('applied')
+    if (isBreak) this.#host.gate.onBreak()
     // A member that has restarted may not have replayed what is archived.
     if (!isBreak && Array.from(cutter.logs).some(([group, { index }]) => index < sender.archivedIndex(group))) return
     if (isBreak) cutter.pending.collapse()

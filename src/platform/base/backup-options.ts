@@ -15,11 +15,16 @@ export type BackupOptions = {
    */
   readonly key?: string | Uint8Array
   /**
-   * Stops this server when an empty one asks for the archive, as in an overlapping deploy without a volume. Only a
+   * Hands the store to an empty server that asks for the archive, as in an overlapping deploy without a volume. Only a
    * server of the same deployment may ask: a string names it, and `true` takes the hosting platform's name for the
    * application. Default: false, which refuses the other server.
    */
   readonly handOver?: boolean | string
+  /**
+   * When a single server acknowledges a write: once the `archive` has it, which takes one upload and stops writes during
+   * an outage of the target, or once its `disk` has. Default: `archive` with `handOver` or without a volume, else `disk`.
+   */
+  readonly acknowledge?: 'archive' | 'disk'
   /**
    * Promises that no two servers ever use the target at once, which admits one without conditional writes. It excludes
    * `handOver`. Default: false.

@@ -64,7 +64,8 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
     'A shard is near its quota, because it grows faster than it is split. It accepts deletes and smaller values.',
   'folder-full': 'One partition key nearly fills a shard’s quota. The shard accepts deletes and smaller values.',
   'data-corrupt': 'The replicas have diverged. Writes are rejected until an operator disarms the CORRUPT alarm.',
-  'handed-over': 'A server with `backup.handOver` has stopped, because another one has asked for its archive.',
+  'handed-over':
+    'A server with `backup.handOver` has stopped, or has stood by for long enough, because another one has its archive.',
   'backup-damaged': 'The backup is truncated or corrupt.',
   'object-damaged': 'Some of an object’s content is corrupt or missing on every replica.',
   'not-found': 'The file, object, bucket or job does not exist.',

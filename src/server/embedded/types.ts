@@ -13,6 +13,7 @@ export type StartOptions = Omit<
   | 'sharing'
   | 'onEmptyDirectory'
   | 'archiveHooks'
+  | 'drainForMs'
 > & {
   /**
    * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.

@@ -62,10 +62,10 @@ async function setUp(t: TestContext) {
         env: { ...env, ...variables, AWS_ENDPOINT_URL_S3: backup.endpoint },
       }),
     /** In this process, whose only credentials come from a function. The server has its own thread. */
-    open: async () => {
+    open: async (more: Partial<OpenOptions['backup']> = {}) => {
       const events: ServerEvent[] = []
       const credentials = async () => ({ accessKeyId: key.id, secretAccessKey: key.secret })
-      const options = { ...(await machine({ credentials })), thread: true }
+      const options = { ...(await machine({ credentials, ...more })), thread: true }
       return { events, skein: site.open(options, (event) => void events.push(event)) }
     },
   }
@@ -144,20 +144,66 @@ test('a stop warns if the grace period ends before the last upload', async (t) =
   assert.match(writer.output, /the archive may lack the latest writes/)
 })
 
-test('a handover loses no write, and the old process runs its clean-ups and exits by itself', async (t) => {
+const RESTARTS = `
+  skein.onStart((signal) => {
+    console.log('started')
+    skein.onDrain(async () => client.put('drained', 'yes'))
+    client.queue('jobs').work(async ({ value }) => console.log('ran ' + value))
+    const writing = (async () => {
+      for (; !signal.aborted; await sleep(5)) {
+        const key = 'keys/' + Math.random()
+        await client.put(key, 'value').then(() => console.log('acknowledged ' + key), () => undefined)
+      }
+    })()
+    return () => writing.then(() => console.log('cleaned up'))
+  })
+  await skein.start()`
+const count = (application: Application, line: string): number =>
+  linesOf(application).filter((one) => one === line).length
+
+test('a handover loses no write, and the old process drains, stands by, and serves again', async (t) => {
   const { run, open } = await setUp(t)
-  const cleansUp = `skein.onStart(() => () => console.log('cleaned up')); client.queue('jobs').work(async () => {});`
-  const old = await run(cleansUp + WRITES, { handOver: true })
-  await old.prints('acknowledged keys/20\n')
-  const next = await open()
+  const old = await run(RESTARTS, { handOver: true })
+  await old.prints('acknowledged')
+  const next = await open({ handOver: true })
   await next.skein.start()
-  assert.equal(await old.exits(), 0, old.output)
-  assert.deepEqual(old.output.match(/\S+ \w*(?:Warning|Error)|cleaned up/g)?.toSorted(), [
-    '[handed-over] SkeinWarning',
-    'cleaned up',
-  ])
   assert.deepEqual(handovers(next), [true])
+  assert.equal(count(old, 'cleaned up'), 1)
+  assert.notEqual(await next.skein.client.get('drained'), undefined)
   await assertHasAll(next, old)
+
+  await next.skein.client.queue('jobs').push('left behind')
+  await next.skein.stop()
+  await old.prints('ran left behind')
+  assert.equal(count(old, 'started'), 2)
+  old.child.kill('SIGTERM')
+  assert.equal(await old.exits(), 'SIGTERM', old.output)
+  assert.doesNotMatch(old.output, /Warning|Error/)
+})
+
+test('a release whose start fails hands the store back, although its process stays', async (t) => {
+  const { run, open } = await setUp(t)
+  const old = await run(RESTARTS, { handOver: true })
+  await old.prints('acknowledged')
+  const { skein } = await open({ handOver: true })
+  skein.onStart(() => assert.fail('a missing setting'))
+  await assert.rejects(skein.start(), /a missing setting/)
+  await untilTrue('an instance serves', async () => (await skein.readiness()).isReady || count(old, 'started') === 2)
+  assert.equal(count(old, 'started'), 2)
+})
+
+test('a standby that no start hook would bring back exits with 1, and ends at SIGTERM', async (t) => {
+  const { run, open } = await setUp(t)
+  for (const code of [1, 'SIGTERM']) {
+    const old = await run(`client.queue('jobs').work(async () => {});${RESTARTS}`, { handOver: true })
+    await old.prints('acknowledged')
+    const next = await open({ handOver: true })
+    await next.skein.start()
+    if (code === 'SIGTERM') old.child.kill('SIGTERM')
+    else await next.skein.stop()
+    assert.equal(await old.exits(), code, old.output)
+    await next.skein.stop()
+  }
 })
 
 test('a copy is refused with the remedy, by the platform’s name or by the writer, until a release', async (t) => {

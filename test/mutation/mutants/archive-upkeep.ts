@@ -58,9 +58,9 @@ export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
     bug: 'a new server claims the archive after seven seconds, although the old one is still handing over',
     edits: [
       {
-        file: 'src/ops/archive/takeover.ts',
-        text: "next.type === 'leaving') request.silentSinceMs",
-        replacement: "next.type === 'request') request.silentSinceMs",
+        file: 'src/ops/archive/succession.ts',
+        text: 'return { ...state, silentSinceMs: nowMs }',
+        replacement: 'return state',
       },
     ],
     test: { file: SUCCESSION, name: 'a handover waits for an upload that takes longer than a silent writer gets' },
@@ -114,10 +114,16 @@ export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
     bug: 'a directory that has handed over serves again without having reached the target',
     edits: [
       {
-        file: 'src/ops/archive/writer.ts',
-        text: "local.change({ awaitsTarget: 'handed-over' })",
-        replacement: 'local.change({})',
+        file: 'src/ops/archive/server-backup.ts',
+        text: "if (writer.ackMode !== 'open' && source.isAlone()) {",
+        replacement: 'if (false) {',
       },
+      {
+        file: 'src/ops/archive/server-backup.ts',
+        text: 'if (awaitsTarget !== undefined) return',
+        replacement: "if (awaitsTarget === 'new') return",
+      },
+      { file: 'src/ops/archive/server-backup.ts', text: 'mayStandBy ? await', replacement: 'false ? await' },
     ],
     test: { file: SUCCESSION, name: 'a directory that has handed over does not serve while the target is down' },
   },

@@ -100,9 +100,9 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     bug: 'a new server claims the archive although its writer has answered',
     edits: [
       {
-        file: 'src/ops/archive/takeover.ts',
-        text: 'request !== undefined || of.isSingleWriter',
-        replacement: 'of.isSingleWriter',
+        file: 'src/ops/archive/succession.ts',
+        text: '  const isDeclined =',
+        replacement: "  if (state.type === 'asking') return state\n  const isDeclined =",
       },
     ],
     test: { file: STEPS, name: 'an archive keeps its promises in the step staging' },
@@ -113,8 +113,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/archive/ack-gate.ts',
-        text: 'if (this.#held.length === 0 && this.#isOpen()) return acknowledge()',
-        replacement: 'if (this.#held.length === 0) return acknowledge()',
+        text: 'this.#held.length === 0 && this.#mayPass(held)',
+        replacement: 'this.#held.length === 0',
       },
     ],
     test: { file: STEPS, name: 'an archive keeps its promises in the step zombie' },
@@ -158,13 +158,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'archive-uploads-timekeeping',
     bug: 'an idle server uploads its clock and lease checkpoints',
-    edits: [
-      {
-        file: 'src/ops/archive/log-tap.ts',
-        text: 'if (!isTimekeeping(group, data)) wanted = index',
-        replacement: 'wanted = index',
-      },
-    ],
+    edits: [{ file: 'src/ops/archive/log-tap.ts', text: 'if (isTimekeeping(group, data)) continue', replacement: '' }],
     test: {
       file: RUNNING,
       name: 'an idle writer writes and lists nothing, and its polls cost under half a dollar a month',

@@ -145,7 +145,7 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
     bug: 'a rolled-back deploy stops the running server, and then cannot open its store',
     edits: [
       {
-        file: 'src/ops/archive/writer.ts',
+        file: 'src/ops/archive/ownership.ts',
         text: 'levelOfWriter(requester) < level',
         replacement: 'levelOfWriter(requester) < 0',
       },

@@ -171,8 +171,8 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/embedded/open/open.ts',
-        text: 'if (stopping.aborted) throw',
-        replacement: 'if (stopping.aborted && !isInRequest) throw',
+        text: 'if (stopping.aborted || ',
+        replacement: 'if ((stopping.aborted && !isInRequest) || ',
       },
     ],
     test: {

@@ -14,6 +14,8 @@ export interface ArchiveHooks {
   readonly beforeMerge: (proceed: (onMerged: () => void) => void) => void
   /** The only member is about to add another. It calls the result once that proposal has completed. */
   readonly beforeGrowth: (deadlineMs: number, done: Done<() => void>) => void
+  /** A lease is about to be renewed, which the log does not record. It may call back at once. */
+  readonly beforeRenewal: (deadlineMs: number, done: Done<void>) => void
   /** The replicas have closed, so nothing more is applied or acknowledged. The WAL and the engine are still open. */
   readonly beforeClose: (proceed: () => void) => void
 }

@@ -89,7 +89,7 @@ test('a restore drops the history, and undo works on later writes; a handover ke
     assert.equal(await textOf(client, 'order'), 'shipped')
   }))
 
-test('a writer that was displaced during an outage warns, and fails archived()', async () =>
+test('a writer that was displaced during an outage stops, and stays stopped in the next outage', async () =>
   onSite({}, async (site) => {
     const { machine, client } = await beginStore(site)
     site.bucket.intercept = (_method, _name, from) => (from === machine.process.name ? 'refuse' : undefined)
@@ -97,8 +97,12 @@ test('a writer that was displaced during an outage warns, and fails archived()',
     await site.start(next)
     site.bucket.intercept = undefined
     await client.put('order', 'of the old history')
-    await assert.rejects(client.maintenance.archived(), { code: 'wrong-instance' })
-    assert.ok(warningsOf(machine).includes('backup-stopped'))
+    await assert.rejects(client.maintenance.archived())
+    await site.simulation.sleep(10_000)
+    assert.ok(machine.events.some((event) => event.type === 'removed' && event.reason.code === 'wrong-instance'))
+    site.bucket.isDown = true
+    await assert.rejects(site.start(machine), { message: /may have taken over/ })
+    site.bucket.isDown = false
     assert.equal(await textOf(await replaceMachine(site, next), 'order'), 'paid')
   }))
 

@@ -4,12 +4,14 @@ import type { ServerOptions } from '../../../cluster/member/index.ts'
 import { adopt, release, survey } from '../../../ops/archive/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { Halt, type Application } from './application.ts'
+import type { SimBucket } from './bucket.ts'
 import { SHARDED } from './lanes.ts'
 import { DATA, type SiteMachine, type Site } from './site.ts'
 
 const ARCHIVED_MS = 90_000
 /** A healthy archive loses less: an interval, and the upload of a few chunks. */
 const MAX_LOSS_MS = 2_500
+const SERVES_WITHIN_MS = 90_000
 const IDLE_MS = 60_000
 /** Sweeps and expiries that the last writes have left. */
 const MAX_IDLE_PUTS = 6
@@ -103,6 +105,13 @@ async function crash(stage: ArchiveStage): Promise<void> {
   await stage.site.start(stage.machine)
 }
 
+/** A server that acknowledges by the bucket starts only once that answers. */
+async function crashAndWait(stage: ArchiveStage): Promise<void> {
+  const { simulation, bucket } = stage.site
+  simulation.at(simulation.nowMs + stage.below(10_000), () => void (bucket.isDown = false))
+  await crash(stage)
+}
+
 async function outage(
   stage: ArchiveStage,
   durationMs: number,
@@ -116,7 +125,7 @@ async function outage(
 
 async function loseDisk(
   stage: ArchiveStage,
-  least: readonly number[] = stage.safe,
+  least: readonly number[] = keptBy(stage),
   check = 'archived-is-kept',
 ): Promise<void> {
   const { site, below, count } = stage
@@ -134,16 +143,73 @@ async function loseDisk(
   await moveTo(stage, next, least, check)
 }
 
+/** Whether a write is acknowledged only once the bucket has it. */
+const isGated = ({ site }: ArchiveStage): boolean => site.backup.handOver === true
+
+/** The positions that no successor may fall behind. */
+const keptBy = (stage: ArchiveStage): readonly number[] => (isGated(stage) ? stage.application.positions : stage.safe)
+
+/** Starts a machine as its supervisor would: again after a start that a fault has failed. */
+async function supervise(stage: ArchiveStage, machine: SiteMachine): Promise<void> {
+  const untilMs = stage.site.simulation.nowMs + SERVES_WITHIN_MS
+  for (let started; !(started = await stage.site.launch(machine)).ok; await sleep(stage, 1_000))
+    if (stage.site.simulation.nowMs > untilMs) throw new Halt(`some-serves: ${started.error.message}`)
+}
+
+/** Draws a fault of the bucket, which begins and ends by itself during the next step. */
+function disturb(stage: ArchiveStage): void {
+  const { site, below, count } = stage
+  const [fromMs, forMs] = [site.simulation.nowMs + below(4_000), 500 + below(12_000)]
+  const old = stage.machine.process.name
+  let hasStalled = false
+  const faults: readonly SimBucket['intercept'][] = [
+    undefined,
+    () => 'refuse',
+    (_method, _name, machine) => (machine === old ? 'refuse' : undefined),
+    (_method, _name, machine) => (machine === old ? undefined : 'refuse'),
+    (method, _name, machine) =>
+      machine === old && method === 'put' && !hasStalled ? ((hasStalled = true), forMs) : undefined,
+  ]
+  const fault = faults[below(faults.length)]
+  if (fault !== undefined) count('faults in successions')
+  site.bucket.intercept = (...request) =>
+    site.simulation.nowMs >= fromMs && site.simulation.nowMs < fromMs + forMs ? fault?.(...request) : undefined
+}
+
 async function deploy(stage: ArchiveStage): Promise<void> {
   const { site, application } = stage
-  await heal(stage)
   const [old, next] = [stage.machine, site.addMachine()]
-  await site.start(next)
+  disturb(stage)
+  await supervise(stage, next)
+  // The old server may be cut off and still run, but it acknowledges nothing.
+  await sleep(stage, 500)
   await application.halt(true)
-  if (!next.events.some((event) => event.type === 'restored' && event.isHandover) || old.running !== undefined)
-    throw new Halt('handover: the old server has not handed over')
+  site.kill(old)
   await moveTo(stage, next, application.positions, 'handover-loses-nothing')
-  await expectRefusal(stage, old, 'wrong-instance', 'one-history')
+}
+
+/** The new release ends at some point of its start, or soon after. The old directory takes the store back. */
+async function failedDeploy(stage: ArchiveStage): Promise<void> {
+  const { site, application, below, count } = stage
+  const [old, next] = [stage.machine, site.addMachine()]
+  disturb(stage)
+  void site.launch(next)
+  await sleep(stage, below(8_000))
+  await application.halt(true)
+  if (next.running !== undefined && below(2) === 0) {
+    await moveTo(stage, next, application.positions, 'handover-loses-nothing')
+    await sleep(stage, below(2_000))
+    await application.halt(true)
+  }
+  if (below(2) === 0) await site.stop(next)
+  site.kill(next, false)
+  // By now the old server has met any request or claim.
+  await sleep(stage, 25_000)
+  if (old.running === undefined) {
+    await supervise(stage, old)
+    count('stores handed back')
+  }
+  await moveTo(stage, old, application.positions, 'handover-loses-nothing')
 }
 
 async function race(stage: ArchiveStage): Promise<void> {
@@ -154,12 +220,12 @@ async function race(stage: ArchiveStage): Promise<void> {
   const launches = rivals.map(async (machine) =>
     sleep(stage, stage.below(2_000)).then(async () => site.launch(machine)),
   )
-  const winners = (await Promise.all(launches)).flatMap(({ ok }, at) => (ok ? [rivals[at] as SiteMachine] : []))
-  if (winners.length !== 1) throw new Halt(`one-history: ${winners.length} of two empty servers have started`)
-  await moveTo(stage, winners[0] as SiteMachine, stage.safe, 'archived-is-kept')
-  // The winner may have refused its rival.
-  await heal(stage)
-  await release(site.filesOn(site.addMachine()))
+  await Promise.all(launches)
+  // With `handOver`, the loser of the claim asks the winner, which then stops.
+  if (isGated(stage)) await sleep(stage, 15_000)
+  const winners = rivals.filter(({ running }) => running !== undefined)
+  if (winners.length !== 1) throw new Halt(`one-history: ${winners.length} of two empty servers are running`)
+  await moveTo(stage, winners[0] as SiteMachine, keptBy(stage), 'archived-is-kept')
 }
 
 /** A refused copy tries again while the real server restarts. */
@@ -177,11 +243,10 @@ async function staging(stage: ArchiveStage): Promise<void> {
 /** The old server is paused while another takes over, and perhaps prunes all that it has written. */
 async function zombie(stage: ArchiveStage): Promise<void> {
   const { site } = stage
-  await heal(stage)
   const [old, next] = [stage.machine, site.addMachine()]
   const resume = old.process.pause()
-  await site.start(next)
-  await moveTo(stage, next, stage.safe, 'archived-is-kept')
+  await supervise(stage, next)
+  await moveTo(stage, next, keptBy(stage), 'archived-is-kept')
   const { keepMs = Infinity } = site.backup
   await sleep(stage, keepMs < IDLE_MS ? 2.5 * keepMs : 2_000)
   const client = site.connect(old, 8_000)
@@ -197,7 +262,10 @@ async function zombie(stage: ArchiveStage): Promise<void> {
     () => false,
   )
   client.close()
+  await sleep(stage, 30_000)
+  const hasStopped = old.running === undefined
   site.kill(old)
+  if (!hasStopped) throw new Halt('one-history: a displaced server keeps running')
   if (isArchived) throw new Halt('one-history: a displaced server says that its write is archived')
   if (isAcknowledged && site.backup.handOver === true)
     throw new Halt('one-history: a displaced server has acknowledged a write')
@@ -240,7 +308,7 @@ async function rewind(stage: ArchiveStage): Promise<void> {
     'moment-has-its-writes',
   )
   await awaitArchived(stage)
-  await expectRefusal(stage, old, 'wrong-instance', 'one-history')
+  if (!isGated(stage)) await expectRefusal(stage, old, 'wrong-instance', 'one-history')
 }
 
 async function idle(stage: ArchiveStage): Promise<void> {
@@ -272,7 +340,7 @@ export const STEPS: Readonly<Record<string, ArchiveStep>> = {
   restart: { run: async (stage) => stage.site.stop(stage.machine).then(async () => stage.site.start(stage.machine)) },
   'short-outage': { run: async (stage) => outage(stage, stage.below(8_000)) },
   'long-outage': { run: async (stage) => outage(stage, 12_000 + stage.below(10_000)) },
-  'crash-in-outage': { run: async (stage) => outage(stage, stage.below(4_000), crash) },
+  'crash-in-outage': { run: async (stage) => outage(stage, stage.below(4_000), isGated(stage) ? crashAndWait : crash) },
   flaky: { run: async ({ site, below }) => void (site.bucket.failureOdds = [5, 15, 40][below(3)] as number) },
   archived: { run: awaitArchived },
   split: {
@@ -348,6 +416,7 @@ export const STEPS: Readonly<Record<string, ArchiveStep>> = {
     },
   },
   deploy: { needs: ({ handOver }) => handOver === true, run: deploy },
+  'failed-deploy': { needs: ({ handOver }) => handOver === true, run: failedDeploy },
   staging: {
     needs: (backup) => isFenced(backup) && backup.handOver !== true,
     run: staging,

@@ -21,7 +21,18 @@ async function levelOfNewestImage(site: Site): Promise<number> {
 async function takeAsPreviousRelease(site: Site): Promise<void> {
   const { archive, head = assert.fail() } = await archived(site)
   const id = 'ab'.repeat(8)
-  return takeOver({ archive, id, onRecord: async () => {}, onWait() {}, prepare: async () => ({}) }, head)
+  return takeOver(
+    {
+      archive,
+      id,
+      role: { type: 'replacement' },
+      catchUp: async () => {},
+      onRecord: async () => {},
+      onWait() {},
+      prepare: async () => ({}),
+    },
+    head,
+  )
 }
 
 test('a raise is followed by one new image, also if the server stops at once', async () => {

@@ -3,6 +3,7 @@ import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { BackupOptions } from '../../../cluster/member/index.ts'
 import { asBytes, EMPTY, refuse, utf8 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { isEphemeral } from '../../../platform/world/node/index.ts'
 import type { ArchiveTarget } from '../../archive/index.ts'
 import { createCipher } from './cipher.ts'
 import { parseKeyFile } from './key-file.ts'
@@ -17,12 +18,12 @@ import type { TargetSettings } from './settings.ts'
 export const ARCHIVE_TARGET_SETTINGS: TargetSettings = { createIfAbsent: 'native', retryForMs: 1_000 }
 
 /** Makes no request. `settings` has what only a command sets. Throws `invalid-request`. */
-export function openArchiveTarget(
+export async function openArchiveTarget(
   world: World,
   backup: BackupOptions,
   dataDirectory: string,
   settings: TargetSettings = {},
-): ArchiveTarget {
+): Promise<ArchiveTarget> {
   const { to, key, singleWriter = false, endpoint, region, addressing, credentials } = backup
   const location = to.startsWith('s3://') ? to.replace(/\/+$/, '') : directoryOutside(to, dataDirectory)
   const keyBytes = typeof key === 'string' ? utf8(key) : key && (asBytes(key) ?? EMPTY)
@@ -33,6 +34,7 @@ export function openArchiveTarget(
     target: openTarget(world, location, all),
     cipher,
     isSingleWriter: singleWriter,
+    isOnlyDisk: await isEphemeral(dataDirectory),
     platformDeployment: platformDeployment(settings.variables ?? process.env),
   }
 }

@@ -25,6 +25,10 @@ function isDeployed(): boolean {
   return PLATFORM_VARIABLES.some((name) => variable(name) !== undefined)
 }
 
+/** Whether the next deploy or restart erases the directory. */
+export const isEphemeral = async (directory: string): Promise<boolean> =>
+  isDeployed() && (await placeOf(directory)).ephemeral !== undefined
+
 /**
  * Throws `invalid-request` if a new store would be ephemeral. An existing one must open, to be saved, so for that it
  * returns the text of a warning. `names` has the caller's options, for the hint.

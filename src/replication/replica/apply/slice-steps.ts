@@ -4,6 +4,9 @@ import type { ReplicaOptions } from '../types.ts'
 
 const STEPS_PER_SLICE = 5_000
 
-export function sliceSteps({ stepsPerSlice = STEPS_PER_SLICE, maxSliceBytes }: ReplicaOptions): number {
+export function sliceSteps({
+  stepsPerSlice = STEPS_PER_SLICE,
+  maxSliceBytes,
+}: Pick<ReplicaOptions, 'stepsPerSlice' | 'maxSliceBytes'>): number {
   return Math.min(stepsPerSlice, Math.ceil((maxSliceBytes?.() ?? Number.POSITIVE_INFINITY) / BYTES_PER_STEP))
 }

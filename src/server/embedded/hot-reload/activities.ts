@@ -33,6 +33,8 @@ export type Evaluation = {
   readonly signal: AbortSignal
   /** Aborted when it is retired, and by `endStreams`. */
   readonly retired: AbortSignal
+  /** Like `retired`, but also aborted by a handover. After `resume` it returns a new signal. */
+  readonly interrupted: () => AbortSignal
   /** Stops the activity's predecessors. Call the result once it has ended. */
   readonly add: (activity: Activity) => () => void
   /** Stops only this evaluation's activities. */
@@ -67,6 +69,7 @@ export class Activities {
   readonly #retireByFile = new Map<string | undefined, () => void>()
   #evaluations = 0
   #isShuttingDown = false
+  #handover = new AbortController()
   #tick: object | undefined
   #cancelWarning: (() => void) | undefined
 
@@ -90,6 +93,7 @@ export class Activities {
       this.#live.delete(ended)
       ended.abort()
     }
+    let interrupted: { readonly by: AbortController; readonly signal: AbortSignal } | undefined
     this.#live.add(ended)
     this.#unretired.add(retired)
     if (this.#isShuttingDown) retired.abort(SHUTDOWN)
@@ -103,6 +107,11 @@ export class Activities {
     return {
       signal: ended.signal,
       retired: retired.signal,
+      interrupted: () => {
+        const by = this.#handover
+        if (interrupted?.by !== by) interrupted = { by, signal: AbortSignal.any([retired.signal, by.signal]) }
+        return interrupted.signal
+      },
       add: (activity) => {
         const added = { ...activity, evaluation, tick: this.#currentTick(), isStopped: false }
         this.#running.add(added)
@@ -120,7 +129,8 @@ export class Activities {
       addStream: (close) => {
         const stream = { evaluation, close }
         this.#streams.add(stream)
-        const timer = this.#isShuttingDown ? this.#runtime.openWorld().clock.setTimer(LATE_STREAM_MS, close) : undefined
+        const isLate = this.#isShuttingDown || this.#handover.signal.aborted
+        const timer = isLate ? this.#runtime.openWorld().clock.setTimer(LATE_STREAM_MS, close) : undefined
         return () => {
           timer?.cancel()
           this.#streams.delete(stream)
@@ -142,12 +152,19 @@ export class Activities {
     await Promise.all([...this.#running].map(async ({ drain }) => drain?.(withinMs)))
   }
 
-  /** Closes all watches, cancels waits and resigns leaderships. */
-  endStreams(): void {
-    this.#isShuttingDown = true
-    for (const retired of this.#unretired) retired.abort(SHUTDOWN)
-    this.#unretired.clear()
+  /** Closes all watches, cancels waits and resigns leaderships. After a handover, `resume` admits new ones. */
+  endStreams(isHandover: boolean = false): void {
+    if (isHandover) this.#handover.abort(SHUTDOWN)
+    else {
+      this.#isShuttingDown = true
+      for (const retired of this.#unretired) retired.abort(SHUTDOWN)
+      this.#unretired.clear()
+    }
     for (const { close } of this.#streams) close()
+  }
+
+  resume(): void {
+    if (this.#handover.signal.aborted) this.#handover = new AbortController()
   }
 
   #replace(added: Running, host: EvaluationHost): void {

@@ -67,10 +67,10 @@ function trackedQueue<T, R>(queue: JobQueue<T, R>, evaluation: Evaluation, name:
 }
 
 function trackedElection(election: Election, evaluation: Tracking): Election {
-  const { retired } = evaluation
   return {
     ...election,
     async campaign(value, options) {
+      const retired = evaluation.interrupted()
       const leadership = await untilRetired(evaluation, options, async (limits) => election.campaign(value, limits))
       // The lease expires if the resignation fails.
       const resign = (): void => void leadership.resign().catch(() => undefined)
@@ -79,6 +79,7 @@ function trackedElection(election: Election, evaluation: Tracking): Election {
       return leadership
     },
     async *observe(options) {
+      const retired = evaluation.interrupted()
       const { signal, release } = anyOf([options?.signal, retired])
       try {
         yield* election.observe({ ...options, signal })
@@ -94,11 +95,12 @@ function trackedElection(election: Election, evaluation: Tracking): Election {
 
 /** Cancels a wait when its evaluation is retired. */
 async function untilRetired<T>(
-  { retired, signal: ended, mayContinue }: Tracking,
+  { interrupted, signal: ended, mayContinue }: Tracking,
   options: (HoldOptions & WaitOptions) | undefined,
   wait: (options: (HoldOptions & WaitOptions) | undefined) => Promise<T>,
 ): Promise<T> {
   if (mayContinue?.(options) === true) return wait(options)
+  const retired = interrupted()
   const { signal, release } = anyOf([options?.signal, retired])
   try {
     return await wait({ ...options, signal })

@@ -24,6 +24,8 @@ export type OpenHost = {
   readonly serverRuntime: (observer: ServerObserver) => Runtime
   /** Reports the message, and ends the process at once. */
   readonly kill: (message: string) => void
+  /** Ends the process with an error, for its supervisor. */
+  readonly exit: () => void
   /** Undefined where a process does not exit when it has nothing left to do. */
   readonly holdEventLoop: ((onIdle: () => void) => EventLoopHold) | undefined
   /** Its identity is that of this copy of the package. */

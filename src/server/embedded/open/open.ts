@@ -96,20 +96,32 @@ function handleOf(directory: OpenedDirectory, opening: Opening): Omit<OpenedSkei
 function trackingOf(directory: OpenedDirectory, { host, evaluation }: Opening, stopping: AbortSignal): Tracking {
   // These may finish during a stop, and would take the end of a watch for a result.
   const outlastsDrain = (): boolean => isIn(host, 'job') || isIn(host, 'shutdown')
+  // What a handover ends comes back only with a start hook, a job or a request.
+  const noteOrigin = (): void => {
+    if (host.callContext.getStore() === undefined) directory.noteUnrepeatable()
+  }
   return {
     ...evaluation,
+    interrupted() {
+      noteOrigin()
+      return evaluation.interrupted()
+    },
     add(activity) {
       const callee = host.callContext.getStore()
       const hook = callee?.type === 'onStart' ? callee : undefined
       const remove = evaluation.add({ ...activity, isIndependent: !host.hasFramework || hook !== undefined })
+      if (hook === undefined) directory.noteUnrepeatable()
       hook?.stops.push(activity.stop)
       return remove
     },
-    addStream: (close) => (outlastsDrain() ? () => undefined : evaluation.addStream(close)),
+    addStream(close) {
+      noteOrigin()
+      return outlastsDrain() ? () => undefined : evaluation.addStream(close)
+    },
     onStreamEnded() {
       const callee = host.callContext.getStore()
       const isInRequest = callee?.type === 'request' && !callee.hasResponded()
-      if (stopping.aborted) throw endOfStream()
+      if (stopping.aborted || directory.hasHandedOver) throw endOfStream()
       // An unhandled rejection in a background loop would end the development server.
       if (evaluation.retired.aborted && isInRequest) throw endOfStream()
     },

@@ -2,7 +2,7 @@
 import { boundToOpenedStore, type CallReport, type Client } from '../../../client/index.ts'
 import type { WaitOptions } from '../../../client/index.ts'
 import { advertisedBy, type ServerEvent } from '../../../cluster/member/index.ts'
-import { callback, exceptionReporter, failure, jitteredBackoffMs, messageOf } from '../../../platform/base/index.ts'
+import { exceptionReporter, failure, jitteredBackoffMs, messageOf } from '../../../platform/base/index.ts'
 import { refuse, SkeinError, throttleWarnings, type Failure } from '../../../platform/base/index.ts'
 import type { EventLoopHold, SharedDirectory, StopSignal, Timer, World } from '../../../platform/world/index.ts'
 import { ConnectedClients, inBackground, type OnConnection } from '../background.ts'
@@ -19,7 +19,8 @@ import { Hooks, type Hook, type HookArguments, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import type { CloseLimits, Link } from './links.ts'
 import type { ResolvedOpenOptions } from './options.ts'
-import { CallsInFlight, shutDown } from './shutdown.ts'
+import { reportEvent } from './report-event.ts'
+import { CallsInFlight, shutDown, type ShutdownSteps } from './shutdown.ts'
 import { StartHooks } from './start-hooks.ts'
 import { finalErrorOf, hasBegunToStop, holdsProcess, INITIAL, isStandby, stoppedError, transition } from './state.ts'
 import type { Effect, Event, State } from './state.ts'
@@ -72,6 +73,10 @@ export class OpenedDirectory {
   #lastRefusal: Failure | undefined
   #lastFailure: string | undefined
   #lastObstacle = 'starting'
+  /** From a handover until the next start. */
+  #handover: { readonly drained: Promise<void>; readonly endIgnoring: (() => void) | undefined } | undefined
+  /** Whether the application runs something that no start hook would bring back after a handover. */
+  #isUnrepeatable = false
 
   /** `forget` makes the next `Skein.open` begin again. */
   constructor(host: OpenHost, options: ResolvedOpenOptions, forget: () => void) {
@@ -101,6 +106,14 @@ export class OpenedDirectory {
 
   get isInUse(): boolean {
     return this.#state.link.type === 'linking' || this.#clusterId !== 0n
+  }
+
+  get hasHandedOver(): boolean {
+    return this.#handover !== undefined
+  }
+
+  noteUnrepeatable(): void {
+    this.#isUnrepeatable = true
   }
 
   get currentLink(): Link | undefined {
@@ -153,6 +166,7 @@ export class OpenedDirectory {
   }
 
   onDrain(opening: Opening, given: HookArguments): void {
+    if (this.#host.callContext.getStore()?.type !== 'onStart') this.noteUnrepeatable()
     this.#drainHooks.add(opening, given)
   }
 
@@ -198,7 +212,11 @@ export class OpenedDirectory {
     this.#dispatch({ type: 'start' })
     // A rejection in the middle of a stop could end the process.
     const { phase } = await this.#until(({ phase: { type } }) => type !== 'starting' && type !== 'stopping')
-    if (phase.type !== 'started') throw phase.type === 'failed' ? phase.error : stoppedError()
+    if (phase.type === 'stopped') throw stoppedError()
+    if (phase.type !== 'failed') return
+    // The caller may exit at once, and the archive must be closed by then.
+    await this.#until(({ link }) => link.type !== 'yielding')
+    throw phase.error
   }
 
   async stop(signal?: StopSignal): Promise<void> {
@@ -303,6 +321,10 @@ export class OpenedDirectory {
         const { code, message, hint } = effect.error
         return this.#warnOfRetry(code, `this process cannot start the server, and retries: ${message}. ${hint}`)
       }
+      case 'run-handover':
+        return this.#handOver()
+      case 'report-retirement':
+        return this.#emit({ type: 'removed', reason: failure(effect.error.code, effect.error.message) })
       case 'run-stop':
         return void this.#runStop()
       default:
@@ -312,7 +334,11 @@ export class OpenedDirectory {
 
   async #runStart(isResumed: boolean): Promise<void> {
     const { runtime, handleStopSignals } = this.#host
-    const { handleSignals, gracePeriodMs, server } = this.options
+    const { handleSignals, gracePeriodMs, server, handsOver } = this.options
+    if (this.#handover !== undefined && this.#isUnrepeatable) return this.#exitForRestart()
+    this.#handover?.endIgnoring?.()
+    this.#handover = undefined
+    this.activities.resume()
     const slow = this.#world.clock.setTimer(SLOW_START_MS, () => {
       if (!this.signal.aborted) this.#warn(`skein.start() still waits: ${this.#whyUnready()}`)
     })
@@ -336,7 +362,7 @@ export class OpenedDirectory {
       }
       this.#dispatch({ type: 'start-succeeded' })
     } catch (error) {
-      this.#dispatch({ type: 'start-failed', error })
+      this.#dispatch({ type: 'start-failed', error, handsBack: handsOver })
       if (isResumed && !this.signal.aborted) this.#warn(this.#whyUnready())
     } finally {
       slow.cancel()
@@ -413,8 +439,51 @@ export class OpenedDirectory {
     this.#backoff = clock.setTimer(pauseMs, () => this.#dispatch({ type: 'backoff-ended' }))
   }
 
-  async #runStop(): Promise<void> {
+  #handOver(): void {
+    const drained = shutDown({
+      ...this.#shutdownSteps(),
+      isHandover: true,
+      signal: undefined,
+      drain: () => {
+        this.#startHooks.interrupt()
+        return this.#runDrainHooks(AbortSignal.abort())
+      },
+      awaitHandler: async () => undefined,
+      close: async () => this.#dispatch({ type: 'handover-drained' }),
+    })
+    this.#handover = { drained, endIgnoring: this.#host.ignoreEndsOfStreams?.() }
+  }
+
+  async #exitForRestart(): Promise<void> {
+    this.#warn(
+      'the instance that took over has ended. This one exits, so that its supervisor restarts it. To serve again at once, start all servers, workers and watches in skein.onStart',
+    )
+    await this.stop()
+    this.#host.exit()
+  }
+
+  #shutdownSteps(): Omit<ShutdownSteps, 'signal' | 'drain' | 'awaitHandler' | 'close'> {
     const { runtime, callContext } = this.#host
+    return {
+      runtime,
+      gracePeriodMs: this.options.gracePeriodMs,
+      hasBackup: this.options.hasBackup,
+      activities: this.activities,
+      calls: this.#calls,
+      cleanUp: async () => callContext.run({ type: 'onDrain' }, async () => this.#startHooks.cleanUp()),
+      unfinishedCleanUps: () => this.#startHooks.unfinished,
+      warn: (message) => this.#warn(message),
+    }
+  }
+
+  /** Each runs once. A start hook that runs again registers its own anew. */
+  #runDrainHooks(signal: AbortSignal): ReadonlyMap<Hook, Promise<void>> {
+    const hooks = [...this.#drainHooks.all]
+    this.#drainHooks.all.clear()
+    return new Map(hooks.map((hook) => [hook, this.#runDrainHook(hook, signal)]))
+  }
+
+  async #runStop(): Promise<void> {
     // After a signal, a bundle that a last request loads must not open the store again.
     if (this.#stopSignal === undefined) this.#forget()
     const endIgnoring = this.#host.ignoreEndsOfStreams?.()
@@ -423,20 +492,15 @@ export class OpenedDirectory {
     await Promise.resolve()
     for (const deferred of this.#deferred) deferred.cancel()
     this.#startHooks.abort()
+    if (this.#handover !== undefined) await this.#handover.drained
     await shutDown({
-      runtime,
-      gracePeriodMs: this.options.gracePeriodMs,
-      hasBackup: this.options.hasBackup,
-      activities: this.activities,
-      calls: this.#calls,
+      ...this.#shutdownSteps(),
       signal: this.#stopSignal,
-      drain: () => new Map([...this.#drainHooks.all].map((hook) => [hook, this.#runDrainHook(hook, this.signal)])),
+      drain: () => this.#runDrainHooks(this.signal),
       awaitHandler: async (limitMs) => this.#awaitHandler(limitMs),
-      cleanUp: async () => callContext.run({ type: 'onDrain' }, async () => this.#startHooks.cleanUp()),
-      unfinishedCleanUps: () => this.#startHooks.unfinished,
       close: async (limits) => this.#close(limits),
-      warn: (message) => this.#warn(message),
     })
+    this.#handover?.endIgnoring?.()
     this.activities.stop()
     for (const client of this.#clients.values()) client.close()
     this.#backoff?.cancel()
@@ -498,6 +562,10 @@ export class OpenedDirectory {
         return `the start has failed: ${messageOf(phase.error)}`
       case 'started':
         return this.#gate.problem ?? 'the server does not respond'
+      case 'handing-over':
+        return 'handing the store over to another instance'
+      case 'superseded':
+        return 'another instance has the store, and this one stands by'
       case 'stopping':
       case 'stopped':
         return 'stopping'
@@ -509,6 +577,9 @@ export class OpenedDirectory {
   #onServerEvent(event: ServerEvent): void {
     if (event.type === 'peer-refused') this.#lastRefusal = event.reason
     if (event.type === 'failed') this.#lastFailure = event.violation.message
+    const mayReturn = event.type === 'removed' && event.reason.details?.['mayReturn'] === true
+    if (event.type === 'handing-over' || mayReturn) this.#dispatch({ type: 'handover-requested' })
+    if (mayReturn) return
     if (event.type === 'removed') this.#dispatch({ type: 'retired', error: new SkeinError(event.reason) })
     this.#emit(event)
   }
@@ -525,14 +596,6 @@ export class OpenedDirectory {
   }
 
   #emit(event: ServerEvent): void {
-    const { onEvent } = this.#listeners
-    const { warn, guardExitHandler } = this.#host.runtime
-    const isFinal = event.type === 'failed' || event.type === 'removed'
-    if (onEvent !== undefined)
-      (isFinal ? guardExitHandler(onEvent) : callback(warn, 'the function onEvent', onEvent))(event)
-    else if (event.type === 'warning') warn(event.code ?? 'server-warning', event.message)
-    else if (event.type === 'failed')
-      warn('server-failed', `the server has failed, and restarts: ${event.violation.message}`)
-    else if (event.type === 'removed') warn(event.reason.code, `${event.reason.message}. ${event.reason.hint}`)
+    reportEvent(this.#host.runtime, this.#listeners.onEvent, event)
   }
 }

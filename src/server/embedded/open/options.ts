@@ -12,6 +12,7 @@ export type ResolvedOpenOptions = ResolvedOptions &
   OwnOptions & {
     readonly settings: Settings
     readonly hasBackup: boolean
+    readonly handsOver: boolean
     /** Without `listen` and `advertise`, nobody relies on the default port. */
     readonly mayChoosePort: boolean
   }
@@ -37,10 +38,13 @@ export function resolveOpenOptions(host: OpenHost, given: OpenOptions): Resolved
   if (!checked.ok) throw startError(checked.error)
   const ownSettings = Object.fromEntries(Object.entries(own).map(([name, value]) => [name, String(value)]))
   const hasBackup = given.backup !== undefined && given.backup !== false
+  const handsOver = typeof given.backup === 'object' && (given.backup?.handOver ?? false) !== false
   const mayChoosePort = given.listen === undefined && given.advertise === undefined
   return {
     ...resolved,
     ...own,
+    server: handsOver ? { ...resolved.server, drainForMs: gracePeriodMs } : resolved.server,
+    handsOver,
     hasBackup,
     mayChoosePort,
     settings: { ...settingsOf(rest, dataDirectory), ...ownSettings },

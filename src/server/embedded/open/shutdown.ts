@@ -20,6 +20,8 @@ export type ShutdownSteps = {
   readonly activities: Activities
   readonly calls: CallsInFlight
   readonly signal: StopSignal | undefined
+  /** A successor waits, and gets no traffic yet. So requests are served for as long as jobs run, and all may start again. */
+  readonly isHandover?: boolean
   /** Calls the application's hooks. Never rejects. */
   readonly drain: () => ReadonlyMap<Hook, Promise<unknown>>
   /** Resolves once the application's own signal handler, if any, has no more use for the store. */
@@ -49,7 +51,8 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
   }
 
   const jobs = track('running jobs', activities.drain(Number.POSITIVE_INFINITY))
-  activities.endStreams()
+  if (steps.isHandover === true) await within(runtime, leftMs(3) / 2, jobs)
+  activities.endStreams(steps.isHandover)
   const hooks = [...steps.drain()].map(async ([{ label }, running]) => track(label, running))
   const drainRequests = async (): Promise<void> => track('HTTP requests', signal?.drained())
   await within(runtime, leftMs(3), Promise.all([jobs, ...hooks]), signal?.hurry)

@@ -40,6 +40,11 @@ export class StartHooks {
   /** Runs no more hooks, and aborts the signals. */
   abort(): void {
     this.hooks.all.clear()
+    this.interrupt()
+  }
+
+  /** Aborts the signals of the hooks that have run. After `cleanUp` they may run again. */
+  interrupt(): void {
     for (const { cancel } of this.#runs.values()) cancel.abort()
   }
 

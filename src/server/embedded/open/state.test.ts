@@ -28,6 +28,9 @@ class Model {
   link: { readonly link: Link; isClosing: boolean } | undefined
   hasTimer = false
   isStarting = false
+  isHandingOver = false
+  /** Whether the server may stop although the application has called `start`. */
+  mayGiveWay = false
   stop: 'none' | 'draining' | 'drained' | 'closing' | 'done' = 'none'
   hasCalledStart = false
   hasHandler = false
@@ -41,10 +44,14 @@ class Model {
         { type: 'linked', link: linkTo({}) },
         { type: 'linked', link: linkTo(undefined) },
         { type: 'link-failed', error: REFUSAL },
+        { type: 'link-failed', error: HANDOVER },
       )
+    if (this.isHandingOver) events.push({ type: 'handover-drained' })
     if (this.link?.isClosing === true) events.push({ type: 'link-ended', wasStable: true })
     if (this.hasTimer) events.push({ type: 'backoff-ended' })
-    if (this.isStarting) events.push({ type: 'start-succeeded' }, { type: 'start-failed', error: REFUSAL })
+    if (this.isStarting) events.push({ type: 'start-succeeded' })
+    for (const handsBack of this.isStarting ? [false, true] : [])
+      events.push({ type: 'start-failed', error: REFUSAL, handsBack })
     if (this.stop === 'draining') events.push({ type: 'await-handler' })
     if (this.stop === 'drained') events.push(this.hasHandler ? STOP : { type: 'drained' })
     // After a signal, the stop does not wait for the link beyond the grace period.
@@ -56,6 +63,7 @@ class Model {
   inputs(): Event[] {
     const events: Event[] = [{ type: 'start' }, { type: 'link-wanted' }, { type: 'progress', progress: 'half' }]
     if (this.link !== undefined) events.push({ type: 'link-ended', wasStable: false })
+    if (this.link?.link.server !== undefined) events.push({ type: 'handover-requested' })
     events.push({ type: 'yield-requested' }, { type: 'use-changed', isInUse: !this.state.isInUse })
     return events
   }
@@ -79,7 +87,10 @@ class Model {
     if (event.type === 'start' && this.stop === 'none') this.hasCalledStart = true
     if (event.type === 'linked') this.link = { link: event.link, isClosing: false }
     if (event.type === 'linked' || event.type === 'link-failed') this.search = undefined
-    if (event.type === 'link-ended') this.link = undefined
+    if (event.type === 'link-ended') [this.link, this.mayGiveWay] = [undefined, false]
+    if (event.type === 'handover-requested' || (event.type === 'start-failed' && event.handsBack))
+      this.mayGiveWay = true
+    if (event.type === 'handover-drained') this.isHandingOver = false
     if (event.type === 'backoff-ended') this.hasTimer = false
     if (event.type === 'start-succeeded' || event.type === 'start-failed') this.isStarting = false
     if (event.type === 'retired' || event.type === 'drained') this.isRetired = true
@@ -94,7 +105,10 @@ class Model {
   #begin(effect: Effect): void {
     switch (effect.type) {
       case 'run-start':
-        assert.ok(!this.isStarting && this.hasCalledStart && this.stop === 'none', 'hooks run once, and when asked')
+        assert.ok(
+          !this.isStarting && !this.isHandingOver && this.hasCalledStart && this.stop === 'none',
+          'hooks run once, and when asked',
+        )
         this.isStarting = true
         return
       case 'find-server':
@@ -107,7 +121,8 @@ class Model {
         return assert.ok(this.search !== undefined && this.isRetired)
       case 'close-link':
         assert.ok(this.link?.link === effect.link && !this.link.isClosing, 'a link is closed once')
-        assert.ok(this.isRetired || !this.hasCalledStart, 'only a guest gives up its server before it has drained')
+        assert.ok(this.isRetired || !this.hasCalledStart || this.mayGiveWay, 'a server is not given up unasked')
+        assert.ok(this.isRetired || !this.isHandingOver, 'the application drains before its server stops')
         this.link.isClosing = true
         return
       case 'request-server':
@@ -117,6 +132,16 @@ class Model {
         return
       case 'warn-of-retry':
         return assert.ok(this.hasTimer)
+      case 'run-handover':
+        assert.ok(
+          !this.isStarting && !this.isHandingOver && this.stop === 'none',
+          'hooks do not start and drain at once',
+        )
+        this.isHandingOver = true
+        return
+      case 'report-retirement':
+        this.isRetired = true
+        return
       case 'run-stop':
         assert.equal(this.stop, 'none')
         this.stop = 'draining'
@@ -166,6 +191,7 @@ test('after any history, a start gets a server, unless the store has stopped or 
     model.apply({ type: 'start' })
     model.settle()
     if (model.isRetired) return
+    assert.equal(model.state.asked, undefined, 'every request for the archive is answered')
     assert.deepEqual([model.state.phase.type, model.state.link.type], ['started', 'linked'])
   })
   fc.assert(starts, RUNS)
@@ -196,7 +222,7 @@ test('after any history, a guest that nothing uses lets its process exit, and st
   fc.assert(exits, RUNS)
 })
 
-test('after any history, a server that has handed its archive over is not restarted, and its store stops', () => {
+test('after any history, a server that has lost its archive for good is not restarted, and its store stops', () => {
   const stops = fc.property(DRAWS, (draws) => {
     const model = play(draws)
     model.apply({ type: 'retired', error: HANDOVER })

@@ -2,7 +2,7 @@
  * The life cycle of a data directory in one process, as a pure state machine. `opened-directory.ts` feeds it events and
  * performs its effects, and `state.test.ts` checks it against a model of that driver.
  */
-import { failure, invariant, SkeinError } from '../../../platform/base/index.ts'
+import { failure, invariant, messageOf, SkeinError } from '../../../platform/base/index.ts'
 import type { Link } from './links.ts'
 
 /** What the application has asked for. */
@@ -13,6 +13,10 @@ export type Phase =
   /** The next `start`, hook or link tries again. */
   | { readonly type: 'failed'; readonly error: unknown }
   | { readonly type: 'started' }
+  /** A server on another machine has asked for the store. The application drains, and then the server stops. */
+  | { readonly type: 'handing-over' }
+  /** That server has the store. This process's next server follows it, and starts only if it ends. */
+  | { readonly type: 'superseded' }
   /** The application's own signal `handler` may need the store. It is `awaited` once jobs and requests have finished. */
   | { readonly type: 'stopping'; readonly isGuest: boolean; readonly handler: 'none' | 'running' | 'awaited' }
   | { readonly type: 'stopped' }
@@ -23,7 +27,7 @@ export type LinkState =
   /** It has no deadline, because a server may wait for a quorum or a restore. `progress` is that server's report. */
   | { readonly type: 'linking'; readonly isGuest: boolean; readonly progress?: string }
   | { readonly type: 'linked'; readonly link: Link }
-  /** A guest stops its server for a process that has called `start`. */
+  /** The server stops for another: that of a process that has called `start`, or one on another machine. */
   | { readonly type: 'yielding' }
   /** Requests get the error, or each would start a thread. */
   | { readonly type: 'backoff'; readonly error: SkeinError }
@@ -38,12 +42,15 @@ export type State = {
   readonly failures: number
   /** Whether the application has handed out the server's address, or another program is connected to it. */
   readonly isInUse: boolean
+  /** The link whose server must give way to one on another machine. A running `start` finishes first. */
+  readonly asked?: Link | undefined
 }
 
 export type Event =
   | { readonly type: 'start' }
   | { readonly type: 'start-succeeded' }
-  | { readonly type: 'start-failed'; readonly error: unknown }
+  /** One that `handsBack` closes the archive, which the instance before this one is waiting for. */
+  | { readonly type: 'start-failed'; readonly error: unknown; readonly handsBack?: boolean }
   | { readonly type: 'link-wanted' }
   | { readonly type: 'progress'; readonly progress: string }
   | { readonly type: 'linked'; readonly link: Link }
@@ -52,6 +59,8 @@ export type Event =
   | { readonly type: 'link-ended'; readonly wasStable: boolean }
   | { readonly type: 'backoff-ended' }
   | { readonly type: 'yield-requested' }
+  | { readonly type: 'handover-requested' }
+  | { readonly type: 'handover-drained' }
   | { readonly type: 'use-changed'; readonly isInUse: boolean }
   /** The event loop is empty. */
   | { readonly type: 'idle' }
@@ -78,6 +87,10 @@ export type Effect =
   /** Ends with `backoff-ended`, unless another one replaces it. */
   | { readonly type: 'back-off'; readonly failures: number }
   | { readonly type: 'warn-of-retry'; readonly error: SkeinError }
+  /** Ends with `handover-drained`. */
+  | { readonly type: 'run-handover' }
+  /** Tells the application that it will not serve again. */
+  | { readonly type: 'report-retirement'; readonly error: SkeinError }
   /** Reports `drained`, and ends with `stopped`. */
   | { readonly type: 'run-stop' }
 
@@ -93,7 +106,8 @@ export const stoppedError = (): SkeinError =>
   })
 
 /** A standby links again as soon as the server ends, and so takes over. Any other process does so at its next request. */
-export const isStandby = ({ phase }: State): boolean => phase.type === 'starting' || phase.type === 'started'
+export const isStandby = ({ phase }: State): boolean =>
+  phase.type === 'starting' || phase.type === 'started' || phase.type === 'superseded'
 
 export const hasBegunToStop = ({ phase }: State): boolean => phase.type === 'stopping' || phase.type === 'stopped'
 
@@ -104,16 +118,16 @@ export const finalErrorOf = ({ link }: State): SkeinError | undefined =>
 export function holdsProcess(state: State): boolean {
   const { phase, link } = state
   if (phase.type === 'stopped') return link.type !== 'closed'
-  if (phase.type === 'starting') return true
+  if (phase.type === 'starting' || phase.type === 'handing-over') return true
   // An empty event loop shows that the handler has nothing left to do.
   if (phase.type === 'stopping' && phase.handler !== 'awaited') return true
-  if (phase.type === 'started') return link.type !== 'closed'
+  if (phase.type === 'started' || phase.type === 'superseded') return link.type !== 'closed'
   const isBusy = link.type === 'linking' || link.type === 'yielding' || link.type === 'closing'
   return isBusy || (state.isInUse && link.type === 'linked' && phase.type !== 'stopping')
 }
 
 export function transition(before: State, event: Event): Step {
-  const step = stepOf(before, event)
+  const step = answerRequest(stepOf(before, event))
   const { phase, link } = step.state
   invariant(!isStandby(step.state) || link.type !== 'unlinked', 'standby-links', event.type)
   invariant(phase.type !== 'stopped' || finalErrorOf(step.state) !== undefined, 'stop-closes-link', event.type)
@@ -128,7 +142,7 @@ function stepOf(state: State, event: Event): Step {
     case 'start-succeeded':
       return onStartEnded(state, { type: 'started' })
     case 'start-failed':
-      return onStartEnded(state, { type: 'failed', error: event.error })
+      return onStartFailed(state, event.error, event.handsBack === true)
     case 'link-wanted':
       return link.type === 'unlinked' ? findServer(state) : to(state)
     case 'progress':
@@ -143,6 +157,10 @@ function stepOf(state: State, event: Event): Step {
       return link.type === 'backoff' ? unlink(state) : to(state)
     case 'yield-requested':
       return onYieldRequested(state)
+    case 'handover-requested':
+      return to(link.type === 'linked' ? { ...state, asked: link.link } : state)
+    case 'handover-drained':
+      return onHandoverDrained(state)
     case 'use-changed':
       return to({ ...state, isInUse: event.isInUse })
     case 'idle':
@@ -182,6 +200,43 @@ function onStartEnded(state: State, phase: Phase): Step {
   return to({ ...state, phase })
 }
 
+function onStartFailed(before: State, error: unknown, handsBack: boolean): Step {
+  const { state } = onStartEnded(before, { type: 'failed', error })
+  return handsBack && state.phase.type === 'failed' ? giveWay(state) : to(state)
+}
+
+/** Stops the server, if this process runs it. */
+function giveWay(state: State): Step {
+  const { link } = state
+  if (link.type !== 'linked' || link.link.server === undefined) return to(state)
+  return to({ ...state, link: { type: 'yielding' } }, { type: 'close-link', link: link.link })
+}
+
+const isAskedLink = ({ link, asked }: State): boolean => link.type === 'linked' && link.link === asked
+
+function answerRequest(step: Step): Step {
+  const { state, effects } = step
+  const { type } = state.phase
+  if (state.asked === undefined || type === 'starting' || type === 'handing-over') return step
+  if (type === 'started') return to({ ...state, phase: { type: 'handing-over' } }, ...effects, { type: 'run-handover' })
+  // A stop drains, and ends the server itself. In any other phase there is nothing to drain.
+  const answered = hasBegunToStop(state) || !isAskedLink(state) ? to(state) : giveWay(state)
+  return to({ ...answered.state, asked: undefined }, ...effects, ...answered.effects)
+}
+
+function onHandoverDrained(before: State): Step {
+  if (hasBegunToStop(before)) return to(before)
+  invariant(before.phase.type === 'handing-over', 'one-handover-at-a-time', before.phase.type)
+  const state: State = { ...before, phase: { type: 'superseded' } }
+  if (state.link.type === 'unlinked') return unlink(state)
+  if (isAskedLink(state)) return to(state)
+  // The server has stopped by itself during the drain, and another may have started already.
+  return state.link.type === 'linked' ? resumeStart(state) : to(state)
+}
+
+const resumeStart = (state: State): Step =>
+  to({ ...state, phase: { type: 'starting' }, asked: undefined }, { type: 'run-start', isResumed: true })
+
 function onStop(state: State, hasHandler: boolean): Step {
   const { phase } = state
   if (phase.type === 'stopped') return to(state)
@@ -213,29 +268,38 @@ function onLinked(before: State, link: Link): Step {
   invariant(before.link.type === 'linking', 'one-link-at-a-time', before.link.type)
   const state: State = { ...before, link: { type: 'linked', link } }
   if (state.phase.type === 'started' && link.server === undefined) return to(state, { type: 'request-server' })
-  if (state.phase.type !== 'failed') return to(state)
   // A framework may only log a failed start. Its requests would then push jobs that no worker runs.
-  return to({ ...state, phase: { type: 'starting' } }, { type: 'run-start', isResumed: true })
+  return state.phase.type === 'failed' || state.phase.type === 'superseded' ? resumeStart(state) : to(state)
 }
 
 function onLinkFailed(state: State, error: SkeinError): Step {
   const { link, phase } = state
   if (link.type === 'closing') return to({ ...state, link: { type: 'closed', error: link.error } })
   invariant(link.type === 'linking', 'one-link-at-a-time', link.type)
+  if (phase.type === 'superseded' && error.code === 'handed-over') {
+    const retired = onRetired({ ...state, link: { type: 'unlinked' } }, error)
+    return to(retired.state, { type: 'report-retirement', error }, ...retired.effects)
+  }
   // A process that has called `start` may do what a guest is refused.
   if (link.isGuest && isStandby(state)) return findServer(state)
   const step = backOff(state, error)
-  return phase.type === 'started' ? to(step.state, ...step.effects, { type: 'warn-of-retry', error }) : step
+  const isUnawaited = phase.type === 'started' || phase.type === 'superseded'
+  return isUnawaited ? to(step.state, ...step.effects, { type: 'warn-of-retry', error }) : step
 }
 
 function onLinkEnded(state: State): Step {
   const { link } = state
   if (link.type === 'closing') return to({ ...state, link: { type: 'closed', error: link.error } })
+  // Each pause is longer, until the instance before this one has taken the archive back.
+  if (link.type === 'yielding' && state.phase.type === 'failed') return backOff(state, handedBack(state.phase.error))
   if (link.type === 'yielding') return unlink(state)
   invariant(link.type === 'linked', 'only-a-link-ends', link.type)
   if (link.link.server === undefined) return unlink(state)
   return backOff(state, new SkeinError(failure('unreachable', 'the server has stopped, and restarts')))
 }
+
+const handedBack = (error: unknown): SkeinError =>
+  new SkeinError(failure('unreachable', `the server has stopped, because the start has failed: ${messageOf(error)}`))
 
 /** The stop of a cluster's member could cost a quorum. */
 function onYieldRequested(state: State): Step {

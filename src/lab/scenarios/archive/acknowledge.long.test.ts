@@ -1,0 +1,203 @@
+/** A server whose only disk is its bucket: what it acknowledges, shows and renews, and how it hands the store on. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Client } from '../../../client/index.ts'
+import { codeOf } from '../../../platform/base/error-code.testkit.ts'
+import { beginStore, onSite, replaceMachine, textOf } from './site.testkit.ts'
+import type { Site, SiteMachine } from './site.ts'
+
+const HANDS_OVER = { backup: { handOver: true } } as const
+const SMALL_CHUNKS = { files: { inlineBytes: 1_024, chunkBytes: 4_096, blockBytes: 1_024 } }
+
+const cutOff = (site: Site, { process }: SiteMachine): void =>
+  void (site.bucket.intercept = (_method, _name, from) => (from === process.name ? 'refuse' : undefined))
+const restoredAs = ({ events }: SiteMachine) =>
+  events.flatMap((event) => (event.type === 'restored' ? [event.isHandover] : []))
+
+async function timeOf({ simulation }: Site, call: Promise<unknown>): Promise<number> {
+  const startMs = simulation.nowMs
+  await call
+  return simulation.nowMs - startMs
+}
+
+/** Writes without a pause until `end`, which resolves with the acknowledged keys. */
+function writeAlways(client: Client, writers: number): () => Promise<readonly string[]> {
+  const keys: string[] = []
+  let [count, isOver] = [0, false]
+  const write = async (): Promise<void> => {
+    for (let key = `k${count++}`; !isOver && (await codeOf(client.put(key, 'v'))) === 'ok'; key = `k${count++}`)
+      keys.push(key)
+  }
+  const all = Promise.all(Array.from({ length: writers }, write))
+  return async () => {
+    isOver = true
+    await all
+    return keys
+  }
+}
+
+for (const backup of [{ handOver: true }, { acknowledge: 'archive' }] as const)
+  test(`with ${JSON.stringify(backup)}, nothing shows a write that the archive lacks`, async () =>
+    onSite({ backup }, async (site) => {
+      const { machine, client } = await beginStore(site)
+      const seen: string[] = []
+      const watch = client.watch({ key: 'order' })
+      await watch.started
+      void watch[Symbol.asyncIterator]()
+        .next()
+        .then(
+          () => seen.push('event'),
+          () => undefined,
+        )
+      client.queue('mail').work(async () => void seen.push('job'))
+      await site.simulation.sleep(1_000)
+      site.bucket.isDown = true
+      const writes = [client.put('order', 'packed'), client.queue('mail').push('hello')].map(async (write) =>
+        codeOf(write),
+      )
+      assert.deepEqual(await Promise.all(writes), ['outcome-unknown', 'outcome-unknown'])
+      assert.deepEqual([await textOf(client, 'order'), seen], ['paid', []])
+
+      site.bucket.isDown = false
+      await client.put('order', 'shipped')
+      client.close()
+      assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'shipped')
+    }))
+
+test('a restart archives what the crash has left before it shows it', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine, client } = await beginStore(site)
+    site.bucket.isDown = true
+    await codeOf(client.put('order', 'packed'))
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/log/') ? 2_000 : undefined)
+    site.bucket.isDown = false
+    await site.start(machine)
+    assert.equal(await textOf(site.connect(machine), 'order'), 'packed')
+    site.kill(machine)
+    assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'packed')
+  }))
+
+test('concurrent writes share an upload, and a lone write has one', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { client } = await beginStore(site)
+    for (const [writers, leastPerPut] of [
+      [1, 0.9],
+      [50, 35],
+    ] as const) {
+      const before = site.bucket.requests.put
+      const end = writeAlways(client, writers)
+      await site.simulation.sleep(3_000)
+      const perPut = (await end()).length / (site.bucket.requests.put - before)
+      assert.ok(perPut >= leastPerPut, `${writers} writers: ${perPut}`)
+    }
+  }))
+
+test('a slow upload of an object holds up no other write', async () =>
+  onSite({ ...HANDS_OVER, tuning: SMALL_CHUNKS }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.buckets.create('photos')
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/chunks/') ? 1_500 : undefined)
+    const stored = client.bucket('photos').put('cat', new Uint8Array(6_000))
+    for (let round = 0; round < 30; round++) assert.ok((await timeOf(site, client.put('order', 'packed'))) < 500)
+    await stored
+    assert.equal((await (await replaceMachine(site, machine)).bucket('photos').head('cat'))?.sizeBytes, 6_000)
+  }))
+
+test('an upload that its client has given up does not commit once its chunks are archived', async () =>
+  onSite({ ...HANDS_OVER, tuning: SMALL_CHUNKS }, async (site) => {
+    const { client } = await beginStore(site)
+    await client.buckets.create('photos')
+    const photos = client.bucket('photos')
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/chunks/') ? 1_500 : undefined)
+    assert.equal(await codeOf(photos.put('cat', new Uint8Array(3_000), { timeoutMs: 1_000 })), 'outcome-unknown')
+    await photos.put('cat', 'newer')
+    await site.simulation.sleep(20_000)
+    assert.equal((await photos.head('cat'))?.sizeBytes, 5)
+  }))
+
+test('a server that is cut off renews no lease that its successor may give away', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const held = await client.lock('printer', { ttlSeconds: 3 })
+    cutOff(site, machine)
+    const next = site.addMachine()
+    await site.start(next)
+    await site.connect(next).lock('printer')
+    assert.ok(held.signal.aborted)
+  }))
+
+test("with acknowledge: 'disk', the lease bounds what an outage can lose", async () =>
+  onSite({ backup: { handOver: true, acknowledge: 'disk' } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    cutOff(site, machine)
+    await client.put('order', 'packed')
+    await site.simulation.sleep(5_000)
+    assert.equal(await codeOf(client.put('order', 'shipped')), 'outcome-unknown')
+  }))
+
+test('a successor gets the archive from an owner that writes without a pause', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { client } = await beginStore(site)
+    const end = writeAlways(client, 5)
+    const next = site.addMachine()
+    // It never wins a number from the owner.
+    site.bucket.intercept = (method, _name, from) => (method === 'put' && from === next.process.name ? 300 : undefined)
+    assert.ok((await timeOf(site, site.start(next))) < 15_000)
+    const { count } = await site.connect(next).range({ prefix: 'k', countOnly: true })
+    assert.ok(count >= (await end()).length)
+    assert.deepEqual(restoredAs(next), [true])
+  }))
+
+for (const ending of ['stops', 'dies'] as const)
+  test(`the old directory stands by, and takes the store back when its successor ${ending}`, async () =>
+    onSite({ ...HANDS_OVER, tuning: SMALL_CHUNKS }, async (site) => {
+      const { machine: old, client } = await beginStore(site)
+      await client.buckets.create('photos')
+      await client.bucket('photos').put('cat', new Uint8Array(6_000))
+      const next = site.addMachine()
+      await site.start(next)
+      await site.simulation.sleep(2_000)
+      const downloads: string[] = []
+      site.bucket.intercept = (method, name, from) =>
+        void (method === 'get' && from === old.process.name && /pieces|chunks/.test(name) && downloads.push(name))
+      const standby = site.start(old)
+      await site.simulation.sleep(20_000)
+      await site.connect(next).put('order', 'packed')
+      assert.equal(old.running, undefined)
+      if (ending === 'stops') await site.stop(next)
+      site.kill(next, false)
+      assert.ok((await timeOf(site, standby)) < (ending === 'stops' ? 3_000 : 15_000))
+      const again = site.connect(old)
+      assert.equal(await textOf(again, 'order'), 'packed')
+      assert.equal((await (await again.bucket('photos').get('cat'))?.bytes())?.length, 6_000)
+      assert.deepEqual(restoredAs(old), [ending === 'stops'])
+      // Only lists of chunks: its own engine is the image.
+      assert.ok(downloads.length <= 2, downloads.join())
+    }))
+
+test('a standby gives up on a successor that stays, and never displaces it', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine: old } = await beginStore(site)
+    const next = site.addMachine()
+    await site.start(next)
+    await site.simulation.sleep(2_000)
+    for (let start = 0; start < 2; start++) {
+      const before = site.bucket.requests.put
+      await assert.rejects(site.start(old), { code: 'handed-over' })
+      assert.ok(site.bucket.requests.put - before < 100)
+    }
+    await site.connect(next).put('order', 'packed')
+  }))
+
+test('a directory that has written without its backup is not replaced', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine: old } = await beginStore(site)
+    await site.stop(old)
+    await site.start(old, { backup: false })
+    await site.connect(old).put('order', 'only here')
+    await site.stop(old)
+    await site.start(site.addMachine())
+    await assert.rejects(site.start(old), { code: 'wrong-instance' })
+    await site.start(old, { backup: false })
+    assert.equal(await textOf(site.connect(old), 'order'), 'only here')
+  }))

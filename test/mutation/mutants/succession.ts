@@ -1,0 +1,60 @@
+/** Mutants of acknowledging by the archive, and of the succession of its writers. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const ARCHIVE = 'src/ops/archive'
+const directed = (name: string) => ({ file: 'src/lab/scenarios/archive/acknowledge.long.test.ts', name })
+const exhaustive = {
+  file: `${ARCHIVE}/succession.test.ts`,
+  name: 'a successor or a standby owns the archive alone, and in time',
+}
+
+export const SUCCESSION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'acknowledges-before-upload',
+    bug: 'a write is acknowledged once it has a cut, although the record is not stored',
+    edits: [{ file: `${ARCHIVE}/ack-gate.ts`, text: 'serial <= restorableSerial()', replacement: 'serial < Infinity' }],
+    test: directed('a restart archives what the crash has left before it shows it'),
+  },
+  {
+    name: 'restart-shows-unarchived-write',
+    bug: 'a restart serves the entries that a crash has kept from the archive',
+    edits: [{ file: `${ARCHIVE}/server-backup.ts`, text: 'await this.#flushAll()', replacement: '' }],
+    test: directed('a restart archives what the crash has left before it shows it'),
+  },
+  {
+    name: 'cut-off-owner-renews-leases',
+    bug: 'a server that is cut off renews a lock that its successor gives away',
+    edits: [{ file: `${ARCHIVE}/server-backup.ts`, text: 'if (writer.mayRenew)', replacement: 'if (writer)' }],
+    test: directed('a server that is cut off renews no lease that its successor may give away'),
+  },
+  {
+    name: 'busy-owner-starves-successor',
+    bug: 'an owner that writes without a pause never sees a request',
+    edits: [{ file: `${ARCHIVE}/record-log.ts`, text: 'owner !== id || ', replacement: 'owner === id || ' }],
+    test: directed('a successor gets the archive from an owner that writes without a pause'),
+  },
+  {
+    name: 'standby-discards-own-writes',
+    bug: 'a directory that has written without its backup is replaced by the archive',
+    edits: [{ file: `${ARCHIVE}/standby.ts`, text: 'lastIndex > (note.logEnds[group] ?? 0)', replacement: 'false' }],
+    test: directed('a directory that has written without its backup is not replaced'),
+  },
+  {
+    name: 'declined-requester-keeps-waiting',
+    bug: 'an owner that stops just after declining a request lets the requester claim during its lease',
+    edits: [{ file: `${ARCHIVE}/succession.ts`, text: ' && state.isDeclining !== true', replacement: '' }],
+    test: exhaustive,
+  },
+  {
+    name: 'standby-never-probes',
+    bug: 'a standby waits for a successor that has died',
+    edits: [{ file: `${ARCHIVE}/succession.ts`, text: 'isQuiet && canAnswerProbes(head.owner)', replacement: 'false' }],
+    test: exhaustive,
+  },
+  {
+    name: 'abandoned-upload-commits',
+    bug: 'an upload commits long after its client has given it up, and overwrites a newer one',
+    edits: [{ file: 'src/objects/s3/write-object.ts', text: 'content !== undefined && ', replacement: 'false && ' }],
+    test: directed('an upload that its client has given up does not commit once its chunks are archived'),
+  },
+]
