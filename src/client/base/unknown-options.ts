@@ -30,13 +30,17 @@ type TableEntry<F> =
 /** For each method with options, their parameter index and names. A missing method is a compile error. */
 export type Table<T> = { readonly [Name in Exclude<Optional<T>, undefined>]: TableEntry<T[Name]> }
 
-/** The parsed tables of option names, since an application may create a view per request. */
-const PARSED_TABLES = new WeakMap<object, Entries>()
+function cachedByTable(parse: (table: object) => Entries): (table: object) => Entries {
+  const parsed = new WeakMap<object, Entries>()
+  return (table) => parsed.get(table) ?? (parsed.set(table, parse(table)).get(table) as Entries)
+}
+
+/** Cached, since an application may create a view per request. */
+const parsedTable = cachedByTable(entriesOf)
 
 /** Wraps an object's methods to check their options' names. `owner` names the object. */
 export function withCheckedNames<T extends object>(owner: string, target: T, table: Table<T>): T {
-  const entries = PARSED_TABLES.get(table) ?? entriesOf(table)
-  PARSED_TABLES.set(table, entries)
+  const entries = parsedTable(table)
   const checked: Record<string, unknown> = {}
   for (const [name, [at, names, refusal]] of entries) {
     const method = (target as Readonly<Record<string, Function>>)[name] as Function
