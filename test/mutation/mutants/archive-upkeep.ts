@@ -12,8 +12,8 @@ export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/archive/writer.ts',
-        text: 'await holds(() => this.#markChecks.passed >= check)',
-        replacement: 'void check',
+        text: 'await holds(this.#upkeep.requestMarkCheck())',
+        replacement: '',
       },
     ],
     test: { file: DAMAGE, name: 'archived() fails at once if the target was emptied' },

@@ -24,6 +24,7 @@ import { CallsInFlight, shutDown, type ShutdownSteps } from './shutdown.ts'
 import { StartHooks } from './start-hooks.ts'
 import { finalErrorOf, hasBegunToStop, holdsProcess, INITIAL, isStandby, stoppedError, transition } from './state.ts'
 import type { Effect, Event, State } from './state.ts'
+import { whyUnready } from './why-unready.ts'
 
 const SLOW_START_MS = 15_000
 /** How long a probe waits for a handover. */
@@ -549,29 +550,12 @@ export class OpenedDirectory {
   }
 
   #whyUnready(): string {
-    const { phase } = this.#state
-    switch (phase.type) {
-      case 'guest':
-        return 'skein.start() has not been called'
-      case 'starting':
-        return (
-          this.#gate.problem ??
-          (this.#startHooks.running ? `${this.#startHooks.running.label} has not returned` : this.#lastObstacle)
-        )
-      case 'failed':
-        return `the start has failed: ${messageOf(phase.error)}`
-      case 'started':
-        return this.#gate.problem ?? 'the server does not respond'
-      case 'handing-over':
-        return 'handing the store over to another instance'
-      case 'superseded':
-        return 'another instance has the store, and this one stands by'
-      case 'stopping':
-      case 'stopped':
-        return 'stopping'
-      default:
-        return phase satisfies never
-    }
+    const hook = this.#startHooks.running
+    return whyUnready(
+      this.#state.phase,
+      this.#gate.problem,
+      hook ? `${hook.label} has not returned` : this.#lastObstacle,
+    )
   }
 
   #onServerEvent(event: ServerEvent): void {
