@@ -65,12 +65,16 @@ clusterTest('a cluster without users serves only its owner, through any server',
   assert.throws(() => open(it, 'owner', { key: toHex(SIM_CLUSTER_KEY) }), /not the cluster key/)
 })
 
-clusterTest('a new cluster is closed before all its founders have started', {}, async (it) => {
-  it.cluster.servers[2]?.crash()
-  await it.leader()
-  assert.equal(await codeOf(open(it, 'other-machine').put('a', '1')), REFUSED)
-  it.cluster.servers[2]?.start()
-})
+clusterTest(
+  'a new cluster is closed before all its founders have started',
+  { server: { foundsByMajority: true } },
+  async (it) => {
+    it.cluster.servers[2]?.crash()
+    await it.leader()
+    assert.equal(await codeOf(open(it, 'other-machine').put('a', '1')), REFUSED)
+    it.cluster.servers[2]?.start()
+  },
+)
 
 clusterTest('a server without a leader serves its owner, and no stranger', { problems: /./ }, async (it) => {
   const [alone, ...others] = [await it.leader(), ...(await it.followers())]

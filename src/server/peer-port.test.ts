@@ -17,7 +17,9 @@ const NAMES = ['A', 'B', 'C']
 const certificateOf = (host: string): TlsOptions => ({ cert: `sim-cert:${host};${host}`, requestClientCert: true })
 const peerAddress = (name: string): string => `${name}:2380`
 
-type Start = Partial<Pick<ServerOptions, 'cluster' | 'join' | 'clusterKey' | 'acceptClusterKey'>> & {
+type Start = Partial<
+  Pick<ServerOptions, 'cluster' | 'join' | 'clusterKey' | 'acceptClusterKey' | 'foundsByMajority'>
+> & {
   readonly keyHandover?: KeyHandover
 }
 
@@ -41,8 +43,9 @@ function start(simulation: Simulation, name: string, { keyHandover, ...more }: S
   )
 }
 
-/** The options of one of the members of a new cluster. */
+/** The options of one of the members of a new cluster, as `skein etcd` sets them. */
 const listed = (name: string, names = NAMES): Start => ({
+  foundsByMajority: true,
   cluster: names.map((one) => ({ name: one, address: peerAddress(one) })),
   keyHandover: {
     sources: names.filter((one) => one !== name).map(peerAddress),

@@ -11,6 +11,7 @@ const INTERNAL = new Set([
   'beginsAsOlder',
   'isEmbedded',
   'isGuest',
+  'foundsByMajority',
   'floorLevel',
   'onEmptyDirectory',
   'archiveHooks',
