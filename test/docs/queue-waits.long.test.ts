@@ -136,11 +136,11 @@ simulated('one transaction promotes 40 jobs', 1, async (client) => {
 simulated('setValue does not keep a field that the schema has renamed', 1, async (client) => {
   const old = z.object({ euros: z.number() }).transform(({ euros }) => ({ cents: euros * 100 }))
   const queue = client.queue('bills', codecs.json(z.union([old, z.object({ cents: z.number() })])))
-  await client.queue('bills').push({ euros: 5 })
+  await client.queue('bills').push({ euros: 5, payer: 'ann' })
   const job = await queue.take()
   await job.setValue({ cents: 300 })
   await job.requeue()
-  assert.deepEqual((await queue.take()).value, { cents: 300 })
+  assert.deepEqual((await client.queue('bills').take()).value, { payer: 'ann', cents: 300 })
 })
 
 simulated('an old worker’s setValue keeps a new field', 1, async (client) => {

@@ -2,7 +2,7 @@
  * Keeps the stored fields that a schema strips, when a value is written back. In a rolling deploy they come from a newer
  * instance, which still needs them.
  */
-import { documentText, equalBytes, refuseMistake, utf8 } from '../../platform/base/index.ts'
+import { documentText, EMPTY, equalBytes, refuseMistake, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from './codec.ts'
 import { lacksFields } from './schema-round-trip.ts'
 
@@ -17,11 +17,28 @@ export function keepUnknownFields<T>(codec: Codec<T>, stored: Uint8Array, next: 
   const known = attempt(() => codec.decode(stored))
   const before = attempt(() => JSON.parse(documentText(stored)) as unknown)
   if (!lacksFields(known, before)) return next
-  const merged = utf8(JSON.stringify(withUnknown(JSON.parse(documentText(next)), known, before)))
-  // A schema that also reads an older form would take a renamed field for the value.
-  const [meant, actual] = [next, merged].map((bytes) => attempt(() => codec.encode(codec.decode(bytes))))
-  if (meant !== undefined && actual !== undefined && equalBytes(meant, actual)) return merged
-  return refuseLoss()
+  const given: unknown = JSON.parse(documentText(next))
+  const merged = withUnknown(given, known, before)
+  const meaningOf = (bytes: Uint8Array): Uint8Array | undefined => attempt(() => codec.encode(codec.decode(bytes)))
+  const meant = meaningOf(next) ?? refuseLoss()
+  const isMeant = (value: unknown): boolean => equalBytes(meant, meaningOf(utf8(JSON.stringify(value))) ?? EMPTY)
+  if (isMeant(merged)) return utf8(JSON.stringify(merged))
+  const kept = isRecord(merged) && isRecord(given) ? withoutFormerNames(merged, given, isMeant) : merged
+  return isMeant(kept) ? utf8(JSON.stringify(kept)) : refuseLoss()
+}
+
+/** A schema that also reads an older form would take a renamed field for the value. So it knows that field, and the edit replaces it. */
+function withoutFormerNames(merged: JsonRecord, given: JsonRecord, isMeant: (value: unknown) => boolean): JsonRecord {
+  const fields = Object.entries(merged)
+  const own = fields.filter(([name]) => Object.hasOwn(given, name))
+  const harmless = (others: typeof fields): typeof fields => {
+    if (isMeant(Object.fromEntries([...others, ...own]))) return others
+    if (others.length <= 1) return []
+    const half = others.length >> 1
+    return [...harmless(others.slice(0, half)), ...harmless(others.slice(half))]
+  }
+  if (!isMeant(Object.fromEntries(own))) return merged
+  return Object.fromEntries([...harmless(fields.filter(([name]) => !Object.hasOwn(given, name))), ...own])
 }
 
 function refuseLoss(): never {
