@@ -166,14 +166,14 @@ usersTest('a write that races with `auth disable` of its space is still authoriz
   await addUsers(root.space('billing'))
   await root.space('billing').users.enable()
   const [ann, anonymous] = [open(it, ANN).space('billing'), open(it).space('billing')]
-  let isDisabled = false
+  const disabled = new AbortController()
   const write = async (client: Client): Promise<void> => {
-    while (!isDisabled) assert.notEqual(await codeOf(client.put('a', '1')), 'ok')
+    while (!disabled.signal.aborted) assert.notEqual(await codeOf(client.put('a', '1')), 'ok')
   }
   const writers = Promise.all([ann, anonymous].flatMap((client) => [1, 2, 3, 4, 5, 6].map(async () => write(client))))
   await it.simulation.sleep(500)
   await root.space('billing').users.disable()
-  isDisabled = true
+  disabled.abort()
   await writers
   assert.equal(await root.space('billing').get('a'), undefined)
 })
