@@ -1,5 +1,6 @@
 /** `npm run bench`: runs the benchmark that the arguments select. `HELP` lists them. */
 import { benchApplications } from './applications/index.ts'
+import { benchDeploys } from './archive/deploys.ts'
 import { benchArchive } from './archive/index.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchCapacity } from './capacity/index.ts'
@@ -63,6 +64,8 @@ sleepers [RUNS]
     Worker memory, and the speed of other jobs, with 100,000 sleeping runs.
 archive [loss | throughput | replay | image]
     Continuous backup against Litestream with SQLite: the window of loss, requests, bytes, CPU time and restores.
+deploys [COUNT]
+    Deploys without a volume: lost writes, the time without writes, and the cost of waiting for the bucket.
 backlog [JOBS]
     Job throughput and server memory with a million waiting jobs.
 capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas] [--older=DIRECTORY]
@@ -105,6 +108,7 @@ else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke 
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'archive') await benchArchive(count === undefined ? [] : [count, ...more], isSmoke)
+else if (what === 'deploys') await benchDeploys(Number(count ?? (isSmoke ? 3 : 100)), isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))
 else if (what === 'capacity') await benchCapacity(count === undefined ? [] : [count, ...more], options)
 else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
