@@ -23,14 +23,19 @@ async function timeOf({ simulation }: Site, call: Promise<unknown>): Promise<num
 /** Writes without a pause until `end`, which resolves with the acknowledged keys. */
 function writeAlways(client: Client, writers: number): () => Promise<readonly string[]> {
   const keys: string[] = []
-  let [count, isOver] = [0, false]
+  const over = new AbortController()
+  let count = 0
   const write = async (): Promise<void> => {
-    for (let key = `k${count++}`; !isOver && (await codeOf(client.put(key, 'v'))) === 'ok'; key = `k${count++}`)
+    for (
+      let key = `k${count++}`;
+      !over.signal.aborted && (await codeOf(client.put(key, 'v'))) === 'ok';
+      key = `k${count++}`
+    )
       keys.push(key)
   }
   const all = Promise.all(Array.from({ length: writers }, write))
   return async () => {
-    isOver = true
+    over.abort()
     await all
     return keys
   }
