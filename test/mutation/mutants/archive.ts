@@ -129,7 +129,10 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
         replacement: '(this.#uploader?.archivedSerial ?? 0) >= 0 &&',
       },
     ],
-    test: { file: RUNNING, name: 'a writer that was displaced during an outage stops, and stays stopped in the next outage' },
+    test: {
+      file: RUNNING,
+      name: 'a writer that was displaced during an outage stops, and stays stopped in the next outage',
+    },
   },
   {
     name: 'archive-begins-on-unmarked-target',
