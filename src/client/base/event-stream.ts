@@ -13,17 +13,19 @@ export type EventStreamOptions<T> = {
 }
 
 type StreamedValues = AsyncIterable<unknown> &
-  SharedFollowing & { readonly close?: () => void; readonly [CLOCK]?: Clock | undefined }
+  SharedFollowing & { readonly close?: () => void; readonly [CLOCK]?: Clock | undefined; readonly [IS_LATE]?: true }
 
 /** The values of one response. `release` ends its own subscriptions. */
 type StreamSource = {
   readonly iterator: AsyncIterator<unknown>
   readonly clock: Clock | undefined
+  readonly isLate: boolean
   readonly toJson: (value: unknown) => string
   readonly release: () => void
 }
 
 const CLOCK: unique symbol = Symbol.for('skein.clock')
+const IS_LATE: unique symbol = Symbol.for('skein.isLate')
 /** Proxies close idle connections, as Bun does after ten seconds, and only a write detects a browser that has vanished. */
 const HEARTBEAT_MS = 5_000
 /** A framework may neither read nor cancel a body, as for a HEAD request. */
@@ -49,6 +51,9 @@ export function withSharedJson<T extends object>(copy: T, original: T & WithShar
 
 export const withHeartbeatClock = <T extends object>(source: T, clock: Clock): T =>
   Object.assign(source, { [CLOCK]: clock })
+
+/** Marks a source that was opened during its server's stop. */
+export const markLate = (source: object): void => void Object.assign(source, { [IS_LATE]: true })
 
 /**
  * Returns a response for a browser's `EventSource`, with each value as one message in JSON. It reads only as fast as the
@@ -121,7 +126,8 @@ export function eventStream(values: object, options: EventStreamOptions<unknown>
     { start: (controller) => void (output = controller), pull, cancel: release },
     { highWaterMark: 0 },
   )
-  if (signal?.aborted === true) end()
+  // A page that reloads at each value would find the port closed. After a status other than 200, `EventSource` gives up.
+  if (signal?.aborted === true || source.isLate) end()
   else signal?.addEventListener('abort', end)
   return new Response(body, { headers: HEADERS })
 }
@@ -144,6 +150,7 @@ function sourceOf(values: object): StreamSource {
   return {
     iterator,
     clock: sources.find((source) => source[CLOCK] !== undefined)?.[CLOCK],
+    isLate: sources.some((source) => source[IS_LATE] === true),
     toJson: isIterable(values) ? toSharedJson : membersToJson,
     release() {
       handleRejection(iterator.return?.())

@@ -386,6 +386,27 @@ test('a stream that the stop ends throws in a request or a loop, and ends quietl
   assert.match(app.output, /loop stopping/)
 })
 
+test('an event stream that opens during a stop sends no value, while a loop still gets the first', async (t) => {
+  const site = await createSite(t)
+  const app = site.run(`import { createServer } from 'node:http'
+    const view = client.with({ prefix: 'live/' })
+    await skein.start()
+    await view.put('a', 'x')
+    createServer(async (_, response) => {
+      console.log('began')
+      await once(skein.signal, 'abort')
+      const streams = [eventStream(view.follow('a')), eventStream({ all: view.followAll() })]
+      const { done } = await view.follow('a')[Symbol.asyncIterator]().next()
+      response.end(JSON.stringify([done, ...(await Promise.all(streams.map(async (one) => [one.status, await one.text()])))]))
+    }).listen(${site.port}, '127.0.0.1', () => console.log('listens'))`)
+  await app.prints('listens')
+  const response = fetch(`http://127.0.0.1:${site.port}`)
+  await app.prints('began')
+  app.child.kill('SIGTERM')
+  assert.equal(await (await response).text(), '[false,[200,""],[200,""]]')
+  assert.equal(await app.exits(), 'SIGTERM', app.output)
+})
+
 test('any stream that the stop ends throws, unless its owner has closed it', async (t) => {
   const skein = (await createSite(t)).open()
   const [ended, closed] = [skein.client.watch({ key: 'a' }), skein.client.watch({ key: 'a' })]

@@ -1,7 +1,7 @@
 /** A facade of the shared client that reports an evaluation's long-lived calls. Its other calls outlive the evaluation. */
 import { createSignals, withWorkerTracking, type Client, type Election, type JobQueue } from '../../../client/index.ts'
 import { TRACK_ACTIVITY, type Bytes, type HoldOptions, type SharedFollowing } from '../../../client/index.ts'
-import type { WaitOptions } from '../../../client/index.ts'
+import { markLate, type WaitOptions } from '../../../client/index.ts'
 import { text } from '../../../platform/base/index.ts'
 import { SHUTDOWN, type Evaluation } from './activities.ts'
 
@@ -170,6 +170,7 @@ function trackWatch(close: () => void, evaluation: Tracking, signal: AbortSignal
 function trackStream(stream: Stream, evaluation: Tracking, signal: AbortSignal | undefined): void {
   const [close, iterate] = [stream.close.bind(stream), stream[Symbol.asyncIterator].bind(stream)]
   if (signal?.aborted === true) return
+  if (evaluation.interrupted().reason === SHUTDOWN) markLate(stream)
   let isClosedByOwner = false
   // A followed value pauses and resumes, so it reports its activity itself.
   stream[TRACK_ACTIVITY]?.(({ endLoops, freeze, close: closeValue }) => {
