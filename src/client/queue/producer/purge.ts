@@ -1,8 +1,14 @@
 /**
  * Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has.
- * A run stays too, unless the call has `force`.
+ * A run stays too, unless the call has `force`, and so does a key that no push has marked as a job.
  */
-import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
+import {
+  decodeSegment,
+  isGeneratedId,
+  isJobMetadata,
+  isSegmentName,
+  jsonObjectIn,
+} from '../../../protocol/wire/index.ts'
 import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline } from '../../keys/deadline.ts'
 import { advisedKeysOf } from '../../keys/refused-deletes.ts'
@@ -85,12 +91,17 @@ async function planUnlessBegun(
   return ids.flatMap((id, i) => {
     const isRun = runNamedBy(found[i]?.bytes) !== undefined
     if (isRun && section === 'jobs') return []
+    if (section === 'jobs' && !isJob(id, found[i]?.bytes)) return []
     const { guards, writes } = removalOf(id)
     // Beside `jobs/ID`, the delayed value is a follow-up. Any other job may begin its steps until the commit.
     const guard = isRun ? exists(jobs, id) : about.when(id).unchangedSince(found[i])
     return { id, transition: { guards: [...guards, guard], writes } }
   })
 }
+
+/** The servers refuse an application's keys only once a worker has started the queue. */
+const isJob = (id: string, metadata: Uint8Array | undefined): boolean =>
+  isGeneratedId(id) || (metadata !== undefined && isJobMetadata(jsonObjectIn(metadata)))
 
 async function remove(host: PurgedQueue, removals: readonly Removal[], options: CallOptions): Promise<number> {
   try {
