@@ -177,6 +177,7 @@ contextTest('the direct writes of a transaction function are refused, and no oth
     async () => view.put('direct', 1),
     async () => view.delete('kept'),
     async () => client.put('n/direct', '1'),
+    async () => numbers(client.space('default')).put('direct', 1),
     async () => queue.push(1),
     async () => queue.pushMany([1]),
     async () => client.counter('visits').add(1),
@@ -334,9 +335,10 @@ contextTest('a read-modify-write keeps the TTL, unless it names another', async 
     recreated: after(async (tx, key) => tx.get(codes, key).then(() => tx.do(codes.op.delete(key)))),
   }
   const lasting: string[] = Object.keys(writes)
+  const lease = await client.grantLease(600)
   await byAttempts.build()
   for (const [name, change] of Object.entries({ ...changes, ...writes })) {
-    const variants = name in writes ? [undefined] : [undefined, { keepTtl: false }, { ttlSeconds: 600 }]
+    const variants = name in writes ? [undefined] : [undefined, { keepTtl: false }, { ttlSeconds: 600 }, { lease }]
     for (const options of variants) {
       const key = [name, ...Object.keys(options ?? {})].join(' ')
       await codes.put(key, { attempts: 0 }, { ttlSeconds: 20 })

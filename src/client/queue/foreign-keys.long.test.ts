@@ -13,6 +13,9 @@ clusterTest('no writer creates a key among the jobs of a queue', async ({ simula
   await (await queue.take()).complete()
   for (const section of ['jobs', 'later', 'dead', 'claims'])
     await assert.rejects(bob.put(`hiring/${section}/baker`, '{}'), BELONGS)
+  // Only a lock or a claim may have a lease.
+  for (const section of ['later', 'dead'])
+    await assert.rejects(bob.put(`hiring/${section}/baker`, '{}', { ttlSeconds: 60 }), BELONGS)
   const postings = bob.with({ prefix: 'hiring/' })
   const [posting, details] = [postings.op.put('jobs/baker', {}), postings.op.put('about/baker', { pay: 9 })]
   await assert.rejects(bob.writeMany([details, posting]), BELONGS)
@@ -42,6 +45,20 @@ clusterTest('a queue does not start over an application’s keys, even behind a 
 
   for (const id of ['baker', 'cook']) await queue.push('job', { id, replace: true })
   assert.equal((await queue.take()).value, '0')
+})
+
+clusterTest('purge spares an application’s keys in a queue that no worker has started', async ({ clients }) => {
+  const [ann, bob] = clients
+  const postings = bob.with({ prefix: 'hiring/' })
+  await bob.writeMany(['jobs/baker', 'jobs/cook', 'about/cook'].map((key) => postings.op.put(key, { pay: 9 })))
+  const queue = ann.queue<string>('hiring')
+  await queue.push('mail')
+  await queue.push('mail', { id: 'own' })
+  assert.equal(await queue.purge(), 2)
+  assert.deepEqual(
+    (await postings.scan({ prefix: 'jobs/' }).all()).map(({ key }) => key),
+    ['jobs/baker', 'jobs/cook'],
+  )
 })
 
 clusterTest('an undo does not bring an application’s keys back as jobs', async ({ clients: [ann, bob] }) => {

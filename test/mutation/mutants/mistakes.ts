@@ -83,4 +83,16 @@ export const MISTAKE_MUTANTS: readonly Mutant[] = [
       name: 'a mistake cannot be caught, and dead-letters the job at once',
     },
   },
+  {
+    name: 'kept-ttl-beats-named-lease',
+    bug: 'a transaction function keeps the TTL of a key to which it gives a lease',
+    edits: edit('keys/transact/write-buffer', 'const namesTtl = put.lease !== 0n || ', 'const namesTtl = '),
+    test: KEPT_TTL,
+  },
+  {
+    name: 'own-space-by-name-unchecked',
+    bug: 'a transaction function writes directly to its own space, if it opens that by name',
+    edits: edit('client', '? core.transactions.directCalls : undefined', '? undefined : undefined'),
+    test: inMistakes('the direct writes of a transaction function are refused, and no other write'),
+  },
 ]

@@ -71,4 +71,15 @@ export const OWNER_MUTANTS: readonly Mutant[] = [
     edits: [{ file: SPACE_USERS, text: ' && isAsserted(vouched)', replacement: '' }],
     test: usersTest('a space with its own users ignores those of default, and its logins end with them'),
   },
+  {
+    name: 'closed-socket-is-root',
+    bug: 'a client that closes its socket after its request passes for root',
+    edits: [
+      { file: 'src/platform/world/node/socket-origin.ts', text: "inode === '0' ||", replacement: "inode === '' ||" },
+    ],
+    test: {
+      file: 'src/platform/world/node/socket-origin.test.ts',
+      name: 'a client that has closed its socket is not the owner, although its row shows root',
+    },
+  },
 ]

@@ -244,4 +244,19 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
       name: 'after the instant of a backup, only the creation of an object counts',
     },
   },
+  {
+    name: 'restore-by-value-skips-too-little',
+    bug: 'a restore by value repeats the fencing tokens of an earlier restore of its backup',
+    edits: [
+      {
+        file: 'src/ops/restore/space.ts',
+        text: 'plan.resumes ? restore.bumpRevision : skipOf(restore)',
+        replacement: 'restore.bumpRevision',
+      },
+    ],
+    test: {
+      file: 'src/cli/backup/defaults.long.test.ts',
+      name: 'a plain restore pauses the queues and repeats no fencing token, on every path and each time',
+    },
+  },
 ]

@@ -167,4 +167,22 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
     ],
     { file: 'src/client/available/counter-deletion.test.ts', name: 'a counter is deleted only with force' },
   ),
+  mutant(
+    'unique-ignores-fields-after-array',
+    'an edit of a field that follows an array in a unique list is not checked',
+    [UNIQUE, ' && old.tail === now.tail', ''],
+    ofWriters('an edit of any field of a unique list is checked, also around an array'),
+  ),
+  mutant(
+    'leased-foreign-key-admitted',
+    'a key with a TTL may be put among the delayed and dead jobs',
+    ['src/storage/mvcc/queue/foreign-keys.ts', "hasLease && (section === 'claims' || section === 'jobs')", 'hasLease'],
+    NO_WRITER,
+  ),
+  mutant(
+    'purge-deletes-foreign-keys',
+    'purge deletes the records of an application whose prefix has the name of the queue',
+    [`${QUEUE}/producer/purge.ts`, 'isGeneratedId(id) ||', 'isGeneratedId(id) || id.length > 0 ||'],
+    ofPrefixes('purge spares an application’s keys in a queue that no worker has started'),
+  ),
 ]

@@ -57,6 +57,17 @@ clusterTest('old duplicates stay editable, and only a drop lifts a constraint', 
   await assert.rejects(plain.put('e', { email: 'x' }), TAKEN)
 })
 
+clusterTest('an edit of any field of a unique list is checked, also around an array', async ({ clients }) => {
+  const [ann, bob] = clients
+  const taken = { site: 'a', tags: ['x'], year: 1 }
+  await ann.with({ prefix: 'p/', unique: [['site', 'tags[]', 'year']] }).put('taken', taken)
+  const plain = bob.with({ prefix: 'p/' })
+  for (const other of [{ site: 'b' }, { tags: ['y'] }, { year: 2 }]) {
+    await plain.put('edited', { ...taken, ...other })
+    await assert.rejects(plain.put('edited', taken), TAKEN, JSON.stringify(other))
+  }
+})
+
 clusterTest('no duplicate slips in while the index is built', async ({ clients: [ann, bob] }) => {
   const plain = plainOf(bob)
   await bob.writeMany(numbers(3_000).map((n) => plain.op.put(`n${n}`, { email: n })))
