@@ -1,5 +1,5 @@
 /** Follows the chunk files of a data directory, and keeps deleted ones readable until the archive has them. */
-import type { Done } from '../../platform/base/index.ts'
+import { SkeinError, type Done } from '../../platform/base/index.ts'
 import type { Disk, DiskFile, World } from '../../platform/world/index.ts'
 import { CHUNK_PATH } from './server-archive.ts'
 import { resultOf, unlessMissing } from './waits.ts'
@@ -7,6 +7,12 @@ import { resultOf, unlessMissing } from './waits.ts'
 /** Each takes a file descriptor, and up to 8 MiB of the disk. */
 const MAX_HELD = 256
 const MAX_CHUNK_BYTES = 256 * 1024 * 1024
+
+/** Unlike EMFILE or ENOMEM, these say that the file itself is damaged. */
+const DAMAGE_ERRNOS: readonly unknown[] = ['EIO', 'EBADMSG', 'EUCLEAN', 'EISDIR']
+
+export const isUnreadable = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && error.code === 'disk-failed' && DAMAGE_ERRNOS.includes(error.details['errno'] ?? 'EIO')
 
 export const chunkDirectory = (dataDirectory: string): string => `${dataDirectory}/files`
 
@@ -38,6 +44,8 @@ export class LocalChunks {
   readonly #completing = new Set<string>()
   /** Deleted chunks that a cut needs. Otherwise a steady stream of short-lived objects would spoil every cut. */
   readonly #held = new Map<string, DiskFile>()
+  /** Chunks on disk that the archive lacks, because they could not be read. */
+  readonly #unreadable = new Set<string>()
   #state: 'holding' | 'not-holding' | 'closed' = 'holding'
 
   constructor(world: World, dataDirectory: string, onChange: () => void) {
@@ -118,6 +126,24 @@ export class LocalChunks {
     this.#change(path, false)
   }
 
+  get hasUnreadable(): boolean {
+    return this.#unreadable.size > 0
+  }
+
+  noteUnreadable(path: string): void {
+    if (this.#unsent.has(path)) this.#unreadable.add(path)
+  }
+
+  /** Adds the unreadable chunks again that have become readable. Resolves with the others. */
+  async retryUnreadable(): Promise<readonly string[]> {
+    for (const path of Array.from(this.#unreadable)) {
+      const outcome = await this.read(path).catch((error: unknown) => error)
+      if (outcome === undefined) this.#unreadable.delete(path)
+      else if (outcome instanceof Uint8Array && this.#unreadable.has(path)) this.#add(path)
+    }
+    return [...this.#unreadable]
+  }
+
   /** Frees the disk of the deleted chunks that `isNeeded` rejects. */
   release(isNeeded: (path: string) => boolean): void {
     for (const [path, file] of this.#held) {
@@ -138,6 +164,7 @@ export class LocalChunks {
     this.#state = 'closed'
     this.#changes.clear()
     this.#unsent.clear()
+    this.#unreadable.clear()
   }
 
   #fileOf(path: string): string {
@@ -150,6 +177,7 @@ export class LocalChunks {
   }
 
   #add(path: string): void {
+    this.#unreadable.delete(path)
     this.#unsent.add(path)
     this.#change(path, true)
   }
@@ -158,6 +186,7 @@ export class LocalChunks {
     const { disk } = this.#world
     const remove = (): void => {
       this.#completing.delete(path)
+      this.#unreadable.delete(path)
       this.#unsent.delete(path)
       this.#change(path, false)
       disk.remove(this.#fileOf(path), done)

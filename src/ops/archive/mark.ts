@@ -107,8 +107,7 @@ export async function registerMember({ files, name }: ServerArchive): Promise<vo
 
 /** These are an archive's oldest files, so a lifecycle rule expires them first. An unmounted directory lacks them too. */
 export async function isMarked({ files, name }: ServerArchive): Promise<boolean> {
-  // `archived()` waits for these requests, so a hung one is repeated.
-  const found = await Promise.all([STORE, MEMBERS + name].map(async (file) => files.getPlain(file, true)))
+  const found = await Promise.all([STORE, MEMBERS + name].map(async (file) => files.getPlain(file)))
   return !found.includes(undefined)
 }
 

@@ -73,7 +73,7 @@ export class RecordLog {
       const elapsedMs = stopwatch(this.#host.world)
       const succession = this.#host.succession()
       const isAwaited = succession.type === 'draining' && succession.isAwaited
-      const next = isAwaited ? undefined : await this.#host.archive.record(this.#head.number + 1, true)
+      const next = isAwaited ? undefined : await this.#host.archive.poll(this.#head.number + 1)
       if (next === undefined && !isAwaited) return this.#confirm(elapsedMs)
       if (next !== undefined) await this.#onForeign(next)
       await this.#append((_, { state }) => ({ ...NO_CONTENT, state }))

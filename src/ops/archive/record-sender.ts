@@ -6,7 +6,7 @@ import { isTimekeeping } from '../../protocol/wire/index.ts'
 import type { ArchivedChunk, ArchivedCut, ArchivedFile, ArchivedLog, ArchiveHole } from '../../protocol/wire/index.ts'
 import { encodeEntries, type GroupEntries, type LogEntry } from '../../storage/wal/index.ts'
 import type { ImageContent } from './image.ts'
-import type { LocalChunks } from './local-chunks.ts'
+import { isUnreadable, type LocalChunks } from './local-chunks.ts'
 import type { LogTap } from './log-tap.ts'
 import type { Cut, Losses } from './pending-cuts.ts'
 import { PIECE_BYTES, PieceUpload, sendInventory } from './pieces.ts'
@@ -153,7 +153,8 @@ export class RecordSender implements Losses {
     }
     archive.files.throwIfClosed()
     const bytes = await chunks.read(path).catch((error: unknown) => {
-      if (!(error instanceof SkeinError) || error.code !== 'disk-failed') throw error
+      if (!isUnreadable(error)) throw error
+      chunks.noteUnreadable(path)
       onUnreadable(path, error)
     })
     if (bytes === undefined) {

@@ -27,11 +27,10 @@ const describe = (name: string): string =>
 const describeContested = (location: string): string =>
   `No empty server restores ${location} now. Give every copy, such as staging, a target of its own, and then run: skein backup release ${location}`
 
-const isContested = async (files: TargetFiles): Promise<boolean> =>
-  (await files.getPlain(CONTESTED, true)) !== undefined
+const isContested = async (files: TargetFiles): Promise<boolean> => (await files.getPlain(CONTESTED)) !== undefined
 
 async function readDeployment(files: TargetFiles): Promise<string | undefined> {
-  const stored = await files.getPlain(DEPLOYMENT, true)
+  const stored = await files.getPlain(DEPLOYMENT)
   if (stored === undefined) return undefined
   try {
     return String((JSON.parse(text(stored)) as { readonly name: unknown }).name)

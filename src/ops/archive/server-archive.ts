@@ -71,6 +71,11 @@ export function refuseWriter(code: 'data-in-use' | 'wrong-instance', message: st
 export const isDamage = (error: unknown): error is SkeinError =>
   error instanceof SkeinError && error.code === 'backup-damaged'
 
+export function unlessDamaged(error: unknown): undefined {
+  if (!isDamage(error)) throw error
+  return undefined
+}
+
 export const pieceName = (label: number, writer: string, count: number): string =>
   `${labelText(label)}-${writer}-${count}`
 export const chunkOf = ({ label, name }: Listed): ArchivedChunk => ({
@@ -161,19 +166,20 @@ export class ServerArchive {
     return chunks
   }
 
-  async record(number: number, isUrgent: boolean = false): Promise<StoredRecord | undefined> {
-    const path = this.pathOf('log', recordText(number))
-    const bytes = await this.files.get(path, isUrgent)
-    if (bytes === undefined) return undefined
-    return {
-      ...this.#decoded(path, ARCHIVE_RECORD.decode(bytes)),
-      number,
-      checksum: this.files.checksumOf(path, bytes),
-    }
+  async record(number: number): Promise<StoredRecord | undefined> {
+    const bytes = await this.files.get(this.#pathOfRecord(number))
+    return bytes && this.#recordOf(number, bytes)
   }
 
   async needRecord(number: number): Promise<StoredRecord> {
-    return (await this.record(number)) ?? this.files.damaged(this.pathOf('log', recordText(number)), 'is missing')
+    return this.#recordOf(number, await this.files.getExisting(this.#pathOfRecord(number)))
+  }
+
+  /** Looks for a record that another server may write at any time. NFS would cache "no such file" for up to a minute. */
+  async poll(number: number): Promise<StoredRecord | undefined> {
+    if (!this.files.isDirectory) return this.record(number)
+    const [next] = await this.list('log', number, 1)
+    return next?.label === number ? this.needRecord(number) : undefined
   }
 
   /** The last record. A listing finds it, because reading until the first 404 would stop at a lost one. */
@@ -239,7 +245,7 @@ export class ServerArchive {
   /** Creates the record after `head`. Resolves with whichever record has that number, which may be another writer's. */
   async append(head: Omit<Head, 'state'>, record: NewRecord): Promise<StoredRecord> {
     const number = head.number + 1
-    const path = this.pathOf('log', recordText(number))
+    const path = this.#pathOfRecord(number)
     const linked = { ...record, previous: head.checksum }
     const bytes = ARCHIVE_RECORD.encode(linked)
     const isCreated = await this.files.put(path, bytes, 'new')
@@ -263,7 +269,7 @@ export class ServerArchive {
   }
 
   async leftRequest(): Promise<LeftRequest | undefined> {
-    const bytes = await this.files.get(this.#requestPath, true)
+    const bytes = await this.files.get(this.#requestPath).catch(unlessDamaged)
     const [owner, requester] = text(bytes ?? EMPTY).split(' ')
     return owner === undefined || requester === undefined ? undefined : { owner, requester }
   }
@@ -274,6 +280,19 @@ export class ServerArchive {
 
   get #requestPath(): string {
     return `servers/${this.name}/request`
+  }
+
+  #pathOfRecord(number: number): string {
+    return this.pathOf('log', recordText(number))
+  }
+
+  #recordOf(number: number, bytes: Uint8Array): StoredRecord {
+    const path = this.#pathOfRecord(number)
+    return {
+      ...this.#decoded(path, ARCHIVE_RECORD.decode(bytes)),
+      number,
+      checksum: this.files.checksumOf(path, bytes),
+    }
   }
 
   #decoded<T>(path: string, result: Result<T>): T {

@@ -2,7 +2,7 @@
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveHole } from '../../protocol/wire/index.ts'
 import { listMembers, readMark, requireKey, type Mark } from './mark.ts'
-import { isDamage, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
+import { unlessDamaged, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
 import type { TargetFiles } from './target-files.ts'
 import { inOrder } from './waits.ts'
 
@@ -78,11 +78,6 @@ export async function rangesOf({ archive, images, head }: MemberSurvey): Promise
   }
   const lacksImage = (images.at(-1)?.number ?? 0) < head.state.lastBreak
   return { ranges: between(holes, oldest.atMs, head.state.atMs), uncheckedBeforeMs, lacksImage }
-}
-
-function unlessDamaged(error: unknown): undefined {
-  if (!isDamage(error)) throw error
-  return undefined
 }
 
 function between(holes: readonly ArchiveHole[], firstMs: number, lastMs: number): readonly RestorableRange[] {

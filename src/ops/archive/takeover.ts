@@ -101,7 +101,7 @@ class Follower {
   /** Resolves with whether there was a record. A busy owner writes faster than single requests could follow. */
   async #read(): Promise<boolean> {
     const { archive } = this.#takeover
-    const next = await archive.record(this.#head.number + 1, true)
+    const next = await archive.poll(this.#head.number + 1)
     if (next === undefined) return false
     await this.#take(next)
     if (next.state.isClosed || !this.#isWaiting()) return true

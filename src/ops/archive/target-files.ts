@@ -11,10 +11,10 @@ import {
   writeU32,
 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Cipher, ListRange, Stored, Target } from '../backup/index.ts'
-import { sleep } from './waits.ts'
+import type { TargetAttempt, Cipher, ListRange, Stored, Target } from '../backup/index.ts'
+import { sleep, Wakeup } from './waits.ts'
 
-/** A target whose own retries are short, and whose create-if-absent is never emulated. */
+/** A target that leaves retries to its caller, and whose create-if-absent is never emulated. */
 export type ArchiveTarget = {
   /** Its name in messages. */
   readonly location: string
@@ -43,8 +43,14 @@ const FORMAT = 1
 const HEADER_BYTES = 5
 /** A writer that pauses for longer would be taken for dead, although the target works again. */
 const BACKOFF = { firstMs: 100, longestMs: 2_000 } as const
-/** A hung upload is sent again after this time, which doubles with each attempt. */
-const UPLOAD_TIMEOUT = { baseMs: 10_000, bytesPerMs: 100 } as const
+/**
+ * A request without progress is sent again after this time, which doubles with each attempt. The first repetition fits
+ * into a lease, and into the wait of a stop. A hung mount resumes its calls by itself, so repeating them gains little.
+ */
+const STALL_MS = { bucket: 2_000, directory: 10_000 } as const
+const MAX_DOUBLINGS = 3
+/** Socket buffers hide an upload's progress, so it also gets the time of a slow link. */
+const UPLOAD_BYTES_PER_MS = 100
 const TRANSIENT_FOR_MS = 30_000
 
 /** For a command or a start, which fail if the target stays down. */
@@ -78,9 +84,12 @@ export class TargetFiles {
     return this.world.checksum(content, this.world.checksum(utf8(name)))
   }
 
-  /** `isUrgent` repeats the request if it hangs. Use it only for small files. */
-  async get(name: string, isUrgent: boolean = false): Promise<Uint8Array | undefined> {
-    const stored = await this.getPlain(name, isUrgent)
+  get isDirectory(): boolean {
+    return this.of.target.device !== undefined
+  }
+
+  async get(name: string): Promise<Uint8Array | undefined> {
+    const stored = await this.getPlain(name)
     if (stored === undefined) return undefined
     const plain = this.of.cipher?.open(name, stored) ?? stored
     // Unlike a Buffer's, a plain array's `slice` copies, which decoders rely on.
@@ -91,8 +100,24 @@ export class TargetFiles {
     return content
   }
 
+  /** Only a listing proves that a file is lost: a cache may remember a 404 from before its upload. */
   async getExisting(name: string): Promise<Uint8Array> {
-    return (await this.get(name)) ?? this.damaged(name, 'is missing')
+    const { clock, random } = this.world
+    const startMs = clock.monotonicMs()
+    for (let failures = 0; ; failures++) {
+      const content = await this.get(name)
+      if (content !== undefined) return content
+      if (!(await this.isListed(name))) this.damaged(name, 'is missing')
+      const stale = new SkeinError(failure('unreachable', `${this.of.location}/${name} is listed, but not found`))
+      if (!this.#policy.shouldRetry(stale, clock.monotonicMs() - startMs, 'get')) throw stale
+      await sleep(this.world, jitteredBackoffMs(BACKOFF, failures, random.fraction()))
+    }
+  }
+
+  async isListed(name: string): Promise<boolean> {
+    const justBefore = `${name.slice(0, -1)}${String.fromCharCode(name.charCodeAt(name.length - 1) - 1)}~`
+    const [first] = await this.list(name.slice(0, name.lastIndexOf('/') + 1), { after: justBefore, limit: 1 })
+    return first?.name === name
   }
 
   /** With `new`, it resolves with false if the name exists, which may be by an earlier attempt of this call. */
@@ -103,9 +128,9 @@ export class TargetFiles {
     return this.putPlain(name, this.of.cipher?.seal(name, plain) ?? plain, only)
   }
 
-  async getPlain(name: string, isUrgent: boolean = false): Promise<Uint8Array | undefined> {
-    return this.#request('get', isUrgent ? UPLOAD_TIMEOUT.baseMs : Infinity, async () => {
-      const stored = await this.of.target.get(name)
+  async getPlain(name: string): Promise<Uint8Array | undefined> {
+    return this.#request('get', 0, async (attempt) => {
+      const stored = await this.of.target.get(name, attempt)
       // A file system without hard links reserves a name with an empty file.
       return stored?.length === 0 ? refuse('contended', `${this.of.location}/${name} is empty`) : stored
     })
@@ -114,21 +139,20 @@ export class TargetFiles {
   async putPlain(name: string, bytes: Uint8Array, only?: 'new'): Promise<boolean> {
     const { target, isSingleWriter } = this.of
     // This finds a second writer, unless the two race.
-    if (only === 'new' && isSingleWriter && (await this.getPlain(name, true)) !== undefined) return false
-    const timeoutMs = UPLOAD_TIMEOUT.baseMs + bytes.length / UPLOAD_TIMEOUT.bytesPerMs
-    return this.#request('put', timeoutMs, async () => {
+    if (only === 'new' && isSingleWriter && (await this.getPlain(name)) !== undefined) return false
+    return this.#request('put', bytes.length / UPLOAD_BYTES_PER_MS, async (attempt) => {
       this.counts.sentBytes += bytes.length
-      return target.put(name, bytes, isSingleWriter ? undefined : only)
+      return target.put(name, bytes, isSingleWriter ? undefined : only, attempt)
     })
   }
 
   /** In the order of their names. */
   async list(prefix: string, range: ListRange = {}): Promise<readonly Stored[]> {
-    return this.#request('list', Infinity, async () => this.of.target.list(prefix, range))
+    return this.#request('list', 0, async (attempt) => this.of.target.list(prefix, range, attempt))
   }
 
   async delete(name: string): Promise<void> {
-    return this.#request('delete', Infinity, async () => this.of.target.delete(name))
+    return this.#request('delete', 0, async (attempt) => this.of.target.delete(name, attempt))
   }
 
   /** Deletes what a crash has left of files that were being written to a directory. */
@@ -139,7 +163,13 @@ export class TargetFiles {
   }
 
   async hasConditionalWrites(): Promise<boolean> {
-    return this.#request('put', Infinity, async () => (await this.of.target.hasConditionalWrites?.()) ?? true)
+    return this.#request('put', 0, async (attempt) => (await this.of.target.hasConditionalWrites?.(attempt)) ?? true)
+  }
+
+  /** Undefined for a bucket. */
+  async device(): Promise<number | undefined> {
+    const { device } = this.of.target
+    return device && this.#request('get', 0, device)
   }
 
   damaged(name: string, why: string): never {
@@ -148,46 +178,74 @@ export class TargetFiles {
     return refuse('backup-damaged', `${this.of.location}/${name} ${why}`, hint)
   }
 
-  async #request<T>(method: Method, timeoutMs: number, send: () => Promise<T>): Promise<T> {
+  /**
+   * The only place that retries. `extraMs` is added to the time that an attempt may stall. The first stalled attempt
+   * stays in the race (a hedged request), because the target may only be slow.
+   */
+  async #request<T>(method: Method, extraMs: number, send: (attempt: TargetAttempt) => Promise<T>): Promise<T> {
     const { clock, random } = this.world
+    const firstMs = this.isDirectory ? STALL_MS.directory : STALL_MS.bucket
+    const changes = new Wakeup(this.world)
     let failingSinceMs: number | undefined
-    for (let failures = 0, limitMs = timeoutMs; ; failures++) {
-      this.throwIfClosed()
-      this.counts[method]++
-      const outcome = await this.#attempt(limitMs, send)
-      this.throwIfClosed()
-      if (!(outcome instanceof SkeinError)) {
-        this.#policy.onSuccess?.(method)
-        return outcome.value
+    let [current, slow]: (Flight<T> | undefined)[] = []
+    const success = (): Success<T> | undefined => slow?.success ?? current?.success
+    try {
+      for (let failures = 0, stalls = 0; success() === undefined; failures++) {
+        this.throwIfClosed()
+        this.counts[method]++
+        const flight = (current = this.#launch(send, stalls > 0, changes))
+        const limitMs = (firstMs + extraMs) * 2 ** Math.min(stalls, MAX_DOUBLINGS)
+        const leftMs = (): number => flight.progressMs + limitMs - clock.monotonicMs()
+        while (success() === undefined && flight.error === undefined && leftMs() > 0) await changes.wait(leftMs())
+        this.throwIfClosed()
+        if (success() !== undefined) break
+        if (flight.error === undefined) {
+          stalls++
+          if (slow === undefined || slow.error !== undefined) slow = flight
+          else flight.abort()
+        }
+        const error =
+          flight.error ?? new SkeinError(failure('timed-out', `${this.of.location} has not answered a request in time`))
+        this.counts.failed++
+        failingSinceMs ??= clock.monotonicMs()
+        if (!this.#policy.shouldRetry(error, clock.monotonicMs() - failingSinceMs, method)) throw error
+        await changes.until(() => success() !== undefined, jitteredBackoffMs(BACKOFF, failures, random.fraction()))
       }
-      this.counts.failed++
-      failingSinceMs ??= clock.monotonicMs()
-      if (!this.#policy.shouldRetry(outcome, clock.monotonicMs() - failingSinceMs, method)) throw outcome
-      if (outcome.code === 'timed-out') limitMs *= 2
-      await sleep(this.world, jitteredBackoffMs(BACKOFF, failures, random.fraction()))
+    } finally {
+      current?.abort()
+      slow?.abort()
     }
+    this.throwIfClosed()
+    this.#policy.onSuccess?.(method)
+    return (success() as Success<T>).value
   }
 
   /** A target does its own I/O, so its outcome goes through the World, which drops it after a stop or a failure. */
-  async #attempt<T>(limitMs: number, send: () => Promise<T>): Promise<{ readonly value: T } | SkeinError> {
+  #launch<T>(send: (attempt: TargetAttempt) => Promise<T>, followsStall: boolean, changes: Wakeup): Flight<T> {
     const { world } = this
-    return new Promise((resolve) => {
-      const onTimeout = (): void =>
-        resolve(new SkeinError(failure('timed-out', `${this.of.location} has not answered a request in time`)))
-      const timer = limitMs === Infinity ? undefined : world.clock.setTimer(limitMs, onTimeout)
-      const finish = (outcome: { readonly value: T } | SkeinError): void =>
-        world.endOfTurn(() => {
-          timer?.cancel()
-          resolve(outcome)
-        })
-      const asFailure = (error: unknown): SkeinError =>
-        error instanceof SkeinError
-          ? error
-          : new SkeinError(failure('unreachable', `cannot use ${this.of.location}: ${messageOf(error)}`))
-      send().then(
-        (value) => finish({ value }),
-        (error: unknown) => finish(asFailure(error)),
-      )
-    })
+    const giveUp = new AbortController()
+    const flight: Flight<T> = {
+      progressMs: world.clock.monotonicMs(),
+      abort: () => (flight.success ?? flight.error) === undefined && giveUp.abort(),
+    }
+    const finish = (outcome: Pick<Flight<T>, 'success' | 'error'>): void =>
+      world.endOfTurn(() => {
+        Object.assign(flight, outcome)
+        changes.notify()
+      })
+    const asFailure = (error: unknown): SkeinError =>
+      error instanceof SkeinError
+        ? error
+        : new SkeinError(failure('unreachable', `cannot use ${this.of.location}: ${messageOf(error)}`))
+    const onProgress = (): void => void (flight.progressMs = world.clock.monotonicMs())
+    send({ signal: giveUp.signal, onProgress, followsStall }).then(
+      (value) => finish({ success: { value } }),
+      (error: unknown) => finish({ error: asFailure(error) }),
+    )
+    return flight
   }
 }
+
+type Success<T> = { readonly value: T }
+/** One attempt of a request. */
+type Flight<T> = { progressMs: number; success?: Success<T>; error?: SkeinError; readonly abort: () => unknown }

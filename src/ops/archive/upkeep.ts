@@ -1,5 +1,6 @@
 /** A connected writer's background work: it prunes the archive, and checks that the target still has it. */
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
+import type { LocalChunks } from './local-chunks.ts'
 import { isMarked } from './mark.ts'
 import type { ServerArchive } from './server-archive.ts'
 import type { Uploader } from './uploader.ts'
@@ -10,6 +11,7 @@ const MAX_PRUNE_EVERY_MS = 3_600_000
 const CHECK_MARK_EVERY_MS = 60_000
 
 export type UpkeepHost = Pick<WriterHost, 'world' | 'settings' | 'target' | 'warn'> & {
+  readonly chunks: LocalChunks
   readonly progress: Wakeup
   readonly isStopped: () => boolean
   readonly onLost: (reason: Failure) => void
@@ -58,6 +60,7 @@ export class Upkeep {
     const { records } = uploader.counts
     const isRequested = (): boolean => this.#markChecks.requested > this.#markChecks.passed
     await progress.until(() => isStopped() || isRequested(), CHECK_MARK_EVERY_MS)
+    if (!isRequested()) await this.#host.chunks.retryUnreadable()
     if (!isRequested() && uploader.counts.records === records) return
     const { requested } = this.#markChecks
     if (!(await isMarked(archive))) return this.#onLost('the mark')

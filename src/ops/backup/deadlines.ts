@@ -5,7 +5,7 @@
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { stopwatch } from './context.ts'
-import { MAX_EFFECT_DELAY_MS, type ListRange, type Stored, type Target } from './target.ts'
+import { MAX_EFFECT_DELAY_MS, type TargetAttempt, type ListRange, type Stored, type Target } from './target.ts'
 
 /** The deadline after which a backend call must not take effect. */
 export type Deadline = {
@@ -15,6 +15,7 @@ export type Deadline = {
    */
   readonly check: () => void
   readonly signal: AbortSignal
+  readonly attempt?: Omit<TargetAttempt, 'signal'> | undefined
 }
 
 /** A storage backend: the methods of `Target`, each with a deadline. */
@@ -25,6 +26,7 @@ export interface Backend extends Pick<Target, 'removeUnfinished' | 'processes'> 
   delete(name: string, deadline: Deadline): Promise<void>
   /** Absent if create-if-absent is always atomic. */
   readonly hasConditionalWrites?: (deadline: Deadline) => Promise<boolean>
+  readonly device?: (deadline: Deadline) => Promise<number>
 }
 
 /** The timeout for reads, listings and plain puts: a slow link may need this long for a few megabytes. */
@@ -34,7 +36,11 @@ const MAX_TRANSFER_MS = 900_000
 export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend, closed?: AbortSignal): Target {
   const running = new Set<(reason: Failure) => void>()
   closed?.addEventListener('abort', () => running.forEach((abort) => abort(CLOSED)), { once: true })
-  const within = async <T>(ms: number, action: (deadline: Deadline) => Promise<T>): Promise<T> => {
+  const within = async <T>(
+    ms: number,
+    attempt: TargetAttempt | undefined,
+    action: (deadline: Deadline) => Promise<T>,
+  ): Promise<T> => {
     if (closed?.aborted === true) throw new SkeinError(CLOSED)
     const passedMs = stopwatch({ clock })
     const timeout = new AbortController()
@@ -49,7 +55,8 @@ export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend,
       }
       const timer = clock.setTimer(ms, () => abort(TIMED_OUT(ms)))
       running.add(abort)
-      action({ check, signal: timeout.signal })
+      attempt?.signal.addEventListener('abort', () => abort(GIVEN_UP), { once: true })
+      action({ check, signal: timeout.signal, attempt })
         .then(resolve, (error: unknown) => reject(error instanceof SkeinError ? asTargetError(error) : error))
         .finally(() => {
           timer.cancel()
@@ -57,18 +64,21 @@ export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend,
         })
     })
   }
+  const { device } = backend
   return {
     ...(backend.removeUnfinished && { removeUnfinished: backend.removeUnfinished }),
     ...(backend.processes && { processes: backend.processes }),
-    get: (name) => within(MAX_TRANSFER_MS, (deadline) => backend.get(name, deadline)),
-    put: (name, bytes, only) =>
-      within(only === 'new' ? MAX_EFFECT_DELAY_MS : MAX_TRANSFER_MS, (deadline) =>
+    ...(device && { device: (attempt) => within(MAX_TRANSFER_MS, attempt, device) }),
+    get: (name, attempt) => within(MAX_TRANSFER_MS, attempt, (deadline) => backend.get(name, deadline)),
+    put: (name, bytes, only, attempt) =>
+      within(only === 'new' ? MAX_EFFECT_DELAY_MS : MAX_TRANSFER_MS, attempt, (deadline) =>
         backend.put(name, bytes, only, deadline),
       ),
-    list: (prefix, range) => within(MAX_TRANSFER_MS, (deadline) => backend.list(prefix, deadline, range)),
-    hasConditionalWrites: () =>
-      within(MAX_TRANSFER_MS, async (deadline) => backend.hasConditionalWrites?.(deadline) ?? true),
-    delete: (name) => within(MAX_EFFECT_DELAY_MS, (deadline) => backend.delete(name, deadline)),
+    list: (prefix, range, attempt) =>
+      within(MAX_TRANSFER_MS, attempt, (deadline) => backend.list(prefix, deadline, range)),
+    hasConditionalWrites: (attempt) =>
+      within(MAX_TRANSFER_MS, attempt, async (deadline) => backend.hasConditionalWrites?.(deadline) ?? true),
+    delete: (name, attempt) => within(MAX_EFFECT_DELAY_MS, attempt, (deadline) => backend.delete(name, deadline)),
   }
 }
 
@@ -99,6 +109,8 @@ const asTargetError = ({ code, message, retryable, hint, details }: SkeinError):
   new SkeinError({ code, message, retryable, hint, details: { ...details, party: TARGET_PARTY } })
 
 const CLOSED: Failure = failure('cancelled', 'the backup target is closed', { party: TARGET_PARTY })
+
+const GIVEN_UP: Failure = failure('cancelled', 'the request was given up', { party: TARGET_PARTY })
 
 const TIMED_OUT = (ms: number): ConstructorParameters<typeof SkeinError>[0] => ({
   ...failure('timed-out', `the backup target did not complete a request within ${ms / 1_000} seconds`, {

@@ -9,7 +9,7 @@ import { percentEncoded, readListPage, type ListPage } from '../../objects/s3/in
 import { randomId } from './context.ts'
 import type { Deadline, Backend } from './deadlines.ts'
 import { emulateCreateIfAbsent } from './emulated-create.ts'
-import { addressFinder, listPath, type BucketAddress } from './s3-addressing.ts'
+import { addressFinder, listPath, type AddressFinder, type BucketAddress } from './s3-addressing.ts'
 import { errorFor, isNoSuchKey, isRetryable, rejectsConditions } from './s3-errors.ts'
 import {
   pause,
@@ -20,19 +20,38 @@ import {
   type S3Bucket,
   type SendRetrying,
 } from './s3-requests.ts'
-import { inRange, type ListRange, type Stored } from './target.ts'
+import { inRange, RETRY_FOR_MS, type ListRange, type Stored } from './target.ts'
 
 /** The object used to probe whether the server supports conditional writes. */
 const PROBE = 'skein-probe'
 const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
+/**
+ * A probe's requests are retried even if no others are, since its caller could only begin again. MinIO resets the
+ * connection after a failed condition, and R2 takes one write a second to a name.
+ */
+const PROBE_RETRY_MS = 10_000
 const LIST_ATTEMPTS = 3
 const LIST_PAUSE_MS = 500
 const MAX_PAGE_KEYS = 1_000
 
 export function openBucket(config: S3Bucket): Backend {
-  const { world, prefix } = config
   const send = retrying(config)
   const finder = addressFinder(config, send)
+  const retryForMs = Math.max(PROBE_RETRY_MS, config.retryForMs ?? RETRY_FOR_MS)
+  const prober = backendOf(config, async (draft, deadline) => send({ ...draft, retryForMs }, deadline), finder)
+  let isConditional = false
+  return {
+    ...backendOf(config, send, finder),
+    hasConditionalWrites: async (deadline) => (isConditional ||= await prober.hasConditionalWrites(deadline)),
+  }
+}
+
+function backendOf(
+  config: S3Bucket,
+  send: SendRetrying,
+  finder: AddressFinder,
+): Backend & Required<Pick<Backend, 'hasConditionalWrites'>> {
+  const { world, prefix } = config
   const request = async (
     name: string,
     draft: Omit<RequestDraft, 'host' | 'path'>,
@@ -173,6 +192,7 @@ async function listPage(
       throw new SkeinError({
         ...page.error,
         message: `the S3 endpoint ${config.host} sends no valid listing: ${page.error.message}`,
+        retryable: config.retryForMs === 0,
       })
     await pause(config.world, LIST_PAUSE_MS * attempt, deadline)
   }

@@ -92,14 +92,20 @@ export const refusesKey = (response: S3Response): boolean =>
 
 /** Converts an S3 error response into a `SkeinError` with a hint for the operator. */
 export function errorFor(
-  { bucket, host }: { readonly bucket: string; readonly host: string },
+  {
+    bucket,
+    host,
+    retryForMs,
+  }: { readonly bucket: string; readonly host: string; readonly retryForMs?: number | undefined },
   response: S3Response,
 ): SkeinError {
   const { status } = response
   const { code, message, region } = parseError(response)
   const bucketText = `the bucket ${bucket} at ${host}`
+  // One layer retries: this one, or else its caller.
+  const retryable = retryForMs === 0 && isRetryable(response)
   const withHint = (kind: Parameters<typeof failure>[0], reason: string, hint: string): SkeinError =>
-    new SkeinError({ ...failure(kind, `${reason}: ${message}`), hint, retryable: false })
+    new SkeinError({ ...failure(kind, `${reason}: ${message}`), hint, retryable })
   if (status === 507 || FULL.test(code))
     return withHint(
       'disk-full',

@@ -36,7 +36,7 @@ export type S3Bucket = {
   /**
    * Sends a request without retries. Rejects with `unreachable` or `connection-lost` if there is no complete response.
    */
-  readonly send: (request: S3Request, signal: AbortSignal) => Promise<S3Response>
+  readonly send: (request: S3Request, signal: AbortSignal, attempt?: Deadline['attempt']) => Promise<S3Response>
   /** The endpoint's host and port. A request's own is in its `host` field. */
   readonly host: string
   /** Default: the first style that the server accepts. */
@@ -47,7 +47,7 @@ export type S3Bucket = {
   readonly signer: Signer | SignerSource
   /** `native` always relies on `If-None-Match`. Default: `emulate`, which does so only if a probe succeeds. */
   readonly createIfAbsent?: 'emulate' | 'native' | undefined
-  /** For how long a request is retried after its first failure. */
+  /** For how long a request is retried after its first failure. With 0, transient errors are `retryable`. */
   readonly retryForMs?: number | undefined
   /** Called once for each request that keeps failing, and is still retried. */
   readonly onRetry?: ((error: SkeinError) => void) | undefined
@@ -152,7 +152,8 @@ function correcting(config: S3Bucket): (draft: RequestDraft, deadline: Deadline)
         )
         // `Content-Length` is not signed, because proxies drop or rewrite it.
         if (method === 'PUT') signed.set('content-length', String(body.length))
-        const response = await send({ method, path, fields: signed, body }, deadline.signal)
+        const response = await send({ method, path, fields: signed, body }, deadline.signal, deadline.attempt)
+        deadline.attempt?.onProgress()
         // A listing, the only request with a query, is recognised by its XML.
         if (!path.includes('?') && isForeign(method, response)) throw foreignResponse(host, method, response)
         if (corrections === MAX_CORRECTIONS || !refusesKey(response) || isRetryable(response)) return response

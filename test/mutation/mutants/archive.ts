@@ -102,7 +102,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/ops/archive/succession.ts',
         text: '  const isDeclined =',
-        replacement: "  if (state.type === 'asking') return state\n  const isDeclined =",
+        replacement: "  if (String(state.type) === 'asking') return state\n  const isDeclined =",
       },
     ],
     test: { file: STEPS, name: 'an archive keeps its promises in the step staging' },

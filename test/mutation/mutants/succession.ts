@@ -24,7 +24,13 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'cut-off-owner-renews-leases',
     bug: 'a server that is cut off renews a lock that its successor gives away',
-    edits: [{ file: `${ARCHIVE}/server-backup.ts`, text: 'if (writer.mayRenew)', replacement: 'if (writer)' }],
+    edits: [
+      {
+        file: `${ARCHIVE}/server-backup.ts`,
+        text: 'if (writer.mayRenew)',
+        replacement: 'if (writer.mayRenew || deadlineMs > 0)',
+      },
+    ],
     test: directed('a server that is cut off renews no lease that its successor may give away'),
   },
   {

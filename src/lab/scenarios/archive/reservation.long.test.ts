@@ -31,7 +31,7 @@ test('a paused writer that wakes after a takeover does not contest its successor
     await site.start(next)
     resume()
     await site.simulation.sleep(10_000)
-    assert.ok(warningsOf(machine).includes('backup-stopped'))
+    assert.ok(machine.events.some((event) => event.type === 'removed' && event.reason.code === 'wrong-instance'))
     assert.equal(await textOf(await replaceMachine(site, next), 'order'), 'paid')
   }))
 

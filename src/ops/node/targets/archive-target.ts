@@ -11,11 +11,8 @@ import { openTarget } from './open-target.ts'
 import { platformDeployment } from './platform-deployment.ts'
 import type { TargetSettings } from './settings.ts'
 
-/**
- * Fencing cannot wait for an emulated create-if-absent. The archive retries whole calls by itself, but a call of several
- * requests needs a brief retry too: MinIO resets the connection after each failed condition.
- */
-export const ARCHIVE_TARGET_SETTINGS: TargetSettings = { createIfAbsent: 'native', retryForMs: 1_000 }
+/** Fencing cannot wait for an emulated create-if-absent. The archive retries by itself. */
+export const ARCHIVE_TARGET_SETTINGS: TargetSettings = { createIfAbsent: 'native', retryForMs: 0 }
 
 /** Makes no request. `settings` has what only a command sets. Throws `invalid-request`. */
 export async function openArchiveTarget(
@@ -28,7 +25,15 @@ export async function openArchiveTarget(
   const location = to.startsWith('s3://') ? to.replace(/\/+$/, '') : directoryOutside(to, dataDirectory)
   const keyBytes = typeof key === 'string' ? utf8(key) : key && (asBytes(key) ?? EMPTY)
   const cipher = keyBytes && createCipher(parseKeyFile('backup.key', keyBytes))
-  const all = { endpoint, region, addressing, credentials, ...settings, ...ARCHIVE_TARGET_SETTINGS }
+  const all = {
+    endpoint,
+    region,
+    addressing,
+    credentials,
+    ...settings,
+    ...ARCHIVE_TARGET_SETTINGS,
+    hasOwnThreads: true,
+  }
   return {
     location,
     target: openTarget(world, location, all),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
-import { type FileHandle, type link, open } from 'node:fs/promises'
+import fs, { type FileHandle, type link, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { withDeadlines, type Target } from '../../backup/index.ts'
@@ -23,7 +23,7 @@ async function withDirectory(
   const { path } = directory
   const isMounted = sizeKb !== undefined && run('mount', ['-t', 'tmpfs', '-o', `size=${sizeKb}k`, 'tmpfs', path])
   try {
-    await withDisk(async (world) => use(withDeadlines(world, openDirectory(path, withoutLinks)), path))
+    await withDisk(async (world) => use(withDeadlines(world, openDirectory(path, { ...fs, link: withoutLinks })), path))
   } finally {
     if (isMounted) run('umount', [path])
     await directory.remove()

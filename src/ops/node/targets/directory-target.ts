@@ -1,12 +1,12 @@
 /** Stores backups in a directory, which may be on a network file system. */
 import { randomBytes } from 'node:crypto'
-import { createReadStream, type Dirent } from 'node:fs'
-import { link, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { createReadStream } from 'node:fs'
+import fs from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { Backend, Stored } from '../../backup/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
-import { makeDirectoryDurably, syncDirectory, unwritable, type Temporary } from '../index.ts'
+import { makeDirectoryDurably, syncDirectory, unwritable, type SyncFiles, type Temporary } from '../index.ts'
 import { processesAt } from './local-processes.ts'
 
 /** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
@@ -24,58 +24,77 @@ export type StorageOptions = {
   readonly temporaryAt?: (path: string) => Temporary
 }
 
-/** Tests replace `hardLink` to simulate file systems without hard links. */
-export function openDirectory(root: string, hardLink: typeof link = link, options: StorageOptions = {}): Backend {
+export type DirectoryEntry = { readonly name: string; isDirectory(): boolean }
+
+/** The part of `node:fs/promises` that a directory target uses. */
+export type DirectoryFiles = SyncFiles & {
+  readFile(path: string): Promise<Uint8Array>
+  readdir(path: string, options: { readonly withFileTypes: true }): Promise<readonly DirectoryEntry[]>
+  stat(path: string): Promise<{ readonly size: number; readonly dev: number }>
+  link(from: string, to: string): Promise<void>
+  rename(from: string, to: string): Promise<void>
+  rm(path: string, options: { readonly force: true }): Promise<void>
+}
+
+export function openDirectory(root: string, files: DirectoryFiles = fs, options: StorageOptions = {}): Backend {
   const { maxFileBytes, fileMode = 0o600, temporaryAt } = options
   const read = (path: string): Promise<Uint8Array> =>
-    maxFileBytes === undefined ? readFile(path) : readAtMost(path, maxFileBytes)
+    maxFileBytes === undefined ? files.readFile(path) : readAtMost(path, maxFileBytes)
   const pathOf = (name: string): string => join(root, ...name.split('/'))
   return {
     processes: processesAt(root),
+    device: async () => deviceOf(files, resolve(root)),
     get: (name) => read(pathOf(name)).catch((error: unknown) => unreadable(pathOf(name), error)),
     async put(name, bytes, only, limit) {
       const path = pathOf(name)
       const unfinished = `${path}.${randomBytes(8).toString('hex')}.new`
       const registered = temporaryAt?.(unfinished)
       try {
-        await makeDirectoryDurably(dirname(path))
-        await writeDurably(unfinished, bytes, fileMode)
+        await makeDirectoryDurably(dirname(path), files)
+        await writeDurably(files, unfinished, bytes, fileMode)
         limit.check()
-        if (only === 'new' && !(await claim(unfinished, path, hardLink))) return false
-        if (only !== 'new') await rename(unfinished, path)
-        await syncDirectory(dirname(path))
+        if (only === 'new' && !(await claim(files, unfinished, path))) return false
+        if (only !== 'new') await files.rename(unfinished, path)
+        await syncDirectory(dirname(path), files)
         return true
       } catch (error) {
         return unwritable(path, error)
       } finally {
-        if (registered === undefined) await rm(unfinished, { force: true }).catch(unlessMissing)
+        if (registered === undefined) await files.rm(unfinished, { force: true }).catch(unlessMissing)
         else registered.remove()
       }
     },
     async list(prefix, _deadline, { after, limit = Number.POSITIVE_INFINITY } = {}) {
       const found: Stored[] = []
-      for await (const name of namesBelow(root, prefix.replace(/\/$/, ''), after)) {
+      for await (const name of namesBelow(files, root, prefix.replace(/\/$/, ''), after)) {
         if (found.length >= limit) break
         // Skip a file that a concurrent backup or prune has deleted since the directory was read.
-        const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
+        const stats = UNFINISHED.test(name) ? undefined : await files.stat(pathOf(name)).catch(unlessMissing)
         if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
       }
-      await syncListed(root, found)
+      await syncListed(files, root, found)
       return found
     },
     async removeUnfinished(isOwn, directories = ['chunks', 'pieces', MANIFEST_DIRECTORY]) {
       for (const directory of directories)
-        for await (const name of namesBelow(root, directory))
-          if (UNFINISHED.test(name) && isOwn(name.replace(UNFINISHED, ''))) await rm(pathOf(name), { force: true })
+        for await (const name of namesBelow(files, root, directory))
+          if (UNFINISHED.test(name) && isOwn(name.replace(UNFINISHED, '')))
+            await files.rm(pathOf(name), { force: true })
     },
     async delete(name, limit) {
       limit.check()
-      await rm(pathOf(name), { force: true })
+      await files.rm(pathOf(name), { force: true })
       // A prune deletes the snapshot's content next, so its manifest must not return after a power loss.
       if ([MANIFEST_DIRECTORY, IMAGE_DIRECTORY].includes(dirname(name)))
-        await syncDirectory(pathOf(dirname(name))).catch(unlessMissing)
+        await syncDirectory(pathOf(dirname(name)), files).catch(unlessMissing)
     },
   }
+}
+
+/** A directory that does not exist is on the device of its nearest ancestor. */
+async function deviceOf(files: DirectoryFiles, path: string): Promise<number> {
+  const stats = await files.stat(path).catch(unlessMissing)
+  return stats?.dev ?? (dirname(path) === path ? 0 : deviceOf(files, dirname(path)))
 }
 
 function unlessMissing(error: unknown): undefined {
@@ -97,8 +116,8 @@ async function readAtMost(path: string, maxBytes: number): Promise<Uint8Array> {
   return bytes.length > maxBytes ? refuse('request-too-large', `${path} has more than ${maxBytes} bytes`) : bytes
 }
 
-async function writeDurably(path: string, bytes: Uint8Array, mode: number): Promise<void> {
-  const file = await open(path, 'wx', mode)
+async function writeDurably(files: DirectoryFiles, path: string, bytes: Uint8Array, mode: number): Promise<void> {
+  const file = await files.open(path, 'wx', mode)
   try {
     await file.writeFile(bytes)
     await file.sync()
@@ -108,9 +127,9 @@ async function writeDurably(path: string, bytes: Uint8Array, mode: number): Prom
 }
 
 /** Gives a finished temporary file the name `path`, unless that exists. Only link(2) does this atomically. */
-async function claim(unfinished: string, path: string, hardLink: typeof link): Promise<boolean> {
+async function claim(files: DirectoryFiles, unfinished: string, path: string): Promise<boolean> {
   try {
-    await hardLink(unfinished, path)
+    await files.link(unfinished, path)
     return true
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
@@ -120,16 +139,16 @@ async function claim(unfinished: string, path: string, hardLink: typeof link): P
   // Without hard links, reserve the name with an empty file (O_EXCL), then rename over it. Readers tolerate the empty
   // file that a crash can leave.
   try {
-    await (await open(path, 'wx', 0o600)).close()
+    await (await files.open(path, 'wx', 0o600)).close()
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
     return false
   }
   try {
-    await rename(unfinished, path)
+    await files.rename(unfinished, path)
     return true
   } catch (error) {
-    await rm(path, { force: true })
+    await files.rm(path, { force: true })
     throw error
   }
 }
@@ -144,19 +163,18 @@ const SUBDIRECTORY = /^(?:[0-9a-f]{2}|\d+)$/
  * Backups and prunes rely on the listed files of a killed command, which may not have reached its directory fsync.
  * Errors are ignored, because a restore must work from a read-only or failing disk.
  */
-async function syncListed(root: string, files: readonly Stored[]): Promise<void> {
-  const directories = new Set(files.map(({ name }) => dirname(name)))
+async function syncListed(files: DirectoryFiles, root: string, listed: readonly Stored[]): Promise<void> {
+  const directories = new Set(listed.map(({ name }) => dirname(name)))
   // The iteration reaches each added parent, up to `.`.
   for (const directory of directories) {
     directories.add(dirname(directory))
-    await syncDirectory(join(root, directory)).catch(() => {})
+    await syncDirectory(join(root, directory), files).catch(() => {})
   }
 }
 
 /** Yields names in lexicographic order, and reads no directory whose names all precede `after`. */
-async function* namesBelow(root: string, directory: string, after = ''): AsyncGenerator<string> {
-  const entries: readonly Dirent[] =
-    (await readdir(join(root, directory), { withFileTypes: true }).catch(unlessMissing)) ?? []
+async function* namesBelow(files: DirectoryFiles, root: string, directory: string, after = ''): AsyncGenerator<string> {
+  const entries = (await files.readdir(join(root, directory), { withFileTypes: true }).catch(unlessMissing)) ?? []
   const start = directory === '' ? '' : `${directory}/`
   const names = entries
     .filter((entry) => !entry.isDirectory() || SUBDIRECTORY.test(entry.name))
@@ -164,6 +182,6 @@ async function* namesBelow(root: string, directory: string, after = ''): AsyncGe
   for (const name of names.toSorted()) {
     if (!name.endsWith('/')) {
       if (name > after) yield name
-    } else if (name > after || after.startsWith(name)) yield* namesBelow(root, name.slice(0, -1), after)
+    } else if (name > after || after.startsWith(name)) yield* namesBelow(files, root, name.slice(0, -1), after)
   }
 }

@@ -7,12 +7,14 @@ import {
   cachedCredentials,
   openBucket,
   withDeadlines,
+  type Backend,
   type S3Bucket,
   type SignerSource,
   type Target,
 } from '../../backup/index.ts'
 import { accessKeyOf } from './aws-credentials.ts'
-import { openDirectory } from './directory-target.ts'
+import { openDirectory, type DirectoryFiles } from './directory-target.ts'
+import { onOwnThreads } from './directory-threads.ts'
 import { s3Sender } from './s3-sender.ts'
 import { s3SettingsOf, type S3Settings } from './s3-settings.ts'
 import { OPTION_NAMES, type TargetSettings } from './settings.ts'
@@ -35,8 +37,10 @@ export function openTarget(world: World, location: string, settings: TargetSetti
 /** Like `openTarget`, for commands: checks the settings before there is a World, and throws `usage` for wrong flags. */
 export function prepareTarget(location: string, settings: TargetSettings): (world: World) => Target {
   const { signal, variables = process.env } = settings
-  if (!location.startsWith('s3://'))
-    return (world) => withDeadlines(world, openDirectory(location, undefined, settings), signal)
+  if (!location.startsWith('s3://')) {
+    const open = (files?: DirectoryFiles): Backend => openDirectory(location, files, settings)
+    return (world) => withDeadlines(world, settings.hasOwnThreads === true ? onOwnThreads(open) : open(), signal)
+  }
   const s3 = reloading(variable('AWS_CA_BUNDLE', variables), () => s3SettingsOf(location, settings))
   const { url, bucket, prefix, region } = s3.latest()
   const signerIn = signerSourceOf(settings, region)
@@ -96,9 +100,9 @@ function renewingSender(settings: Reloading<S3Settings>, maxBodyBytes?: number):
   const initial = settings.latest()
   let { ca } = initial
   let send = s3Sender(initial.url, ca, maxBodyBytes)
-  return async (request, signal) => {
+  return async (request, signal, attempt) => {
     try {
-      return await send(request, signal)
+      return await send(request, signal, attempt)
     } catch (error) {
       const renewed = ca === undefined ? ca : settings.reload().ca
       if (renewed !== ca) send = s3Sender(initial.url, renewed, maxBodyBytes)

@@ -40,15 +40,19 @@ export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number 
   const agent = isSecure
     ? new SecureAgent({ keepAlive: true, ...(ca !== undefined && { ca }) })
     : new PlainAgent({ keepAlive: true })
-  return ({ method, path, fields, body }, signal) =>
+  return ({ method, path, fields, body }, signal, attempt) =>
     new Promise<S3Response>((resolve, reject) => {
       const host = fields.get('host') ?? url.host
       const fail = (error: Error): void => reject(connectionError(host, error))
+      // Whatever has silenced a connection, such as a NAT that has forgotten it, may have hit the idle ones too.
+      if (attempt?.followsStall === true)
+        for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy()
       const options = { method, path, headers: Object.fromEntries(fields), agent, timeout: IDLE_TIMEOUT_MS, signal }
       const request = sendRequest(`${url.protocol}//${host}`, options, (response) => {
         const chunks: Buffer[] = []
         let sizeBytes = 0
         response.on('data', (chunk: Buffer) => {
+          attempt?.onProgress()
           sizeBytes += chunk.length
           chunks.push(chunk)
           if (sizeBytes <= maxBodyBytes) return

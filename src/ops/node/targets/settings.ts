@@ -18,6 +18,8 @@ export type TargetSettings = StorageOptions & {
   readonly createIfAbsent?: 'emulate' | 'native' | undefined
   /** For how long a request is retried after its first failure. Default: two minutes. */
   readonly retryForMs?: number | undefined
+  /** Keeps a directory's calls off libuv's pool, which a hung mount would exhaust. Excludes `maxFileBytes`. */
+  readonly hasOwnThreads?: boolean
   /** Closes the target: its calls reject with `cancelled`, and its requests are aborted. */
   readonly signal?: AbortSignal | undefined
   /** A file like `~/.aws/credentials`, from `--access-key-file`. */
