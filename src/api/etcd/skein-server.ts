@@ -3,7 +3,7 @@
  * lets a joining server verify its cluster key. `FinishUpgrade` raises the cluster feature level. `Follow` drives a
  * live migration from etcd.
  */
-import { EMPTY, failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import { isUniqueIndex, type Requests } from '../../cluster/member/index.ts'
 import {
@@ -16,6 +16,7 @@ import {
   DESCRIBE_RESPONSE,
   PROVE_KEY_RESPONSE,
   FINISH_UPGRADE_PATH,
+  FINISH_UPGRADE_RESPONSE,
   FOLLOW_PATH,
   IDENTIFY_PATH,
   IDENTIFY_RESPONSE,
@@ -84,7 +85,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   }
   const finishUpgrade: UnaryHandler = (_bytes, call) =>
     requests.finishUpgrade(call.deadlineMs, (result) => {
-      if (result.ok) call.respond([EMPTY])
+      if (result.ok) call.respond([FINISH_UPGRADE_RESPONSE.encode({ level: MAX_SUPPORTED_LEVEL })])
       else rejectCall(call, result.error)
     })
   const identify: UnaryHandler = (_bytes, call) =>

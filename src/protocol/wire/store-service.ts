@@ -4,8 +4,14 @@ import { bytesField, message, optional, uint64Field, type MessageCodec } from '.
 /** Like Txn, but the TxnRequest and TxnResponse may also contain Skein's own operations. */
 export const DO_PATH = '/skein.v1.Store/Do'
 
-/** Raises the cluster feature level once all servers are upgraded. Request and response are empty. */
+/** Raises the cluster feature level once all servers are upgraded. The request is empty. */
 export const FINISH_UPGRADE_PATH = '/skein.v1.Server/FinishUpgrade'
+
+/** The highest level that the responding server knows, and that the cluster now has. A server of 0.11.0 leaves it 0. */
+type FinishUpgradeResponse = { readonly level: number }
+export const FINISH_UPGRADE_RESPONSE: MessageCodec<FinishUpgradeResponse> = message('FinishUpgradeResponse', {
+  level: uint64Field(1),
+})
 
 /** Ends the backfill of the server that receives it. The request is its member id, and the response is empty. */
 export const RELEASE_PATH = '/skein.v1.Server/Release'

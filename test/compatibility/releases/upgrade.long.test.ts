@@ -107,7 +107,7 @@ const levelsOf = async ({ client, servers }: Cluster): Promise<readonly (number 
   Promise.all(servers.endpoints.map(async (endpoint) => (await retryRead(async () => client.status(endpoint))).level))
 
 /** Runs `skein upgrade finish`, and returns its refusal, if any. */
-async function tryFinish({ servers: { endpoints } }: Cluster): Promise<string | undefined> {
+async function tryFinish(endpoints: readonly string[]): Promise<string | undefined> {
   const words = [CLI, 'upgrade', 'finish', '--timeout-ms', '60000', '--endpoints', endpoints.join()]
   return run(process.execPath, words).then(
     () => undefined,
@@ -116,8 +116,9 @@ async function tryFinish({ servers: { endpoints } }: Cluster): Promise<string | 
 }
 
 async function finishUpgrade(cluster: Cluster): Promise<void> {
+  const { endpoints } = cluster.servers
   // A server may not have heard yet that the last one is upgraded.
-  for (let refusal = await tryFinish(cluster); refusal !== undefined; refusal = await tryFinish(cluster))
+  for (let refusal = await tryFinish(endpoints); refusal !== undefined; refusal = await tryFinish(endpoints))
     assert.ok(refusal.includes(`install ${VERSION} or newer on S`), refusal)
   await untilTrue('every server has the new feature level', async () =>
     (await levelsOf(cluster)).every((level) => level === MAX_SUPPORTED_LEVEL),
@@ -149,7 +150,9 @@ async function upgrade(cluster: Cluster): Promise<void> {
   await restart(cluster, 1)
   await restart(cluster, 0)
   assert.deepEqual(await versionsShown(cluster), [VERSION, VERSION, PREVIOUS.version])
-  if (MAX_SUPPORTED_LEVEL !== PREVIOUS_LEVEL) assert.match((await tryFinish(cluster)) ?? 'it finished', /on S3/)
+  if (MAX_SUPPORTED_LEVEL !== PREVIOUS_LEVEL)
+    for (const [i, endpoint] of cluster.servers.endpoints.entries())
+      assert.match((await tryFinish([endpoint])) ?? 'it finished', i === 2 ? /older release responded/ : /on S3/)
   await useOlderCommands(cluster)
   await restart(cluster, 2)
 
