@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { z } from 'zod'
 import { asyncContext } from '../platform/world/node/index.ts'
-import { codecs, connectClient, type Client, type Following, type Tx, type View } from './index.ts'
+import { codecs, connectClient, type Client, type Following, type Job, type Tx, type View } from './index.ts'
 import { clusterTest, type Scene } from './simulated.testkit.ts'
 
 const contextTest = (name: string, body: (scene: Scene) => Promise<void>): void =>
@@ -167,6 +167,37 @@ contextTest('a write-back keeps the fields of a newer release unless told otherw
     assert.deepEqual((await newer.get('ann'))?.value, { age: 1, pets: expected })
   }
   assert.deepEqual(warnings, [])
+})
+
+contextTest('a job does not complete without an operation that it has only awaited', async ({ clients: [client] }) => {
+  const view = numbers(client)
+  const build = async (key: string) => view.op.put(key, 1)
+  const handlers: Record<string, (job: Job<unknown>) => Promise<unknown>> = {
+    lostInHandler: async ({ id }) => void (await build(id)),
+    lostBesideAnother: async ({ id }) => (await build('other'), build(id)),
+    lostBeforeComplete: async (job) => build(job.id).then(async () => job.complete()),
+    lostBeforeTransact: async (job) => build(job.id).then(async () => job.transact(() => 1)),
+    lostAfterStep: async (job) => job.step('a', () => 1).then(async () => void (await build(job.id))),
+    lostInStep: async (job) => job.step('a', async () => void (await build(job.id))),
+    lostBeforeCheckpoint: async (job) => job.step('a', async (step) => (await build(job.id), step.transact(() => 1))),
+    returned: async ({ id }) => [build(id)],
+    committed: async ({ id }) => void (await client.writeMany([await build(id)])),
+    completed: async (job) => job.complete(await build(job.id)),
+    async replayed(job) {
+      const operation = await build(job.id)
+      await job.step('a', async (step) => step.transact((tx) => tx.do(operation)))
+      await job.sleep('b', '2m')
+    },
+  }
+  const [queue, ids] = [client.queue('jobs'), Object.keys(handlers)]
+  for (const id of ids) await queue.push(0, { id, keepResult: '1d' })
+  const worker = queue.work(async (job) => handlers[job.id]?.(job), { concurrency: ids.length, onError: () => {} })
+  for (const id of ids) {
+    const isLost = id.startsWith('lost')
+    await (isLost ? assert.rejects(queue.result(id), /has awaited an operation/, id) : queue.result(id))
+    assert.equal((await view.get(id))?.value, isLost ? undefined : 1, id)
+  }
+  await worker.stop()
 })
 
 contextTest('the direct writes of a transaction function are refused, and no other write', async (scene) => {

@@ -95,4 +95,16 @@ export const MISTAKE_MUTANTS: readonly Mutant[] = [
     edits: edit('client', '? core.transactions.directCalls : undefined', '? undefined : undefined'),
     test: inMistakes('the direct writes of a transaction function are refused, and no other write'),
   },
+  {
+    name: 'handler-drops-awaited-operation',
+    bug: 'a job completes without an operation that its handler has only awaited',
+    edits: edit('queue/worker/attempt-driver', 'unusedOperations.size === 0', 'unusedOperations.size <= 1'),
+    test: inMistakes('a job does not complete without an operation that it has only awaited'),
+  },
+  {
+    name: 'step-drops-awaited-operation',
+    bug: 'a step completes without an operation that its body has only awaited',
+    edits: edit('queue/steps/step', 'unusedOperations.size > 0', 'unusedOperations.size > 1'),
+    test: inMistakes('a job does not complete without an operation that it has only awaited'),
+  },
 ]

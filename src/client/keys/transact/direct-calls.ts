@@ -13,14 +13,22 @@ import type { Operation } from '../transaction.ts'
 /** What one run of a function has done beside its transaction. */
 export type SideCalls = {
   readonly reads: KeySpan[]
-  /** The operations that it has awaited, as in `await view.op.put(…)`, and not passed on. */
-  readonly unusedOperations: Set<Operation<unknown>>
+  readonly unusedOperations: UnusedOperations
 }
+
+/** The operations that a function has awaited, as in `await view.op.put(…)`, and not passed on. */
+export type UnusedOperations = Set<Operation<unknown>>
 
 type RunningFunction = { readonly owner: DirectCalls; readonly calls: SideCalls }
 
 /** The enclosing functions, which may be nested. */
 const RUNNING = new Ambient<readonly RunningFunction[]>()
+/** Those of the innermost handler or step. They may write directly, so only their operations are noted. */
+const UNUSED = new Ambient<UnusedOperations>()
+
+export function notingOperations<R>(world: Pick<World, 'asyncContext'>, unused: UnusedOperations, body: () => R): R {
+  return UNUSED.run(world, unused, body)
+}
 
 class TrackedOperation {
   readonly #onAwaited: (operation: Operation<unknown>) => void
@@ -95,7 +103,7 @@ export class DirectCalls {
   tracking<Builders extends object>(builders: Builders): Builders {
     const all = Object.entries(builders as Record<string, (...args: unknown[]) => object>)
     const track = (operation: object): object =>
-      this.#caller() === undefined ? operation : Object.assign(new TrackedOperation(this.#onAwaited), operation)
+      this.#unused() === undefined ? operation : Object.assign(new TrackedOperation(this.#onAwaited), operation)
     return Object.fromEntries(
       all.map(([name, build]) => [name, (...args: unknown[]) => track(build(...args))]),
     ) as Builders
@@ -103,7 +111,7 @@ export class DirectCalls {
 
   /** An async helper that returns an operation awaits it too, so this alone is no mistake. */
   readonly #onAwaited = (operation: Operation<unknown>): void => {
-    const unused = this.#caller()?.unusedOperations
+    const unused = this.#unused()
     if (unused === undefined) return
     const { request } = operation
     const get = (): typeof request => {
@@ -113,6 +121,10 @@ export class DirectCalls {
     // Whatever commits an operation reads its request.
     Object.defineProperty(operation, 'request', { get })
     unused.add(operation)
+  }
+
+  #unused(): UnusedOperations | undefined {
+    return this.#caller()?.unusedOperations ?? UNUSED.get(this.#world)
   }
 
   #caller(): SideCalls | undefined {

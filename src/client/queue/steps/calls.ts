@@ -76,5 +76,7 @@ export function callStep<V>(attempt: AttemptDriver, name: string, planOf: () => 
       'operation-dropped',
       `a step of the queue ${session.records.name} does not run, because its handler had already ended the job`,
     )
+  // The call may be what uses them, and a replay skips its function.
+  attempt.unusedOperations.clear()
   return runOf(attempt).call(name, planOf) as Promise<V>
 }

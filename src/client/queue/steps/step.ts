@@ -1,5 +1,6 @@
 /** `job.step`: runs a body, and stores its result, by itself or with the writes of `step.transact`. */
 import { failure, handleRejection, SkeinError } from '../../../platform/base/index.ts'
+import { notingOperations, type UnusedOperations } from '../../keys/transact/direct-calls.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import type { AttemptOptions } from '../job-metadata.ts'
 import { checkBoolean, checkDelay, checkOptions } from '../producer/push-options.ts'
@@ -17,7 +18,7 @@ import {
   type StepPlan,
   type Progress,
 } from './execution.ts'
-import { stepKey, stepLabel } from './format.ts'
+import { stepKey, stepLabel, type StepRecord } from './format.ts'
 import { Withheld } from './journal.ts'
 import { asJson } from './result.ts'
 import { transactStep, type Transacted } from './step-transact.ts'
@@ -62,6 +63,7 @@ class StepAttempt {
   #failure: Omit<FailedEnding, 'type'> | undefined
   #hasReturned = false
   readonly #controller = new AbortController()
+  readonly #unusedOperations: UnusedOperations = new Set()
   #mayHaveCommitted = false
 
   constructor(execution: Execution) {
@@ -88,7 +90,18 @@ class StepAttempt {
         { ...(this.#failure?.error === outcome.error && this.#failure), ...outcome },
         options,
       )
-    return conclude(execution, completedRecord(execution, asJson(name, outcome.result)))
+    return conclude(execution, this.#completedRecord(outcome.result))
+  }
+
+  #completedRecord(result: unknown): StepRecord {
+    const execution = this.#execution
+    const json = asJson(execution.name, result)
+    if (this.#unusedOperations.size > 0)
+      throw mistake(
+        `the step ${execution.name} has awaited an operation, which writes nothing by itself`,
+        'Return step.transact((tx) => tx.do(operation)), or write directly, as with view.put.',
+      )
+    return completedRecord(execution, json)
   }
 
   async #call(
@@ -111,7 +124,8 @@ class StepAttempt {
     const timer = clock.setTimer(SHOWN_AFTER_MS, show)
     const unsubscribe = signals.on(signal, () => this.#controller.abort(signal.reason))
     try {
-      const running = this.#withTransaction(runBody(() => body(step), step.signal))
+      const noted = (): unknown => notingOperations(attempt.session.world, this.#unusedOperations, () => body(step))
+      const running = this.#withTransaction(runBody(noted, step.signal))
       return { result: await (timeLimitMs === undefined ? running : this.#within(timeLimitMs, running)) }
     } catch (error) {
       return { error }
@@ -171,7 +185,7 @@ class StepAttempt {
     checkFunction('step.transact', body)
     try {
       return await transactStep({ ...execution, signal }, body, async (proposal) => {
-        const record = completedRecord(execution, asJson(execution.name, proposal.result))
+        const record = this.#completedRecord(proposal.result)
         this.#mayHaveCommitted = true
         const written = await execution.commit(record, proposal)
         this.#mayHaveCommitted = written !== undefined
