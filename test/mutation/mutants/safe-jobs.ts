@@ -185,4 +185,14 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
     [`${QUEUE}/producer/purge.ts`, 'isGeneratedId(id) ||', 'isGeneratedId(id) || id.length > 0 ||'],
     ofPrefixes('purge spares an application’s keys in a queue that no worker has started'),
   ),
+  mutant(
+    'cancelled-compensation-vanishes',
+    'a run whose compensation is cancelled is removed without a trace',
+    [
+      `${QUEUE}/steps/run-driver.ts`,
+      '!mayHaveCancelledCompensation(this.#journal)',
+      'mayHaveCancelledCompensation !== undefined',
+    ],
+    ofCancelling('a run that is cancelled while it compensates a failure is dead-lettered, and can finish'),
+  ),
 ]

@@ -86,6 +86,27 @@ for (const [name, wait] of Object.entries(WAITS))
     await assert.rejects(queue.result('a'), { code: 'no-result' })
   })
 
+stepsTest('a run that is cancelled while it compensates a failure is dead-lettered, and can finish', async (scene) => {
+  const { queue, ran, work, push, until, reaches } = scene
+  let isDown = true
+  work(async (job) => {
+    try {
+      await job.step('ship', (step) => step.fail('sold out', { final: true }))
+    } catch {
+      await job.step('refund', (step) => (isDown ? step.fail('down') : ran.push('refund')), { backoff: '1h' })
+    }
+  })
+  await push()
+  await reaches('delayed')
+  assert.equal(await queue.cancel('a', { active: true }), true)
+  await reaches('dead')
+  isDown = false
+  await queue.dead.retry('a')
+  await until(() => ran.length > 0)
+  await reaches(undefined)
+  assert.deepEqual(ran, ['refund'])
+})
+
 stepsTest('the children of a cancelled run compensate too', async (scene) => {
   const { client, queue, ran, work, push, until, reaches } = scene
   const children = client.queue('children')

@@ -6,7 +6,7 @@ import { pause } from '../session.ts'
 import { cancelLostChildren } from './combinators.ts'
 import { conclude, nowMsOf, type Execution, type Progress } from './execution.ts'
 import { isDecision, MAX_KEPT_FAILURES } from './format.ts'
-import { Interruption } from './journal.ts'
+import { Interruption, type Journal } from './journal.ts'
 
 /** How long the worker that has lost the job has to abort its bodies, before a compensation may overlap them. */
 const ABORT_MS = 5_000
@@ -24,6 +24,12 @@ export function concludeIfCancelled(execution: Execution): Promise<Progress> | u
   const isCompensation = handled.some(({ revision }) => revision < storedAt)
   return isCompensation ? undefined : fail(execution, cancellation.wasActive)
 }
+
+/** After a step has failed by itself, the cancelled call may be its compensation. Such a run must not vanish. */
+export const mayHaveCancelledCompensation = (journal: Journal): boolean =>
+  journal
+    .written()
+    .some(({ record }) => record.state === 'failed' && record.isCancelled !== true && !isDecision(record))
 
 async function fail(execution: Execution, wasActive: boolean): Promise<Progress> {
   const { attempt, name, record, signal } = execution

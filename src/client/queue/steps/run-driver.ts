@@ -5,7 +5,7 @@ import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { Ending } from '../worker/attempt.ts'
 import { checkName } from './arguments.ts'
 import { CallChecks } from './call-checks.ts'
-import { concludeIfCancelled } from './cancellation.ts'
+import { concludeIfCancelled, mayHaveCancelledCompensation } from './cancellation.ts'
 import { cancelLostChildren, combine, type Combination, type Interrupted } from './combinators.ts'
 import { Deferred } from './deferred.ts'
 import { Divergence } from './divergence.ts'
@@ -248,7 +248,7 @@ export class RunDriver {
       const dropped = this.#checks.droppedStep(this.#state.calls)
       if (dropped !== undefined) return void this.#fault(dropped)
     }
-    if (this.#cancellations.has(error))
+    if (this.#cancellations.has(error) && !mayHaveCancelledCompensation(this.#journal))
       return this.#dispatch({ type: 'settled', ending: { type: 'complete', operations: [], isCancelled: true } })
     // Another attempt would replay the same failure.
     return this.#dispatch({
