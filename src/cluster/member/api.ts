@@ -93,8 +93,10 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       checkSession(write.session, write.deadlineMs, (stale) => {
         if (stale !== undefined) return done(err(stale))
         if (users.authorizeWrite === undefined) return admitWrite(admission, write, done)
+        const onWritten: typeof done = (result) =>
+          done(result.ok ? result : err(users.redact?.(write, result.error) ?? result.error))
         return users.authorizeWrite(write, (refusal) =>
-          refusal === undefined ? admitWrite(admission, write, done) : done(err(refusal)),
+          refusal === undefined ? admitWrite(admission, write, onWritten) : done(err(refusal)),
         )
       }),
     sizeOfEntries: (key, value) => replica.store.sizeOfEntries(key, value),

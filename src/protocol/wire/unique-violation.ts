@@ -10,6 +10,9 @@ export function uniqueViolation(field: string, key: string, otherKey: string | u
   return failure('unique-violation', message, { field, key, ...(otherKey !== undefined && { otherKey }) })
 }
 
+export const withoutOtherKey = ({ details = {} }: Failure): Failure =>
+  uniqueViolation(String(details['field']), String(details['key']), undefined)
+
 export function encodeDuplicate({ details = {} }: Failure): string {
   const parts = [details['field'], details['key'], details['otherKey']].filter((part) => typeof part === 'string')
   return parts.map((part) => toBase64(utf8(part))).join('.')

@@ -82,4 +82,15 @@ export const OWNER_MUTANTS: readonly Mutant[] = [
       name: 'a client that has closed its socket is not the owner, although its row shows root',
     },
   },
+  {
+    name: 'duplicate-names-unreadable-key',
+    bug: 'a user who may only write a space learns its keys from duplicates',
+    edits: [
+      { file: SPACE_USERS, text: 'error : withoutOtherKey(error)', replacement: 'withoutOtherKey(error) : error' },
+    ],
+    test: {
+      file: 'src/cluster/member/users/space-users.long.test.ts',
+      name: 'a duplicate names the other record only to a user who may read',
+    },
+  },
 ]

@@ -102,6 +102,27 @@ usersTest('a permission works at once, through any server', { servers: 4 }, asyn
   }
 })
 
+usersTest('a duplicate names the other record only to a user who may read', { servers: 4 }, async (it) => {
+  const root = await enable(it)
+  await root.spaces.createSharded('sharded')
+  const spaceOf = (client: Client, name: string) =>
+    name === 'sharded' ? client.space(name, { kind: 'sharded' }) : client.space(name)
+  for (const name of ['billing', 'sharded']) {
+    await spaceOf(root, name)
+      .with({ prefix: 'u/', unique: [['email']] })
+      .put('secret', { email: 'x' })
+    for (const right of ['write', 'readwrite'] as const) {
+      await root.spaces.allow(name, 'ann', right)
+      await settled(it)
+      const details = { field: 'email', key: 'u/b', ...(right === 'readwrite' && { otherKey: 'u/secret' }) }
+      for (const server of it.cluster.servers) {
+        const put = spaceOf(open(it, ANN, [server]), name).put('u/b', '{"email":"x"}')
+        await assert.rejects(put, { code: 'unique-violation', details }, `${right} in ${name} at ${server.name}`)
+      }
+    }
+  }
+})
+
 const ENDINGS: Record<string, (root: Client) => Promise<unknown>> = {
   'its permission is revoked': async (root) => root.spaces.disallow('billing', 'ann'),
   'its user has a new password': async (root) => root.users.changePassword('ann', 'changed'),

@@ -4,7 +4,7 @@
  * request authorizes it, and proposes it without a user.
  */
 import { err, failure, ok, type Done, type Failure, type Result } from '../../../platform/base/index.ts'
-import { isDoKind } from '../../../protocol/wire/index.ts'
+import { isDoKind, withoutOtherKey } from '../../../protocol/wire/index.ts'
 import { authorizeValues, authorizeWrite, operationOf, type Replica } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { Write } from '../requests.ts'
@@ -14,6 +14,8 @@ import { INVALID_TOKEN, isAsserted, type Caller, type Credentials, type Users } 
 export type SpaceUsers = Users & {
   /** Calls back with the write's refusal, if any. A permitted write never waits. */
   authorizeWrite(write: Write, done: (refusal: Failure | undefined) => void): void
+  /** A write's error as its caller may see it: a duplicate names the other record only to a user who may read. */
+  redact(write: Write, error: Failure): Failure
 }
 
 export type SpaceUsersContext = {
@@ -172,5 +174,9 @@ export function createSpaceUsers(context: SpaceUsersContext): SpaceUsers {
       }),
     authorizeWrite: (write, done) =>
       confirmRefusal(context, () => writeRefusal(context, write), write.deadlineMs, done),
+    redact({ caller }, error) {
+      if (error.code !== 'unique-violation' || !isShared(context)) return error
+      return sharedRefusal(context, caller, 'read') === undefined ? error : withoutOtherKey(error)
+    },
   }
 }
