@@ -5,7 +5,7 @@ import { noun } from '../noun.ts'
 import { duration, flag, option, type OptionSpecs } from '../options.ts'
 import { createBackup, verifyBackup } from './backup.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
-import { isArchive, refuseArchive } from './known-target.ts'
+import { CLOCK_STEP_OPTIONS, isArchive, refuseArchive } from './known-target.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
 const DEFAULT = { ...flag('the default: back up everything'), hidden: true } as const
@@ -101,6 +101,7 @@ export const BACKUP_COMMAND: Command = noun({
           'SNAPSHOT|TIME',
           'only this snapshot of a target, or this moment of an archive (default: all snapshots, or the newest moment)',
         ),
+        ...CLOCK_STEP_OPTIONS,
       },
       details: [
         'An archive is restored into a temporary directory, and replayed.',

@@ -5,7 +5,7 @@ import { usage } from '../exit.ts'
 import { flag, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
-import { checkSelection, isArchive } from './known-target.ts'
+import { checkSelection, CLOCK_STEP_OPTIONS, isArchive } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 import { DEFAULT_PORT, DEFAULT_SERVERS } from '../../ops/node/supervisor/index.ts'
 
@@ -44,6 +44,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
     'SNAPSHOT|TIME',
     'snapshot to restore, as named by skein backup list; of an archive, a moment such as 30m or 2026-03-01T14:30 (default: the newest)',
   ),
+  ...CLOCK_STEP_OPTIONS,
   bucket: option('NAME', 'restore this bucket into a running cluster (default: none)'),
   prefix: option('TEXT', 'with --bucket: only objects with this key prefix (default: all)'),
   file: option('NAME', 'with --bucket: only the object with this key (default: all)'),

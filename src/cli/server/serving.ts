@@ -33,7 +33,8 @@ export function serve(
   return new Promise((resolve, reject) => {
     let running: RunningServer | undefined
     let ending = false
-    const finish = (code: number): void => resolve(code)
+    let hasUnarchivedWrites = false
+    const finish = (code: number): void => resolve(hasUnarchivedWrites && code === EXIT.ok ? EXIT.refused : code)
     const world = openNodeWorld({
       diagnostics,
       onFail: (violation) => {
@@ -67,6 +68,7 @@ export function serve(
       options,
       (event) => {
         if (event.type === 'removed' && event.reason.code !== 'handed-over') return reject(new SkeinError(event.reason))
+        hasUnarchivedWrites ||= event.type === 'warning' && event.isFinal === true
         const message = eventMessage(event, options, supervised)
         if (message !== undefined) output.progress(`skein server ${options.name}: ${message}`)
         return event.type === 'removed' ? finish(EXIT.ok) : undefined

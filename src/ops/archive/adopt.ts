@@ -14,7 +14,7 @@ import { resultOf } from './waits.ts'
 export type AdoptRequest = {
   /** The archives of the store's members. */
   readonly members: readonly ServerArchive[]
-  readonly store: string
+  readonly store: string | undefined
   readonly dataDirectory: string
   readonly onWait?: () => void
 }
@@ -52,7 +52,7 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
     const known = await readLocalState(world, dataDirectory)
     const local = new LocalStateFile(world, dataDirectory, {
       ...known,
-      store,
+      store: store ?? known?.store,
       writers: [{ id }],
       awaitsTarget: undefined,
       supersedable: undefined,

@@ -5,6 +5,7 @@ import type { ArchiveState } from '../../protocol/wire/index.ts'
 import { levelOfFiles, type Image } from './image.ts'
 import { logKey, withWriter, type LocalState, type LocalStateFile } from './local-state.ts'
 import { isRegistered, registerMember, requireFencing, useMark } from './mark.ts'
+import { receiptFor } from './receipt.ts'
 import { ADOPT_HINT } from './record-log.ts'
 import { chunkOf, NO_CONTENT, refuseWriter, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
 import { resultOf, stopwatch } from './waits.ts'
@@ -51,7 +52,7 @@ export type Connection = {
 export async function connect({ archive, source, local, id, store, isAlone }: ConnectRequest): Promise<Connection> {
   const { files } = archive
   await requireFencing(files)
-  const hasLostArchive = (await useMark(files, store)) === 'created' && local.current.writers.length > 0
+  const hasLostArchive = (await useMark(archive, store, isAlone())) === 'created' && local.current.writers.length > 0
   if (!(await isRegistered(archive))) {
     // Whatever has deleted the registration may have deleted chunks, and the next start would not know of it.
     if (local.current.writers.length > 0) await local.change({ needsBreak: true })
@@ -66,7 +67,9 @@ export async function connect({ archive, source, local, id, store, isAlone }: Co
     await local.change({ store, writers: withWriter(local.current, before.state.owner, id) })
     const sinceHeadMs = stopwatch(files.world)
     const state = { ...before.state, owner: id, isClosed: false, isAlone: (found?.state.isAlone ?? true) && isAlone() }
-    const record = { ...NO_CONTENT, type: 'data', writer: id, state } as const
+    // The last process may have ended between the image and its receipt.
+    const image = images.find(({ number }) => number >= state.lastBreak)
+    const record = { ...NO_CONTENT, type: 'data', writer: id, state, files: image && receiptFor(image) } as const
     const head = await (found === undefined ? archive.append(before, record) : archive.appendFirst(before, record))
     if (head.writer === id) return { head, sinceHeadMs, images, wasClosed: before.state.isClosed, hasLostArchive }
   }

@@ -8,8 +8,10 @@ import { METADATA_FILES } from './record-sender.ts'
 import { resultOf, unlessMissing } from './waits.ts'
 
 const STORES: readonly string[] = ['log', 'engine']
+/** The identity of a copy that is not ready to be started. */
+const PENDING_IDENTITY = 'identity.pending'
 /** What an earlier server or attempt may have left beside them. */
-const SERVER_FILES: readonly string[] = ['copies.json', 'incarnation', 'lineage', ...METADATA_FILES]
+const SERVER_FILES: readonly string[] = ['copies.json', 'incarnation', 'lineage', PENDING_IDENTITY, ...METADATA_FILES]
 const MAX_IDENTITY_BYTES = 256 * 1024 * 1024
 
 /** `half-restored`: a restore from an archive was interrupted, and no server has run since. */
@@ -38,6 +40,30 @@ export async function withLock<T>(world: World, directory: string, use: () => Pr
   } finally {
     lock.release()
   }
+}
+
+/** A World in which the directory has its pending identity. Everywhere else it stays half-restored. */
+export function withPendingIdentity(world: World, directory: string): World {
+  const { disk } = world
+  const redirect = (path: string): string =>
+    path === `${directory}/${IDENTITY_FILE}` ? `${directory}/${PENDING_IDENTITY}` : path
+  return {
+    ...world,
+    disk: {
+      ...disk,
+      readWhole: (path, limitBytes, done) => disk.readWhole(redirect(path), limitBytes, done),
+      replace: (path, parts, done) => disk.replace(redirect(path), parts, done),
+    },
+  }
+}
+
+/** Lets servers start on a copy that was restored with `isPending`. */
+export async function completeCopy(world: World, directory: string): Promise<void> {
+  const { disk } = world
+  await withLock(world, directory, async () => {
+    await resultOf((done) => disk.rename(`${directory}/${PENDING_IDENTITY}`, `${directory}/${IDENTITY_FILE}`, done))
+    await resultOf((done) => disk.syncDirectory(directory, done))
+  })
 }
 
 export async function removeFiles({ disk }: World, directory: string, names: readonly string[]): Promise<void> {

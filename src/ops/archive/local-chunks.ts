@@ -1,5 +1,5 @@
 /** Follows the chunk files of a data directory, and keeps deleted ones readable until the archive has them. */
-import { SkeinError, type Done } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
 import type { Disk, DiskFile, World } from '../../platform/world/index.ts'
 import { CHUNK_PATH } from './server-archive.ts'
 import { resultOf, unlessMissing } from './waits.ts'
@@ -13,6 +13,14 @@ const DAMAGE_ERRNOS: readonly unknown[] = ['EIO', 'EBADMSG', 'EUCLEAN', 'EISDIR'
 
 export const isUnreadable = (error: unknown): error is SkeinError =>
   error instanceof SkeinError && error.code === 'disk-failed' && DAMAGE_ERRNOS.includes(error.details['errno'] ?? 'EIO')
+
+export const UNREADABLE: Failure = {
+  ...failure(
+    'backup-damaged',
+    'the archive lacks the content of an object, which this server cannot read from its disk',
+  ),
+  hint: '`skein backup verify` names the object. Upload it again, or delete it.',
+}
 
 export const chunkDirectory = (dataDirectory: string): string => `${dataDirectory}/files`
 
@@ -69,7 +77,7 @@ export class LocalChunks {
           if (path === undefined) return done(renamed)
           this.#completing.add(path)
           return beforeAdd(path, () => {
-            if (this.#completing.delete(path) && this.#state !== 'closed') this.#add(path)
+            if (this.#completing.delete(path) && this.#state !== 'closed') this.add(path)
             done(renamed)
           })
         }),
@@ -82,7 +90,7 @@ export class LocalChunks {
 
   /** Call it before the blob store starts. */
   async load(): Promise<void> {
-    for (const path of await listChunks(this.#world, this.#dataDirectory)) this.#add(path)
+    for (const path of await listChunks(this.#world, this.#dataDirectory)) this.add(path)
   }
 
   get hasChanges(): boolean {
@@ -139,7 +147,7 @@ export class LocalChunks {
     for (const path of Array.from(this.#unreadable)) {
       const outcome = await this.read(path).catch((error: unknown) => error)
       if (outcome === undefined) this.#unreadable.delete(path)
-      else if (outcome instanceof Uint8Array && this.#unreadable.has(path)) this.#add(path)
+      else if (outcome instanceof Uint8Array && this.#unreadable.has(path)) this.add(path)
     }
     return [...this.#unreadable]
   }
@@ -176,7 +184,8 @@ export class LocalChunks {
     this.#onChange()
   }
 
-  #add(path: string): void {
+  /** The next cut has the chunk, which is then uploaded. */
+  add(path: string): void {
     this.#unreadable.delete(path)
     this.#unsent.add(path)
     this.#change(path, true)

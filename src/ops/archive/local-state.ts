@@ -29,7 +29,7 @@ export type Supersedable = {
 
 export type LocalState = {
   /** Known once the store has its identity. */
-  readonly store?: string
+  readonly store?: string | undefined
   readonly writers: readonly KnownWriter[]
   /** The data has changed other than by the logs since the last image. */
   readonly needsBreak?: boolean

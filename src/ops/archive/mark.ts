@@ -4,6 +4,8 @@
  *     archive.json         `skein backup init` has marked the target
  *     archive-store.json   the store that uses it, and the id of its key
  *     members/NAME         a member of that store, whose archive is below servers/NAME/
+ *
+ * Any of them may be lost, so only a listing of servers/ shows that there is no archive.
  */
 import { failure, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { release } from './reservation.ts'
@@ -13,33 +15,46 @@ import type { TargetFiles } from './target-files.ts'
 const MARK = 'archive.json'
 const STORE = 'archive-store.json'
 const MEMBERS = 'members/'
+const SERVERS = 'servers/'
 /** Where `skein backup create` keeps its snapshots. */
 const SNAPSHOTS = 'moments/'
 const FORMAT = 1
 const SERVER_NAME = /^[0-9a-f]{1,16}-[0-9a-f]{8}$/
 
-type Used = { readonly type: 'used'; readonly store: string; readonly keyId: string | undefined }
+/** Without `store`, its file is lost or damaged. The data still has the id, so the next writer puts it back. */
+type Used = { readonly type: 'used'; readonly store: string | undefined; readonly keyId: string | undefined }
 export type Mark = { readonly type: 'unmarked' | 'unused' } | Used
 
 const jsonOf = (fields: object): Uint8Array => utf8(`${JSON.stringify({ format: FORMAT, ...fields })}\n`)
 
+const checksumOf = ({ world }: TargetFiles, store: unknown, keyId: unknown): number =>
+  world.checksum(utf8(JSON.stringify([store, keyId])))
+
 export async function readMark(files: TargetFiles): Promise<Mark> {
-  const stored = await files.getPlain(STORE)
-  if (stored !== undefined) return parseStore(files, stored)
-  return { type: (await files.getPlain(MARK)) === undefined ? 'unmarked' : 'unused' }
+  let stored = await files.getPlain(STORE)
+  if (stored === undefined) {
+    if ((await listArchives(files)).length === 0)
+      return { type: (await files.getPlain(MARK)) === undefined ? 'unmarked' : 'unused' }
+    // A store may have begun between the two requests.
+    stored = await files.getPlain(STORE)
+  }
+  return (stored && parseStore(files, stored)) ?? { type: 'used', store: undefined, keyId: files.of.cipher?.keyId }
 }
 
-function parseStore(files: TargetFiles, bytes: Uint8Array): Used {
+/** Undefined if it is damaged. */
+function parseStore(files: TargetFiles, bytes: Uint8Array): Used | undefined {
   let fields: Partial<Record<string, unknown>>
   try {
     fields = Object(JSON.parse(text(bytes))) as typeof fields
   } catch {
-    return files.damaged(STORE, 'is not JSON')
+    return undefined
   }
-  const { format, store, keyId } = fields
+  const { format, store, keyId, checksum } = fields
   if (typeof format === 'number' && format > FORMAT)
     refuse('data-newer', `${files.of.location} has an archive of format ${format}; this version knows up to ${FORMAT}`)
-  if (typeof store !== 'string') return files.damaged(STORE, 'names no store')
+  // The previous release writes no checksum.
+  if (typeof store !== 'string' || (checksum !== undefined && checksum !== checksumOf(files, store, keyId)))
+    return undefined
   return { type: 'used', store, keyId: typeof keyId === 'string' ? keyId : undefined }
 }
 
@@ -79,13 +94,19 @@ async function requireNoSnapshots(files: TargetFiles): Promise<void> {
 }
 
 /** Writes the store's id into the mark. Throws `data-mismatch` if another store was first. */
-export async function useMark(files: TargetFiles, store: string): Promise<'created' | 'found'> {
+export async function useMark(archive: ServerArchive, store: string, isAlone: boolean): Promise<'created' | 'found'> {
+  const { files } = archive
+  const keyId = files.of.cipher?.keyId
+  const content = jsonOf({ store, keyId, checksum: checksumOf(files, store, keyId) })
   let mark = await readMark(files)
   const isNew = mark.type !== 'used'
-  if (mark.type !== 'used') {
-    await requireNoSnapshots(files)
-    if (await files.putPlain(STORE, jsonOf({ store, keyId: files.of.cipher?.keyId }), 'new')) return 'created'
-    mark = parseStore(files, (await files.getPlain(STORE)) ?? files.damaged(STORE, 'is missing'))
+  while (mark.type !== 'used' || mark.store === undefined) {
+    if (mark.type === 'used') await requireOwnArchive(archive, isAlone)
+    else await requireNoSnapshots(files)
+    const stored = await files.getPlain(STORE)
+    const isDamaged = stored !== undefined && parseStore(files, stored) === undefined
+    if (await files.putPlain(STORE, content, isDamaged ? undefined : 'new')) return isNew ? 'created' : 'found'
+    mark = await readMark(files)
   }
   if (mark.store !== store)
     refuse(
@@ -95,6 +116,21 @@ export async function useMark(files: TargetFiles, store: string): Promise<'creat
     )
   requireKey(files, mark)
   return isNew ? 'created' : 'found'
+}
+
+/** Without the store's id, only the names of the archives and their key show whose they are. */
+async function requireOwnArchive({ files, name }: ServerArchive, isAlone: boolean): Promise<void> {
+  const archives = await listArchives(files)
+  const own = archives.find((archive) => archive.name === name)
+  if (own === undefined && isAlone && archives.length > 0)
+    refuse(
+      'data-mismatch',
+      `${files.of.location} has the archive of another store, whose mark is lost`,
+      'Give each store a target of its own. To restore that archive instead, start on an empty directory.',
+    )
+  // With another key, this throws.
+  const [record] = (await own?.list('log', 0, 1)) ?? []
+  if (record !== undefined) await own?.record(record.label)
 }
 
 export async function isRegistered({ files, name }: ServerArchive): Promise<boolean> {
@@ -107,8 +143,8 @@ export async function registerMember({ files, name }: ServerArchive): Promise<vo
 
 /** These are an archive's oldest files, so a lifecycle rule expires them first. An unmounted directory lacks them too. */
 export async function isMarked({ files, name }: ServerArchive): Promise<boolean> {
-  const found = await Promise.all([STORE, MEMBERS + name].map(async (file) => files.getPlain(file)))
-  return !found.includes(undefined)
+  const [store, member] = await Promise.all([STORE, MEMBERS + name].map(async (file) => files.getPlain(file)))
+  return store !== undefined && member !== undefined && parseStore(files, store) !== undefined
 }
 
 /** Deletes a member's archive. Its registration goes last, so that an interrupted call is repeated. */
@@ -118,8 +154,25 @@ export async function deleteMember(archive: ServerArchive): Promise<void> {
 }
 
 export async function listMembers(files: TargetFiles): Promise<readonly ServerArchive[]> {
-  const names = (await files.list(MEMBERS)).map(({ name }) => name.slice(MEMBERS.length))
-  return names.filter((name) => SERVER_NAME.test(name)).map((name) => new ServerArchive(files, name))
+  const [registered, found] = await Promise.all([files.list(MEMBERS), listArchives(files)])
+  const names = new Set([...registered.map(({ name }) => name.slice(MEMBERS.length)), ...found.map(({ name }) => name)])
+  return [...names]
+    .filter((name) => SERVER_NAME.test(name))
+    .toSorted()
+    .map((name) => new ServerArchive(files, name))
+}
+
+/** The members that have any file. Each request skips to the next. */
+async function listArchives(files: TargetFiles): Promise<readonly ServerArchive[]> {
+  const archives: ServerArchive[] = []
+  for (let after: string | undefined; ;) {
+    const [first] = await files.list(SERVERS, { after, limit: 1 })
+    if (first === undefined) return archives
+    const [name = ''] = first.name.slice(SERVERS.length).split('/')
+    if (SERVER_NAME.test(name) && archives.at(-1)?.name !== name) archives.push(new ServerArchive(files, name))
+    const end = `${SERVERS}${name}/~`
+    after = end > first.name ? end : first.name
+  }
 }
 
 /**

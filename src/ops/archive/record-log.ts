@@ -58,6 +58,11 @@ export class RecordLog {
     return this.#exclusively(async () => this.#append(contentAt))
   }
 
+  /** Throws if another owner has written a later record, even if the next one is gone. */
+  async requireLast(): Promise<void> {
+    return this.#exclusively(async () => this.#requireLast())
+  }
+
   /** Ends the wait of `poll`. */
   wake(): void {
     this.#wakeup.notify()
@@ -109,6 +114,8 @@ export class RecordLog {
     for (;;) {
       invariant(!this.#head.state.isClosed, 'closed-archive-is-final')
       const content = contentAt(this.#head.number + 1, this.#head)
+      invariant(content.state.owner === id, 'owner-appends', content.state.owner)
+      invariant(content.state.revision >= this.#head.state.revision, 'archived-revision-rises')
       const replayBytes = content.state.replayBytes + REQUEST_BYTES
       const type = recordTypeOf(succession())
       const elapsedMs = stopwatch(world)
@@ -139,13 +146,16 @@ export class RecordLog {
   }
 
   async #confirm(elapsedMs: () => number): Promise<void> {
-    const { archive, id, maxSilenceMs, onForeign, onConfirmed } = this.#host
-    if (this.#unconfirmedMs() > maxSilenceMs) {
-      const [later] = await archive.list('log', this.#head.number + 1, 1)
-      if (later !== undefined && (await archive.record(later.label))?.state.owner !== id) await onForeign(undefined)
-    }
+    const { maxSilenceMs, onConfirmed } = this.#host
+    if (this.#unconfirmedMs() > maxSilenceMs) await this.#requireLast()
     this.#unconfirmedMs = elapsedMs
     onConfirmed()
+  }
+
+  async #requireLast(): Promise<void> {
+    const { archive, id, onForeign } = this.#host
+    const [later] = await archive.list('log', this.#head.number + 1, 1)
+    if (later !== undefined && (await archive.record(later.label))?.state.owner !== id) await onForeign(undefined)
   }
 }
 

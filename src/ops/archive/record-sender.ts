@@ -1,6 +1,6 @@
 /** Turns cuts into a record: uploads their chunks, reads their entries from the WAL, and appends the record last. */
 import { CLUSTER_KEY_FILE, IDENTITY_FILE, type ArchiveSource } from '../../cluster/member/index.ts'
-import { equalBytes, logIndex, SkeinError, toHex, utf8, type GroupId } from '../../platform/base/index.ts'
+import { equalBytes, invariant, logIndex, SkeinError, toHex, utf8, type GroupId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { isTimekeeping } from '../../protocol/wire/index.ts'
 import type { ArchivedChunk, ArchivedCut, ArchivedFile, ArchivedLog, ArchiveHole } from '../../protocol/wire/index.ts'
@@ -12,6 +12,7 @@ import type { Cut, Losses } from './pending-cuts.ts'
 import { PIECE_BYTES, PieceUpload, sendInventory } from './pieces.ts'
 import type { RecordLog } from './record-log.ts'
 import { pieceName, type ServerArchive } from './server-archive.ts'
+import { clockStepHole } from './timeline.ts'
 import { inParallel, resultOf, unlessMissing } from './waits.ts'
 
 /** A record stays small, because it is also the answer to another server's request. */
@@ -53,6 +54,8 @@ export class RecordSender implements Losses {
   readonly #uploaded: Map<string, number>
   /** The labels of chunks that were uploaded ahead of their cut, since the last image. */
   #early = new Map<string, number>()
+  /** The pieces that this process's records name. */
+  #pieces: { readonly number: number; readonly name: string }[] = []
   #files: readonly ArchivedFile[] = []
   #isFirst = true
   /** Whether the last process has applied writes without a cut. */
@@ -75,6 +78,24 @@ export class RecordSender implements Losses {
   /** Whether the archive needs the chunk with this label now, or is about to. */
   isLive({ path, label }: ArchivedChunk): boolean {
     return this.#chunks.get(path) === label || this.#uploaded.get(path) === label || this.#early.get(path) === label
+  }
+
+  /** The chunks that this process takes to be in the target. */
+  sentChunks(): readonly ArchivedChunk[] {
+    return [this.#chunks, this.#uploaded, this.#early].flatMap(inventoryOf)
+  }
+
+  /** Call it between two records. The next cut adds the chunk, with a new label. */
+  sendAgain(path: string): void {
+    this.#uploaded.delete(path)
+    this.#early.delete(path)
+    this.#host.chunks.add(path)
+  }
+
+  /** The pieces of the records after an image. Earlier ones are forgotten. */
+  piecesAfter(image: number): readonly string[] {
+    this.#pieces = this.#pieces.filter(({ number }) => number > image)
+    return this.#pieces.map(({ name }) => name)
   }
 
   imageContent(): ImageContent {
@@ -117,7 +138,8 @@ export class RecordSender implements Losses {
     const files = await this.#readFiles()
     const described = await this.#describeChunks(cuts)
     const holes = this.#holesOf(cuts, isBreak)
-    await records.append((number, { state }) => ({
+    invariant(!isBreak || cuts.length === 1, 'break-has-one-cut', () => String(cuts.length))
+    const head = await records.append((number, { state }) => ({
       holes,
       cuts: cuts.map(({ atMs }, at) => ({ atMs, ...plan.cuts[at], ...described[at] }) as ArchivedCut),
       files: isSame(files, this.#files) ? undefined : files,
@@ -134,6 +156,8 @@ export class RecordSender implements Losses {
         replayBytes: state.replayBytes + entries.spilledBytes + entries.inline.length,
       },
     }))
+    for (const name of [...entries.spilled, ...(described[0]?.inventory ?? [])])
+      this.#pieces.push({ number: head.number, name })
     this.#logs = plan.logs
     this.#archivedLogs = plan.archived
     this.#files = files
@@ -240,9 +264,12 @@ export class RecordSender implements Losses {
   #holesOf(cuts: readonly Cut[], isBreak: boolean): readonly ArchiveHole[] {
     const archivedMs = this.#host.records.head.state.atMs
     return cuts.flatMap(({ atMs, holeFromMs }, at) => {
+      const previousMs = cuts[at - 1]?.atMs ?? archivedMs
+      if (atMs < previousMs) return [clockStepHole(previousMs, atMs)]
       const followsLostCuts = at === 0 && this.#isFirst && (isBreak || this.#hasFoundUncut)
       const fromMs = followsLostCuts ? archivedMs + 1 : (holeFromMs ?? (isBreak ? atMs : undefined))
-      return fromMs === undefined ? [] : [{ fromMs, toMs: atMs }]
+      // Merged cuts may hide a clock step, whose moments are lost anyway.
+      return fromMs === undefined ? [] : [{ fromMs: fromMs > atMs + 1 ? previousMs + 1 : fromMs, toMs: atMs }]
     })
   }
 
@@ -252,7 +279,9 @@ export class RecordSender implements Losses {
       const added: ArchivedChunk[] = []
       const removed: string[] = []
       for (const [path, exists] of cut.chunks) {
-        if (exists) added.push({ path, label: this.#uploaded.get(path) as number })
+        const label = this.#uploaded.get(path)
+        invariant(!exists || label !== undefined, 'chunk-precedes-its-record', path)
+        if (exists) added.push({ path, label: label as number })
         else removed.push(path)
       }
       // The first cut of a process adds all chunks.

@@ -8,15 +8,23 @@ import {
   saveIdentity,
 } from '../../cluster/member/index.ts'
 import type { Identity } from '../../cluster/member/index.ts'
-import { memberId, SkeinError, type GroupId } from '../../platform/base/index.ts'
+import { invariant, memberId, SkeinError, type GroupId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { ArchivedCut, ArchivedFile, ArchivedLog, ArchiveManifest } from '../../protocol/wire/index.ts'
 import { decodeEntries } from '../../storage/wal/index.ts'
 import { removeFiles } from './data-directory.ts'
 import { chunkDirectory, listChunks, listNames } from './local-chunks.ts'
 import { METADATA_FILES } from './record-sender.ts'
-import { CHUNK_PATH, type ImageName, type ServerArchive, type StoredRecord } from './server-archive.ts'
+import {
+  CHUNK_PATH,
+  isDamage,
+  type Head,
+  type ImageName,
+  type ServerArchive,
+  type StoredRecord,
+} from './server-archive.ts'
 import type { StoreBuilder } from './store-builder.ts'
+import type { ClockStep, Moment } from './timeline.ts'
 import { inOrder, inParallel, resultOf } from './waits.ts'
 
 const PARALLEL_PIECES = 3
@@ -38,7 +46,7 @@ export type ReplayRequest = {
   /** Whether the directory itself is the image, with its chunks. */
   readonly isLocal: boolean
   /** No later cut is applied. */
-  readonly untilMs: number
+  readonly moment: Moment
   readonly onProgress: (progress: RestoreProgress) => void
 }
 
@@ -50,7 +58,11 @@ export class Replay {
   /** Whether the requested time is in a hole. */
   isInHole: boolean = false
   readonly counts: { records: number; entries: number } = { records: 0, entries: 0 }
+  /** The last record that was added, or else that of the image. */
+  last: Omit<Head, 'state'>
   readonly #request: ReplayRequest
+  /** The labels of chunks that the target lacks, or has damaged. */
+  readonly #lost = new Map<string, number>()
   readonly #logs: Map<GroupId, ArchivedLog>
   #files: readonly ArchivedFile[]
   #chunks = new Map<string, number>()
@@ -60,6 +72,7 @@ export class Replay {
   constructor(request: ReplayRequest) {
     const { state, files } = request.manifest
     this.#request = request
+    this.last = { number: request.image.number, checksum: request.manifest.record }
     this.atMs = state.atMs
     this.isAlone = state.isAlone
     this.#logs = new Map(state.logs.map((log) => [log.group, log]))
@@ -68,6 +81,16 @@ export class Replay {
 
   get chunkCount(): number {
     return this.#chunks.size
+  }
+
+  get lostChunkCount(): number {
+    return [...this.#lost].filter(([path, label]) => this.#chunks.get(path) === label).length
+  }
+
+  /** Whether the current cut is at the requested time, so that later records do not matter. */
+  get isAtMoment(): boolean {
+    const { after, untilMs } = this.#request.moment
+    return this.last.number >= (after?.number ?? 0) && this.atMs >= untilMs
   }
 
   get hasClusterKey(): boolean {
@@ -99,16 +122,23 @@ export class Replay {
 
   /** Applies the next record, up to the requested time. */
   async add(record: StoredRecord): Promise<void> {
-    const { image, untilMs } = this.#request
+    const { image, moment } = this.#request
+    const { untilMs, after, before } = moment
     if (this.end !== undefined) return
-    this.isInHole ||= record.holes.some(({ fromMs, toMs }) => fromMs <= untilMs && untilMs < toMs)
+    invariant(record.number > this.last.number, 'replay-is-in-order', () => `${record.number}, ${this.last.number}`)
+    const indexOf = ({ number, atMs }: ClockStep): number =>
+      record.number < number ? Infinity : record.number > number ? 0 : record.cuts.findIndex((cut) => cut.atMs === atMs)
+    const [eraStart, eraEnd] = [after ? indexOf(after) : 0, before ? indexOf(before) : Infinity]
+    if (eraStart < Infinity)
+      this.isInHole ||= record.holes.some(({ fromMs, toMs }) => fromMs <= untilMs && untilMs < toMs)
     if (record.state.lastBreak > image.number) {
       this.end = 'break'
       // The break's own image would have been chosen, had it been early enough and complete.
-      this.isInHole ||= record.holes.some(({ fromMs }) => fromMs <= untilMs)
+      this.isInHole ||= eraStart === Infinity || record.holes.some(({ fromMs }) => fromMs <= untilMs)
       return
     }
-    const tooLate = record.cuts.findIndex(({ atMs }) => atMs > untilMs)
+    this.last = record
+    const tooLate = record.cuts.findIndex(({ atMs }, at) => at >= eraEnd || (at >= eraStart && atMs > untilMs))
     if (tooLate >= 0) this.end = 'time'
     const cuts = tooLate < 0 ? record.cuts : record.cuts.slice(0, tooLate)
     if (cuts.length === 0) return
@@ -128,7 +158,7 @@ export class Replay {
   }
 
   async #fetchChunks(): Promise<void> {
-    const { archive, dataDirectory, onProgress } = this.#request
+    const { archive, dataDirectory, image, onProgress } = this.#request
     const { disk } = this.#world
     const root = chunkDirectory(dataDirectory)
     const obsolete = [...this.#fetched.keys()].filter((path) => !this.#chunks.has(path))
@@ -136,23 +166,31 @@ export class Replay {
     for (const path of obsolete) this.#fetched.delete(path)
     // A chunk's content never changes, except by a repair, which gives it a new label.
     const missing = [...this.#chunks].filter(
-      ([path, label]) => !this.#fetched.has(path) || (this.#fetched.get(path) ?? label) !== label,
+      ([path, label]) =>
+        this.#lost.get(path) !== label && (!this.#fetched.has(path) || (this.#fetched.get(path) ?? label) !== label),
     )
     for (const [path] of missing) if (!CHUNK_PATH.test(path)) this.#damaged(`names the chunk ${JSON.stringify(path)}`)
     for (const folder of new Set(missing.map(([path]) => path.slice(0, path.lastIndexOf('/')))))
       await resultOf((done) => disk.makeDirectory(`${root}/${folder}`, done))
     let done = 0
+    let damage: SkeinError | undefined
     await inParallel(missing, PARALLEL_CHUNKS, async ([path, label]) => {
-      const bytes = await archive.files.getExisting(archive.pathOfChunk({ path, label }))
+      const bytes = await archive.files.getExisting(archive.pathOfChunk({ path, label })).catch((error: unknown) => {
+        if (!isDamage(error)) throw error
+        damage = error
+      })
+      if (bytes === undefined) return void this.#lost.set(path, label)
       await resultOf((saved) => disk.replace(`${root}/${path}`, [bytes], saved))
       this.#fetched.set(path, label)
       onProgress({ step: 'objects', done: ++done, total: missing.length })
+      return undefined
     })
+    // A prune deletes an image before its chunks, and a restore from a later image needs none of them.
+    if (damage !== undefined && !(await archive.images()).some(({ number }) => number <= image.number)) throw damage
   }
 
   /** Writes the small files. The identity goes last, because until then no server starts on the directory. */
-  async writeFiles(changes: Partial<Identity>): Promise<void> {
-    const world = this.#world
+  async writeFiles(world: World, changes: Partial<Identity>): Promise<void> {
     const { dataDirectory } = this.#request
     const present = await listNames(world, dataDirectory)
     for (const { name, content } of this.#files) {

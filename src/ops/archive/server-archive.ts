@@ -9,7 +9,17 @@
  *
  * A label is the number of the next record at the time of the upload. Pruning goes by it.
  */
-import { EMPTY, failure, memberId, SkeinError, text, toHex, utf8, type MemberId } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  failure,
+  invariant,
+  memberId,
+  SkeinError,
+  text,
+  toHex,
+  utf8,
+  type MemberId,
+} from '../../platform/base/index.ts'
 import type { Identity } from '../../cluster/member/index.ts'
 import { ARCHIVE_INVENTORY, ARCHIVE_MANIFEST, ARCHIVE_RECORD } from '../../protocol/wire/index.ts'
 import type { ArchivedChunk, ArchiveManifest, ArchiveRecord, ArchiveState } from '../../protocol/wire/index.ts'
@@ -199,6 +209,15 @@ export class ServerArchive {
     return false
   }
 
+  async lacksPieces(names: readonly string[]): Promise<boolean> {
+    const [first] = names.toSorted()
+    if (first === undefined) return false
+    const listed = new Set((await this.list('pieces', Number(first.slice(0, DIGITS)))).map(({ name }) => name))
+    for (const name of names)
+      if (!listed.has(name) && (await this.files.getPlain(this.pathOf('pieces', name))) === undefined) return true
+    return false
+  }
+
   /** Like `head`, for a reader, to which the moments before a damaged record are still of use. It starts at `from`. */
   async end(image: ImageName, from: number = image.number): Promise<End> {
     const listed = (await this.list('log', from)).slice(-MAX_DAMAGED_RECORDS).map(({ label }) => label)
@@ -245,6 +264,7 @@ export class ServerArchive {
   /** Creates the record after `head`. Resolves with whichever record has that number, which may be another writer's. */
   async append(head: Omit<Head, 'state'>, record: NewRecord): Promise<StoredRecord> {
     const number = head.number + 1
+    invariant(record.state.lastBreak <= number || record.state.logs.length === 0, 'break-is-in-the-past')
     const path = this.#pathOfRecord(number)
     const linked = { ...record, previous: head.checksum }
     const bytes = ARCHIVE_RECORD.encode(linked)

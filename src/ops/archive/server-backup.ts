@@ -2,6 +2,7 @@
 import { CLUSTER_KEY_FILE, type ArchiveHooks, type ArchiveSource } from '../../cluster/member/index.ts'
 import { err, failure, ok, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
+import { count } from '../health/index.ts'
 import { contentOf } from './data-directory.ts'
 import { fillEmptyDirectory, restoresItself, type StartContext } from './empty-directory.ts'
 import { listNames } from './local-chunks.ts'
@@ -84,7 +85,7 @@ class Backup implements ServerBackup {
       settings,
       target,
       local,
-      warn: (code, message) => this.#warn(code, message),
+      warn: (code, message, isFinal) => this.#warn(code, message, isFinal),
       onYield: (reason) => world.endOfTurn(() => this.#yield(reason)),
       onRefused: (reason) => this.#onRefused(reason, settings.handOver),
     }))
@@ -234,10 +235,16 @@ class Backup implements ServerBackup {
     return true
   }
 
-  async #finishRestore({ atMs, isHandover, isInHole }: RestoreReport): Promise<void> {
+  async #finishRestore({ atMs, isHandover, isInHole, lostChunks, bypassed }: RestoreReport): Promise<void> {
     const { world, target, onEvent } = this.#context
     await this.#replay(true)
     await this.#until(() => true, 0)
+    if (bypassed !== undefined) this.#warn('backup-incomplete', `${bypassed}, so the restore has used an older image`)
+    if (lostChunks > 0)
+      this.#warn(
+        'backup-incomplete',
+        `the archive has lost ${count(lostChunks, 'chunk')}, so some objects cannot be read. This names them: skein backup verify ${target.location}`,
+      )
     const moment = new Date(atMs).toISOString()
     const loss = isInHole
       ? 'The archive had later writes without an image, which are lost'
@@ -249,10 +256,10 @@ class Backup implements ServerBackup {
     onEvent({ type: 'restored', atMs, isHandover, message })
   }
 
-  #warn(code: WarningCode, message: string): void {
+  #warn(code: WarningCode, message: string, isFinal: boolean = false): void {
     const { world, onEvent } = this.#context
     world.diagnostics.log('warn', code, { message })
-    world.endOfTurn(() => onEvent({ type: 'warning', code, message }))
+    world.endOfTurn(() => onEvent({ type: 'warning', code, message, ...(isFinal && { isFinal }) }))
   }
 
   /** Before the server serves, its start fails instead. */

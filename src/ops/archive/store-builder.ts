@@ -17,6 +17,8 @@ import { resultOf } from './waits.ts'
 const NO_CONFIG: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 /** After this many bytes of entries, they are applied, and the WAL is compacted. */
 const SLICE_BYTES = 8 * 1024 * 1024
+/** Only whole segments are deleted, and the disk may have little more room than the data needs. */
+const SEGMENT_BYTES = SLICE_BYTES / 4
 const ENTRY_OVERHEAD_BYTES = 100
 
 /** The end of a group's log. An available space's log has no Raft state. */
@@ -41,7 +43,7 @@ export class StoreBuilder {
   }
 
   static async open(world: World, directory: string, kind: EngineKind): Promise<StoreBuilder> {
-    const { checkpointBytes, checkpointDelayMs, maxOverlayBytes, segmentBytes, markerDelayMs, fullRetryMs } = LIMITS
+    const { checkpointBytes, checkpointDelayMs, maxOverlayBytes, markerDelayMs, fullRetryMs } = LIMITS
     const ignore = (): void => undefined
     const engineOptions = { checkpointBytes, checkpointDelayMs, maxOverlayBytes, onPressure: ignore, onDurable: ignore }
     const engine = await resultOf<Engine>((done) =>
@@ -54,7 +56,7 @@ export class StoreBuilder {
     full.catch(ignore)
     const logOptions = {
       directory: `${directory}/log`,
-      segmentBytes,
+      segmentBytes: SEGMENT_BYTES,
       markerDelayMs,
       fullRetryMs,
       onFull: () => onFull(),

@@ -2,12 +2,11 @@
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { ArchiveHole } from '../../protocol/wire/index.ts'
 import { listMembers, readMark, requireKey, type Mark } from './mark.ts'
-import { unlessDamaged, type Head, type ImageName, type ServerArchive } from './server-archive.ts'
+import type { Head, ImageName, ServerArchive } from './server-archive.ts'
 import type { TargetFiles } from './target-files.ts'
+import { readTimeline } from './timeline.ts'
 import { inOrder } from './waits.ts'
 
-/** Each costs a request. Older holes are reported as a range without detail. */
-const MAX_RECORDS_WITH_HOLES = 500
 const PARALLEL_MEMBERS = 8
 
 export type MemberSurvey = {
@@ -47,7 +46,7 @@ export function soleMember({ members }: Survey): MemberSurvey | undefined {
 export type RestorableRange = { readonly fromMs: number; readonly toMs: number }
 
 export type Ranges = {
-  /** Oldest first. Between two is a hole. */
+  /** In the order of the chain. Between two is a hole, or a clock step if they overlap. */
   readonly ranges: readonly RestorableRange[]
   /** Holes before this time were not looked for. */
   readonly uncheckedBeforeMs: number | undefined
@@ -56,28 +55,15 @@ export type Ranges = {
 }
 
 export async function rangesOf({ archive, images, head }: MemberSurvey): Promise<Ranges> {
-  const [oldest] = images
+  const [oldest, ...later] = images
   if (oldest === undefined || head === undefined) return { ranges: [], uncheckedBeforeMs: undefined, lacksImage: true }
-  const holes: ArchiveHole[] = []
-  let number = head.state.lastHoles
-  let uncheckedBeforeMs: number | undefined
-  for (let count = 0; number > oldest.number; count++) {
-    const record = await archive.record(number).catch(unlessDamaged)
-    const before = await archive.record(number - 1).catch(unlessDamaged)
-    // The writer has pruned meanwhile, or `skein backup verify` will report the damage.
-    if (record === undefined || before === undefined) break
-    if (count === MAX_RECORDS_WITH_HOLES) {
-      uncheckedBeforeMs = record.state.atMs
-      break
-    }
-    // Nothing after a break can be restored until the next complete image.
-    const nextImageMs = images.find((image) => image.number >= record.number)?.atMs ?? Infinity
-    const isBreak = record.state.lastBreak === number
-    holes.unshift(...record.holes.map(({ fromMs, toMs }) => ({ fromMs, toMs: isBreak ? nextImageMs : toMs })))
-    number = before.state.lastHoles
-  }
+  const { eras, uncheckedBeforeMs } = await readTimeline(archive, [oldest, ...later], head)
   const lacksImage = (images.at(-1)?.number ?? 0) < head.state.lastBreak
-  return { ranges: between(holes, oldest.atMs, head.state.atMs), uncheckedBeforeMs, lacksImage }
+  return {
+    ranges: eras.flatMap(({ holes, fromMs, toMs }) => between(holes, fromMs, toMs)),
+    uncheckedBeforeMs,
+    lacksImage,
+  }
 }
 
 function between(holes: readonly ArchiveHole[], firstMs: number, lastMs: number): readonly RestorableRange[] {

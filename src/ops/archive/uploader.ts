@@ -1,19 +1,19 @@
 /** Decides what a connected archive gets next: a record, a break, an image or a prune. */
 import type { ArchiveSource } from '../../cluster/member/index.ts'
-import { refuse, SkeinError } from '../../platform/base/index.ts'
+import { invariant, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { AckGate } from './ack-gate.ts'
 import type { Cutter } from './cutter.ts'
 import { ImageUpload, type Image } from './image.ts'
 import type { LocalChunks } from './local-chunks.ts'
 import type { LocalStateFile } from './local-state.ts'
 import type { LogTap } from './log-tap.ts'
-import { isMarked } from './mark.ts'
 import type { Needs } from './needs.ts'
 import type { Cut } from './pending-cuts.ts'
 import { prune, pruneMembers } from './prune.ts'
+import { receiptFor } from './receipt.ts'
 import type { RecordLog } from './record-log.ts'
 import type { RecordSender } from './record-sender.ts'
-import type { ServerArchive } from './server-archive.ts'
+import { NO_CONTENT, type ServerArchive } from './server-archive.ts'
 import type { ArchiveSettings } from './settings.ts'
 import { sleep } from './waits.ts'
 
@@ -109,7 +109,8 @@ export class Uploader {
     const wantsImage =
       !this.isRestorable || (this.#isImageOutdated() && !isRaiseHeld) || (!isStopping && this.#isImageDue())
     if (wantsImage && this.#upload === undefined && !needs.isMerging) {
-      const waitMs = Math.max(this.#imageNotBeforeMs, needs.isBroken ? this.#sentMs + settings.intervalMs : 0) - nowMs
+      const waitMs =
+        Math.max(this.#imageNotBeforeMs, needs.isBroken && !isStopping ? this.#sentMs + settings.intervalMs : 0) - nowMs
       if (waitMs <= 0) return this.#beginImage().then(() => 0)
       if (needs.isBroken || (cutter.pending.sinceMs === undefined && !cutsHeld)) return waitMs
     }
@@ -126,20 +127,12 @@ export class Uploader {
     return 0
   }
 
-  /** Resolves with what the target has lost, if a restore of the newest moment needs that. Nothing is deleted then. */
-  async prune(): Promise<string | undefined> {
-    const { archive, settings, source, sender, records } = this.#host
-    const expected = this.#image?.number ?? 0
+  async prune(): Promise<void> {
+    const { archive, settings, source, sender } = this.#host
     const sinceMs = archive.files.world.clock.wallMs() - settings.keepMs
-    const lastNeeded = this.isRestorable ? records.head.number : 0
     const images = await archive.images()
-    const newest = images.at(-1)?.number ?? 0
-    if (newest < expected) return 'the newest image'
-    if (!(await isMarked(archive))) return 'the mark'
-    if (await archive.lacksRecords(newest, lastNeeded)) return 'a record'
     await prune(archive, images, sinceMs, (chunk) => sender.isLive(chunk))
     await pruneMembers(archive, sinceMs, (member) => source.isRemoved(member))
-    return undefined
   }
 
   #nowMs(): number {
@@ -268,7 +261,11 @@ export class Uploader {
   async #sendImage(upload: ImageUpload, mark: ReturnType<Needs['beginImage']>): Promise<void> {
     const { sender, needs, records, onProgress, onImage } = this.#host
     try {
-      this.#image = await upload.send(sender.imageContent())
+      const image = await upload.send(sender.imageContent())
+      invariant(image.number >= (this.#image?.number ?? 0), 'images-are-in-order')
+      if (!this.isRestorable)
+        await records.append((_, { state }) => ({ ...NO_CONTENT, state, files: receiptFor(image) }))
+      this.#image = image
       // The identity file may lag behind a raise for as long as it cannot be saved.
       if (!this.#isImageOutdated()) this.#imageNotBeforeMs = 0
       this.counts.images++

@@ -15,7 +15,8 @@ export type WriterHost = {
   readonly settings: ArchiveSettings
   readonly target: ArchiveTarget
   readonly local: LocalStateFile
-  readonly warn: (code: WarningCode, message: string) => void
+  /** One that `isFinal` says that the server stops with writes that a restore would lack. */
+  readonly warn: (code: WarningCode, message: string, isFinal?: boolean) => void
   /** The server must stop, because another one has its archive, or is about to. */
   readonly onYield: (reason: Failure) => void
   /** The writer has stopped by itself. */

@@ -240,10 +240,11 @@ async function saveListing(context: BackupContext, pieces: Pieces, source: Space
 }
 
 /** Saves an object listing from one server's snapshot of the object metadata space. */
-async function listingFrom(
+export async function listingFrom(
   context: BackupContext,
   pieces: Pieces,
   received: AsyncIterable<Uint8Array>,
+  isWanted: (record: SavedRecord) => boolean = () => true,
 ): Promise<ListingResult & { readonly revision: number }> {
   let pendingRecords: SavedRecord[] = []
   let [count, bytes] = [0, 0]
@@ -260,7 +261,7 @@ async function listingFrom(
   const flush = async (): Promise<void> => {
     const records = pendingRecords
     pendingRecords = []
-    for (const record of records) {
+    for (const record of records.filter(isWanted)) {
       const sizeBytes = sizeIn(record)
       if (sizeBytes !== undefined) count++
       bytes += sizeBytes ?? 0

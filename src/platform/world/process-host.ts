@@ -53,6 +53,8 @@ export type EventLoopHold = { set(isHeld: boolean): void; close(): void }
 export type StopSignal = {
   /** Whether the application has a handler of its own, which may need the store until it exits. */
   readonly hasOtherHandler: boolean
+  /** Makes the process exit with 1. */
+  readonly fail?: () => void
   /** Resolves once the application has tried to end its process. */
   readonly exiting: Promise<void>
   /** Resolves once the process's HTTP servers have finished their requests. */

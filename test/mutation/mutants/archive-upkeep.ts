@@ -12,11 +12,11 @@ export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/archive/writer.ts',
-        text: 'await holds(this.#upkeep.requestMarkCheck())',
+        text: 'await holds(() => hasPassed() || upkeep.losses > losses)',
         replacement: '',
       },
     ],
-    test: { file: DAMAGE, name: 'archived() fails at once if the target was emptied' },
+    test: { file: DAMAGE, name: 'archived() waits for the repair of a target that was emptied' },
   },
   {
     name: 'archive-rollback-needs-every-log',
@@ -133,7 +133,7 @@ export const ARCHIVE_UPKEEP_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/ops/archive/connect.ts', text: 'if (!mayLackChunks) for', replacement: 'for' }],
     test: {
       file: DAMAGE,
-      name: 'a writer stops when a lifecycle rule has expired its oldest files, and a restart sends them again',
+      name: 'a restart sends again the oldest files, which a lifecycle rule has expired meanwhile',
     },
   },
 ]

@@ -27,8 +27,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/archive/uploader.ts',
-        text: 'clock.wallMs() - settings.keepMs\n    const lastNeeded',
-        replacement: 'clock.wallMs() - 0 * settings.keepMs\n    const lastNeeded',
+        text: 'clock.wallMs() - settings.keepMs\n    const images',
+        replacement: 'clock.wallMs() - 0 * settings.keepMs\n    const images',
       },
     ],
     scenario: 'archive',

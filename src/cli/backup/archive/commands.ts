@@ -1,6 +1,15 @@
 /** `skein backup init`, and `list`, `verify` and `adopt` for an archive. */
 import { resolve } from 'node:path'
-import { adopt, initTarget, rangesOf, readMark, release, requireFencing, survey } from '../../../ops/archive/index.ts'
+import {
+  adopt,
+  initTarget,
+  rangesOf,
+  readMark,
+  release,
+  requireFencing,
+  survey,
+  timeText,
+} from '../../../ops/archive/index.ts'
 import { count, formatSize } from '../../../ops/health/index.ts'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
 import { EXIT, refuse, usage } from '../../exit.ts'
@@ -8,8 +17,9 @@ import type { Parsed } from '../../options.ts'
 import type { Output } from '../../output.ts'
 import { table } from '../../table.ts'
 import { printMoment, withMembers } from './download.ts'
-import { archiveAt, filesAt, momentOf, timeText } from './open.ts'
-import { withBackupSource } from './snapshot.ts'
+import { lostObjectsOf, printLostObjects } from './lost-objects.ts'
+import { archiveAt, filesAt, momentOf, clockSideOf } from './open.ts'
+import { isSingleServer, withBackupSource } from './snapshot.ts'
 
 export async function initArchive(location: string, parsed: Parsed, output: Output): Promise<number> {
   return withDisk(async (world) => {
@@ -59,7 +69,9 @@ export async function listArchive(location: string, parsed: Parsed, output: Outp
       ranges.flatMap(({ fromMs, toMs }, at) => {
         const nextMs = ranges[at + 1]?.fromMs
         const range = [member, timeText(fromMs), timeText(toMs), 'restorable']
-        return nextMs === undefined ? [range] : [range, [member, timeText(toMs + 1), timeText(nextMs - 1), 'hole']]
+        if (nextMs === undefined) return [range]
+        if (nextMs <= toMs) return [range, [member, timeText(toMs), timeText(nextMs), 'clock step']]
+        return [range, [member, timeText(toMs + 1), timeText(nextMs - 1), 'hole']]
       }),
     )
     const columns = ['MEMBER', 'FROM', 'TO', 'STATE'].map((title, at) => ({ title, leaveOut: at === 0 ? 1 : 0 }))
@@ -80,22 +92,32 @@ export async function listArchive(location: string, parsed: Parsed, output: Outp
 export async function verifyArchive(location: string, parsed: Parsed, output: Output): Promise<number> {
   const atMs = momentOf(parsed)
   return withDisk(async (world) => {
-    const request = { archive: await archiveAt(world, location, parsed, output), atMs, output }
+    const request = {
+      archive: await archiveAt(world, location, parsed, output),
+      atMs,
+      clockSide: clockSideOf(parsed),
+      output,
+    }
     return withMembers(request, async ({ copies, damaged }) => {
-      const spaces = await withBackupSource(world, copies, output, async (_world, source) => {
+      const [spaces, lostObjects] = await withBackupSource(world, copies, output, async (_world, source) => {
         for (const space of source.spaces.values()) for await (const chunk of space.chunks()) void chunk
-        return [...source.spaces.keys()]
+        const objects = isSingleServer(copies) ? source.files : undefined
+        return [[...source.spaces.keys()], objects ? await lostObjectsOf(world, objects, copies[0].directory) : []]
       })
       for (const copy of copies) printMoment(request, copy)
-      const members = copies.map(({ name, atMs: reachedMs, isInHole, imageBytes, entries, chunks }) => {
-        return { name, atMs: reachedMs, isInHole, imageBytes, entries, chunks }
+      printLostObjects(output, lostObjects)
+      const members = copies.map(({ name, atMs: reachedMs, isInHole, imageBytes, entries, chunks, lostChunks }) => {
+        if (lostChunks > 0) output.progress(`warning: the archive of ${name} has lost ${count(lostChunks, 'chunk')}`)
+        return { name, atMs: reachedMs, isInHole, imageBytes, entries, chunks, lostChunks }
       })
       const total = (field: 'imageBytes' | 'entries' | 'chunks'): number =>
         members.reduce((sum, member) => sum + member[field], 0)
       const read = `${formatSize(total('imageBytes'))} of images, ${count(total('entries'), 'replayed command')} and ${count(total('chunks'), 'chunk')}`
-      if (output.json) output.object({ event: 'verified', spaces, members, damaged })
+      if (output.json) output.object({ event: 'verified', spaces, members, damaged, lostObjects })
       else output.print(`${location} restores ${count(spaces.length, 'space')}, from ${read}`)
-      return damaged > 0 ? EXIT.refused : copies.some(({ isInHole }) => isInHole) ? EXIT.withoutSome : EXIT.ok
+      if (damaged > 0 || copies.some(({ bypassed }) => bypassed !== undefined)) return EXIT.refused
+      const lacksSome = lostObjects.length > 0 || copies.some(({ isInHole, lostChunks }) => isInHole || lostChunks > 0)
+      return lacksSome ? EXIT.withoutSome : EXIT.ok
     })
   })
 }

@@ -1,18 +1,20 @@
 /** Writes the data directories of an archive's members, with a progress bar. */
 import { join } from 'node:path'
-import { restoreCopy, soleMember } from '../../../ops/archive/index.ts'
+import { restoreCopy, soleMember, timeText } from '../../../ops/archive/index.ts'
 import type { CopyRequest, MemberSurvey, RestoreReport } from '../../../ops/archive/index.ts'
 import { claimScratchPrefix } from '../../../ops/node/backup/index.ts'
 import { withTemporaryDirectory } from '../../../ops/node/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { Output } from '../../output.ts'
 import { showProgress } from '../restore-progress.ts'
-import { timeText, type Archive } from './open.ts'
+import type { Archive } from './open.ts'
 
 export type Download = {
   readonly archive: Archive
   /** Undefined for the newest moment. */
   readonly atMs: number | undefined
+  readonly clockSide?: CopyRequest['clockSide']
+  readonly isPending?: boolean
   readonly output: Output
   readonly revisions?: Pick<CopyRequest, 'keepsRevisions' | 'minRevision'>
 }
@@ -26,7 +28,7 @@ export type RestoredMembers = {
 }
 
 export async function download(
-  { archive: { store, members }, atMs, output, revisions }: Download,
+  { archive: { store, members }, atMs, clockSide, isPending = false, output, revisions }: Download,
   member: MemberSurvey,
   directory: string,
 ): Promise<Restored> {
@@ -38,6 +40,8 @@ export async function download(
       store,
       dataDirectory: directory,
       atMs,
+      clockSide,
+      isPending,
       ...revisions,
       onProgress: ({ step, done, total }) => display.onProgress(step, done, total),
     })
@@ -76,7 +80,8 @@ export async function withMembers<T>(request: Download, use: (members: RestoredM
 }
 
 /** Says which moment was reached, and warns if the archive lacks the one that was asked for. */
-export function printMoment({ atMs: askedMs, output }: Download, { name, atMs, isInHole }: Restored): void {
+export function printMoment({ atMs: askedMs, output }: Download, { name, atMs, isInHole, bypassed }: Restored): void {
+  if (bypassed !== undefined) output.progress(`warning: ${bypassed}, so an older image was used`)
   if (!output.json) output.print(`${name}: as it was at ${timeText(atMs)}`)
   if (!isInHole) return
   const asked = askedMs === undefined ? 'its newest writes' : timeText(askedMs)

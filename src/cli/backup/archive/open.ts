@@ -1,5 +1,12 @@
 /** Opens the archive of continuous backup that a command line names. */
-import { survey, TargetFiles, withoutImage, type MemberSurvey, type Survey } from '../../../ops/archive/index.ts'
+import {
+  survey,
+  TargetFiles,
+  withoutImage,
+  type ClockSide,
+  type MemberSurvey,
+  type Survey,
+} from '../../../ops/archive/index.ts'
 import { ARCHIVE_TARGET_SETTINGS } from '../../../ops/node/targets/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { refuse, usage } from '../../exit.ts'
@@ -11,7 +18,7 @@ import { storageAt } from '../targets.ts'
 
 export type Archive = Survey & {
   readonly location: string
-  readonly store: string
+  readonly store: string | undefined
   readonly members: readonly [MemberSurvey, ...MemberSurvey[]]
 }
 
@@ -42,4 +49,8 @@ export function momentOf(parsed: Parsed): number | undefined {
   return atMs > Date.now() ? usage(`--at must be in the past, not ${JSON.stringify(text)}`) : atMs
 }
 
-export const timeText = (ms: number): string => new Date(ms).toISOString()
+export function clockSideOf(parsed: Parsed): ClockSide | undefined {
+  const [isBefore, isAfter] = [parsed.flag('before-clock-step'), parsed.flag('after-clock-step')]
+  if (isBefore && isAfter) usage('give either --before-clock-step or --after-clock-step, not both')
+  return isBefore ? 'before' : isAfter ? 'after' : undefined
+}

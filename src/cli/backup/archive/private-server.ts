@@ -4,9 +4,8 @@ import { rootToken, type RunningServer } from '../../../cluster/member/index.ts'
 import { awaitRecovery } from '../../../ops/backup/index.ts'
 import { completed } from '../../../ops/node/supervisor/index.ts'
 import { createPrivateNetwork, type World } from '../../../platform/world/index.ts'
-import { startServer } from '../../../server/index.ts'
-import { refuse } from '../../exit.ts'
-import { storedIdentity } from '../../server/stored-identity.ts'
+import { startServer, type StartServerOptions } from '../../../server/index.ts'
+import type { Restored } from './download.ts'
 
 const TOKEN_TTL_MS = 7 * 86_400_000
 /** A call may wait for the replay of a whole space. */
@@ -18,18 +17,17 @@ export type PrivateServer = { readonly world: World; readonly client: Client; re
 
 export async function withPrivateServer<T>(
   host: World,
-  dataDirectory: string,
+  { directory: dataDirectory, name, address }: Restored,
   use: (server: PrivateServer) => Promise<T>,
+  changes: Partial<StartServerOptions> = {},
 ): Promise<T> {
-  // Another address would be stored as a move.
-  const { name, address } =
-    (await storedIdentity(dataDirectory)) ?? refuse('not-found', `${dataDirectory} has disappeared`)
   const world: World = { ...host, network: createPrivateNetwork((callback) => host.endOfTurn(callback)) }
   // A configured key is not stored.
-  const clusterKey = host.random.bytes(32)
+  const { clusterKey = host.random.bytes(32) } = changes
   const options = {
     name,
     dataDirectory,
+    // Another address would be stored as a move.
     listen: address,
     join: [address],
     clusterKey,
@@ -37,6 +35,7 @@ export async function withPrivateServer<T>(
     authTokenTtlMs: TOKEN_TTL_MS,
     quotaBytes: NO_QUOTA_BYTES,
     objectQuotaBytes: NO_QUOTA_BYTES,
+    ...changes,
   }
   const server = await completed<RunningServer>((done) => startServer(world, options, () => undefined, done))
   const connection = {

@@ -2,7 +2,8 @@
 import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { discardCopy, refuseCluster, requireNoData, revisionAfter, soleMember } from '../../../ops/archive/index.ts'
+import { completeCopy, discardCopy, refuseCluster, requireNoData, revisionAfter } from '../../../ops/archive/index.ts'
+import { soleMember, withPendingIdentity } from '../../../ops/archive/index.ts'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
 import {
   clockRevision,
@@ -25,7 +26,8 @@ import { adoptCommand } from '../restore-advice.ts'
 import { NOTHING_CHANGED } from '../restore-plan.ts'
 import { S3_OPTIONS } from '../s3-settings.ts'
 import { download, printMoment, withMembers, withScratch, type Download, type Restored } from './download.ts'
-import { archiveAt, momentOf } from './open.ts'
+import { lostObjectsOf, printLostObjects } from './lost-objects.ts'
+import { archiveAt, clockSideOf, momentOf } from './open.ts'
 import { withPrivateServer } from './private-server.ts'
 import { isSingleServer, saveSnapshot } from './snapshot.ts'
 
@@ -65,7 +67,13 @@ export async function restoreArchive(
     const revisions = parsed.flag('keep-revisions')
       ? { keepsRevisions: true }
       : { minRevision: clockRevision(world.clock.wallMs()) }
-    const request = { archive: await archiveAt(world, location, parsed, output), atMs, output, revisions }
+    const request = {
+      archive: await archiveAt(world, location, parsed, output),
+      atMs,
+      clockSide: clockSideOf(parsed),
+      output,
+      revisions,
+    }
     if (isIntoRunning || directory === undefined)
       return throughSnapshot(world, { ...request, parsed, pausesQueues }, restoreSnapshot)
     return intoDirectory(world, { ...request, parsed, pausesQueues }, directory)
@@ -85,32 +93,62 @@ async function checkCluster(parsed: Parsed): Promise<void> {
   })
 }
 
+export type PreparedCopy = {
+  readonly copy: Restored
+  readonly spaces: readonly SpaceBacklog[]
+  readonly lostObjects: readonly string[]
+}
+
+/** Restores a single server's directory. Its queues would run, so no other server starts on it before they are paused. */
+export async function prepareCopy(
+  world: World,
+  request: Download,
+  pausesQueues: boolean,
+  path: string,
+): Promise<PreparedCopy> {
+  const { archive } = request
+  const member = soleMember(archive) ?? refuseCluster(archive.location)
+  const copy = await download({ ...request, isPending: true }, member, path)
+  try {
+    if (!copy.isAlone) refuseCluster(archive.location)
+    const inspect = pausesQueues ? pauseAllQueues : countBacklog
+    const found = await withPrivateServer(withPendingIdentity(world, path), copy, async ({ client, objects }) => ({
+      spaces: await inspect(client, Date.now()),
+      lostObjects: await lostObjectsOf(world, objects, path),
+    }))
+    await completeCopy(world, path)
+    return { copy, ...found }
+  } catch (error) {
+    await discardCopy(world, path)
+    throw error
+  }
+}
+
 async function intoDirectory(world: World, request: ArchiveRestore, directory: string): Promise<number> {
   const { archive, parsed, output, pausesQueues } = request
   const misplaced = NOT_FOR_DIRECTORY.find((name) => isGiven(parsed, name))
   if (misplaced !== undefined) usage(`--${misplaced} cannot be used with an archive and --data alone`)
-  const member = soleMember(archive) ?? refuseCluster(archive.location)
   const isDryRun = parsed.flag('dry-run')
-  const restoreInto = async (path: string): Promise<readonly [Restored, readonly SpaceBacklog[]]> => {
-    const copy = await download(request, member, path)
-    try {
-      if (!copy.isAlone) refuseCluster(archive.location)
-      const inspect = pausesQueues ? pauseAllQueues : countBacklog
-      return [copy, await withPrivateServer(world, path, async ({ client }) => inspect(client, Date.now()))]
-    } catch (error) {
-      // Its queues would run.
-      await discardCopy(world, path)
-      throw error
-    }
-  }
+  const restoreInto = async (path: string): Promise<PreparedCopy> => prepareCopy(world, request, pausesQueues, path)
   await requireNoData(world, resolve(directory))
-  const [copy, spaces] = await (isDryRun ? withScratch(restoreInto) : restoreInto(resolve(directory)))
+  const { copy, spaces, lostObjects } = await (isDryRun ? withScratch(restoreInto) : restoreInto(resolve(directory)))
+  printLostObjects(output, lostObjects)
   printMoment(request, copy)
   const commandLine = (words: string): string => `${commandName()} ${words} --data ${quote(directory)}`
   const arePaused = printBacklog({ output, commandLine, isDryRun, pausesQueues }, spaces)
   const { name, atMs, isInHole, revision, hasClusterKey } = copy
   if (output.json)
-    output.object({ event: 'restored', dryRun: isDryRun, directory, name, atMs, isInHole, revision, spaces })
+    output.object({
+      event: 'restored',
+      dryRun: isDryRun,
+      directory,
+      name,
+      atMs,
+      isInHole,
+      revision,
+      spaces,
+      lostObjects,
+    })
   else if (isDryRun) output.print(NOTHING_CHANGED)
   else {
     output.print(`${directory} is restored, and ${archive.location} is unchanged.`)
@@ -119,7 +157,7 @@ async function intoDirectory(world: World, request: ArchiveRestore, directory: s
   }
   if (!hasClusterKey)
     output.progress('The archive is not encrypted, so it lacks the cluster key, which access keys and tokens need.')
-  return !arePaused ? EXIT.refused : isInHole ? EXIT.withoutSome : EXIT.ok
+  return !arePaused ? EXIT.refused : isInHole || lostObjects.length > 0 ? EXIT.withoutSome : EXIT.ok
 }
 
 async function throughSnapshot(

@@ -35,7 +35,7 @@ export async function withBackupSource<T>(
     warn: (message) => output.progress(`warning: ${message}`),
   }
   if (isSingleServer(copies))
-    return withPrivateServer(host, copies[0].directory, async ({ world, client, objects }) =>
+    return withPrivateServer(host, copies[0], async ({ world, client, objects }) =>
       use(world, { ...(await clusterSource(client, options)), files: objects }, client),
     )
   for (let directories = copies.map(({ directory }) => directory); ;)

@@ -57,64 +57,117 @@ async function archivePhoto(client: Client) {
 
 async function assertRestores(site: Site, machine: SiteMachine, order: string) {
   await site.connect(machine).maintenance.archived()
-  const restored = await replaceMachine(site, machine)
+  return assertRestored(await replaceMachine(site, machine), order)
+}
+
+async function assertRestored(restored: Client, order: string) {
   assert.equal(await textOf(restored, 'order'), order)
   const object = (await restored.bucket('photos').get('cat')) ?? assert.fail()
   assert.ok(Buffer.from(await object.bytes()).equals(PHOTO))
 }
 
-test('a writer stops when a lifecycle rule has expired its oldest files, and a restart sends them again', async () =>
+const lose = (site: Site, pattern: RegExp): void => {
+  const names = [...site.bucket.files.keys()].filter((name) => pattern.test(name))
+  assert.ok(names.length > 0)
+  for (const name of names) site.bucket.files.delete(name)
+}
+
+for (const [what, pattern] of [
+  ['marks and chunks', /^(?!.*\/(log|images|pieces)\/)/],
+  ['images', /\/images\//],
+  ['pieces', /\/pieces\//],
+  ['chunks', /\/chunks\//],
+  ['records', /\/log\//],
+] as const)
+  for (const handOver of [false, true])
+    test(`a writer ${handOver ? 'with' : 'without'} handOver sends again the ${what} that its target has lost`, async () =>
+      onSite({ backup: { keepMs: 600_000, handOver } }, async (site) => {
+        const { machine, client } = await beginStore(site)
+        await archivePhoto(client)
+        await site.simulation.sleep(5_000)
+        lose(site, pattern)
+        await client.put('order', 'returned')
+        await site.simulation.sleep(310_000)
+        assert.deepEqual(warningsOf(machine), ['backup-incomplete'])
+        await assertRestores(site, machine, 'returned')
+      }))
+
+test('a restart sends again the oldest files, which a lifecycle rule has expired meanwhile', async () =>
   onSite({ backup: { minImageBytes: 1 } }, async (site) => {
     const { machine, client } = await beginStore(site)
     await archivePhoto(client)
-    await archiveValues(site, client, ['packed', 'shipped', 'delivered'])
-    for (const name of site.bucket.files.keys())
-      if (!/\/(log|images|pieces)\//.test(name)) site.bucket.files.delete(name)
-    await client.put('order', 'returned')
-    await site.simulation.sleep(65_000)
-    assert.deepEqual(warningsOf(machine), ['backup-stopped'])
-    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged' })
+    await site.simulation.sleep(15_000)
+    await site.stop(machine)
+    lose(site, /^(?!.*\/(log|images|pieces)\/)/)
+    // The check of the first prune must not be what finds them.
+    site.bucket.intercept = (method, name) => (method === 'get' && name.includes('/chunks/') ? 'hangs' : undefined)
     await site.start(machine)
-    await assertRestores(site, machine, 'returned')
+    await client.maintenance.archived()
+    site.kill(machine)
+    site.bucket.intercept = undefined
+    await assertRestored(await replaceMachine(site, machine), 'paid')
   }))
 
-test('a writer notices within a minute that its target was emptied', async () =>
-  onSite({}, async (site) => {
-    const { machine, client } = await beginStore(site)
-    await archivePhoto(client)
-    site.bucket.files.clear()
-    await client.put('order', 'packed')
-    await site.simulation.sleep(65_000)
-    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged' })
-    await site.start(machine)
-    await assertRestores(site, machine, 'packed')
-  }))
+async function emptyTarget(site: Site, finish: (machine: SiteMachine, client: Client) => Promise<unknown>) {
+  const { machine, client } = await beginStore(site)
+  await archivePhoto(client)
+  // No earlier check is in flight then.
+  await site.simulation.sleep(5_000)
+  site.bucket.files.clear()
+  await client.put('order', 'packed')
+  await finish(machine, client)
+  await assertRestored(await replaceMachine(site, machine), 'packed')
+}
 
-test('archived() fails at once if the target was emptied', async () =>
+test('archived() waits for the repair of a target that was emptied', async () =>
+  onSite({}, async (site) => emptyTarget(site, async (_machine, client) => client.maintenance.archived())))
+
+test('a stop repairs a target that was emptied', async () =>
+  onSite({}, async (site) => emptyTarget(site, async (machine) => site.stop(machine))))
+
+test('a writer leaves an unmounted directory alone, says so at its stop, and later sends what is missing', async () =>
   onSite({}, async (site) => {
+    site.bucket.device = 1
     const { machine, client } = await beginStore(site)
-    await archivePhoto(client)
-    // No earlier check of the mark is in flight then.
     await site.simulation.sleep(5_000)
-    site.bucket.files.clear()
-    await client.put('order', 'packed')
-    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged', message: /the mark has vanished/ })
-    assert.deepEqual(warningsOf(machine), ['backup-stopped'])
+    const mount = (device: number, files: ReadonlyMap<string, Uint8Array>): void => {
+      site.bucket.device = device
+      site.bucket.files.clear()
+      for (const [name, bytes] of files) site.bucket.files.set(name, bytes)
+    }
+    const mounted = new Map(site.bucket.files)
+    mount(2, new Map())
+    await assert.rejects(archivePhoto(client), { code: 'backup-damaged', message: /another device/ })
+    assert.ok(!site.bucket.files.has('archive-store.json'))
+    await site.stop(machine)
+    assert.ok(machine.events.some((event) => event.type === 'warning' && event.isFinal === true))
+    mount(1, mounted)
     await site.start(machine)
-    await assertRestores(site, machine, 'packed')
+    await assertRestores(site, machine, 'paid')
   }))
 
-test('a writer notices the files that it has written while its target was unmounted', async () =>
-  onSite({ backup: { keepMs: 60_000 } }, async (site) => {
+test('a directory of another store does not take a target whose marks are lost', async () =>
+  onSite({}, async (site) => {
+    await site.stop((await beginStore(site)).machine)
+    lose(site, /^archive|^members/)
+    const other = site.addMachine()
+    await site.start(other, { backup: undefined })
+    await site.connect(other).put('order', 'of another store')
+    await assert.rejects(site.start(other), { code: 'data-mismatch' })
+    assert.equal(await textOf(await replaceMachine(site, other), 'order'), 'paid')
+  }))
+
+test('a restore accepts a break whose image was never complete', async () =>
+  onSite({}, async (site) => {
     const { machine, client } = await beginStore(site)
-    const mounted = new Set(site.bucket.files.keys())
-    await archivePhoto(client)
-    for (const name of site.bucket.files.keys()) if (!mounted.has(name)) site.bucket.files.delete(name)
-    await archiveValues(site, client, ['packed'])
-    await site.simulation.sleep(35_000)
-    await assert.rejects(client.maintenance.archived(), { code: 'backup-damaged' })
+    await site.start(machine, { backup: false })
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/images/') ? 'refuse' : undefined)
     await site.start(machine)
-    await assertRestores(site, machine, 'packed')
+    await client.put('order', 'never confirmed')
+    await site.simulation.sleep(5_000)
+    site.kill(machine)
+    site.bucket.intercept = undefined
+    assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'paid')
   }))
 
 test('a target that refuses deletions causes a warning, and is pruned once it allows them', async () =>

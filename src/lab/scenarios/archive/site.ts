@@ -7,6 +7,7 @@ import {
   soleMember,
   survey,
   TargetFiles,
+  type ClockSide,
   type RestoreReport,
 } from '../../../ops/archive/index.ts'
 import { refuse, SkeinError, type Result } from '../../../platform/base/index.ts'
@@ -105,12 +106,21 @@ export class Site {
   async restore(
     atMs?: number,
     keepsRevisions: boolean = false,
+    clockSide?: ClockSide,
   ): Promise<RestoreReport & { readonly machine: SiteMachine }> {
     const machine = this.addMachine()
     const found = await survey(this.filesOn(machine))
     const { archive } = soleMember(found) ?? refuse('not-found', 'the target has no archive of a single server')
     const store = found.mark.type === 'used' ? found.mark.store : ''
-    const request = { archive, store, dataDirectory: DATA, engine: this.#options.engine, atMs, keepsRevisions }
+    const request = {
+      archive,
+      store,
+      dataDirectory: DATA,
+      engine: this.#options.engine,
+      atMs,
+      keepsRevisions,
+      clockSide,
+    }
     return { ...(await restoreCopy(request)), machine }
   }
 }

@@ -154,10 +154,11 @@ async function claim(files: DirectoryFiles, unfinished: string, path: string): P
 }
 
 /**
- * Matches the subdirectories that Skein creates: two hex digits, or a number. Others,
+ * Matches the subdirectories that Skein creates: two hex digits, a number, or those of an archive. Others,
  * such as `lost+found`, may be unreadable or huge.
  */
 const SUBDIRECTORY = /^(?:[0-9a-f]{2}|\d+)$/
+const ARCHIVE_SUBDIRECTORY = /^(?:[0-9a-f]{1,16}-[0-9a-f]{8}|log|images|pieces|chunks)$/
 
 /**
  * Backups and prunes rely on the listed files of a killed command, which may not have reached its directory fsync.
@@ -177,7 +178,12 @@ async function* namesBelow(files: DirectoryFiles, root: string, directory: strin
   const entries = (await files.readdir(join(root, directory), { withFileTypes: true }).catch(unlessMissing)) ?? []
   const start = directory === '' ? '' : `${directory}/`
   const names = entries
-    .filter((entry) => !entry.isDirectory() || SUBDIRECTORY.test(entry.name))
+    .filter(
+      (entry) =>
+        !entry.isDirectory() ||
+        SUBDIRECTORY.test(entry.name) ||
+        (start.startsWith('servers/') && ARCHIVE_SUBDIRECTORY.test(entry.name)),
+    )
     .map((entry) => `${start}${entry.name}${entry.isDirectory() ? '/' : ''}`)
   for (const name of names.toSorted()) {
     if (!name.endsWith('/')) {

@@ -112,7 +112,9 @@ class SignalHandler {
       return proceed()
     })
     this.#requests.drain()
+    let hasFailed = false
     const stopSignal: StopSignal = {
+      fail: () => void (hasFailed = true),
       hasOtherHandler: shutdown.ending === undefined,
       exiting: shutdown.exiting,
       drained: async () => this.#requests.finished(),
@@ -122,7 +124,8 @@ class SignalHandler {
     restoreKill()
     restoreExit()
     this.#uninstall()
-    if (shutdown.ending !== undefined) return end(shutdown.ending)
+    if (hasFailed) process.exitCode = 1
+    if (shutdown.ending !== undefined) return end(hasFailed ? { type: 'exit', code: 1 } : shutdown.ending)
     // The other handler may have left the exit to this one. The process must not live on without its store.
     const leftMs = gracePeriodMs - (process.uptime() - shutdown.sinceSeconds) * 1_000
     const waitMs = shutdown.hurry.signal.aborted ? 0 : leftMs

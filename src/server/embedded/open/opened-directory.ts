@@ -560,6 +560,7 @@ export class OpenedDirectory {
 
   #onServerEvent(event: ServerEvent): void {
     if (event.type === 'peer-refused') this.#lastRefusal = event.reason
+    if (event.type === 'warning' && event.isFinal === true) this.#stopSignal?.fail?.()
     if (event.type === 'failed') this.#lastFailure = event.violation.message
     const mayReturn = event.type === 'removed' && event.reason.details?.['mayReturn'] === true
     if (event.type === 'handing-over' || mayReturn) this.#dispatch({ type: 'handover-requested' })

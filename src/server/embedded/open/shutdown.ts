@@ -79,6 +79,7 @@ export async function shutDown(steps: ShutdownSteps): Promise<void> {
   steps.warn(
     `the stop waits no longer for the last upload, so the archive may lack the latest writes, which the data directory has: gracePeriodMs is ${gracePeriodMs}`,
   )
+  signal.fail?.()
   // Node.js prints a warning in a later tick, and the process exits next.
   return sleep(runtime, 0)
 }
