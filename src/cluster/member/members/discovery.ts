@@ -23,6 +23,8 @@ export class PeerDiscovery implements Discovery {
   /** A pinned instance id is not enough: this server also pins that of a peer that goes on to reject it. */
   readonly #connected = new Set<MemberId>()
   #hasAsked = false
+  /** A round before the log's replay does not know that this server is alone, and asks no one. */
+  #hasAskedAsMember = false
   /** Whether a connected member has shown that this cluster has had a leader. */
   #isFoundedByOthers = false
 
@@ -58,6 +60,7 @@ export class PeerDiscovery implements Discovery {
 
   onAsked(addresses: readonly Address[]): void {
     this.#hasAsked = true
+    this.#hasAskedAsMember ||= this.#member().directory.own !== undefined
     for (const address of this.#problems.keys()) if (!addresses.includes(address)) this.#problems.delete(address)
   }
 
@@ -89,6 +92,7 @@ export class PeerDiscovery implements Discovery {
     if (awaited.length > 0)
       return `a new cluster begins once all its founders have started: start ${awaited.join(', ')}`
     if (!this.#hasAsked && (mayBeSecondCluster(member) || isUnconfirmedFounder(member))) return ASKING
+    if (!this.#hasAskedAsMember && isAlone(member) && this.addresses().length > 0) return ASKING
     const [first] = this.#problems.values()
     return first
   }
