@@ -181,7 +181,7 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
   test('with authentication, an upgrade fails while a server is down, and a lost volume begins no cluster', async () => {
     const hook = async (name: string, env: Readonly<Record<string, string>>): Promise<unknown> => {
       const job = find(render([...settings, 'userSecretName=db-user'], true), 'Job', `db-skein-${name}`)
-      assert.equal(at(job, 'spec.template.spec.containers.0.env.0.valueFrom.secretKeyRef.name'), 'db-user')
+      assert.equal(at(job, 'spec.template.spec.containers.0.env.1.valueFrom.secretKeyRef.name'), 'db-user')
       const script = at(job, 'spec.template.spec.containers.0.command.2') as string
       return promisify(execFile)('sh', ['-c', here(script)], { env: envOf(env) })
     }

@@ -109,7 +109,7 @@ test('the invoicing example goes from its first deploy to a restore', { timeout:
 
   t.diagnostic('first deploy, users and provisioning')
   for (const number of [1, 2]) start(number)
-  await until(1, '/ready', /^503 not serving/)
+  await until(1, '/ready', /^503 .*all its founders have started: start S3/)
   await kill(1, 2)
   for (const number of FOUNDERS) start(number)
   await ready(...FOUNDERS)
