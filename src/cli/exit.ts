@@ -24,7 +24,7 @@ export const EXIT = {
    * `skein backup create` skipped S3 objects because their metadata has no quorum, or a restored snapshot had no objects.
    */
   withoutFiles: 7,
-  /** A backup lacks object data that no server could provide, a space that has no quorum or is being restored, or unapplied log entries. */
+  /** A backup lacks object data that no server could provide, a space that has no quorum or is being restored, or unapplied log entries. Or a restore has left data for a second command. */
   withoutSome: 8,
   /** A bug in Skein. */
   internal: 70,

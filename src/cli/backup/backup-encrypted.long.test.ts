@@ -109,7 +109,7 @@ test('encrypted backups', async (t) => {
     assert.match(await succeeds('backup', 'verify', target, ...key), /1 snapshot and 1 chunk are intact/)
     await succeeds('restore', target, '--bucket', 'photos', ...key, ...at)
     assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
-    const advice = await succeeds('restore', target, '--up-data', path('new'), '--servers', '1', ...key)
+    const { stdout: advice } = await runHere(['restore', target, '--up-data', path('new'), '--servers', '1', ...key])
     assert.match(advice, /restore the rest: .*--encryption-key-file/)
   })
 

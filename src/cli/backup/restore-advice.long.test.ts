@@ -20,7 +20,7 @@ test('a directory of backup files restores a cluster, and the advice restores th
   assert.equal((await run(['backup', 'verify', saved])).match(/is intact/g)?.length, 2)
 
   const port = await freePortRange(1)
-  const printed = await run([
+  const { code, stdout: printed } = await skein([
     'restore',
     saved,
     '--up-data',
@@ -31,6 +31,7 @@ test('a directory of backup files restores a cluster, and the advice restores th
     `${port}`,
     '--keep-revisions',
   ])
+  assert.equal(code, 8, 'the restore is not complete yet')
   await startSkein(advised(printed, 'start it with')).line(/^ready/)
   assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 3$/m)
   const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))

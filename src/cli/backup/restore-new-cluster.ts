@@ -39,7 +39,10 @@ export async function createCluster(
 ): Promise<number> {
   const upData = parsed.text('up-data')
   const create = upData === undefined ? oneServer(world, parsed) : localCluster(world, parsed, upData)
-  const hasRemaining = snapshot !== undefined || allSpaceFilesIn(location).some(({ name }) => name !== 'default')
+  const hasOtherSpaces = (snapshot?.manifest.spaces ?? allSpaceFilesIn(location)).some(({ name }) => name !== 'default')
+  const hasOtherData = hasOtherSpaces || (snapshot?.manifest.files?.count ?? 0) > 0
+  // A snapshot may also have empty buckets and access keys.
+  const hasRemaining = hasOtherSpaces || snapshot !== undefined
   return saved.withFile('default', async (file, etcd) => {
     const { keys, users, size, backlog, needsSharedUsers } = await describeBackup(world, file)
     if (needsSharedUsers && !parsed.flag('allow-public'))
@@ -73,7 +76,10 @@ export async function createCluster(
       commandLine: commandLineFor(parsed, cluster),
       pausesQueues: saved.pausesQueues === true,
     }
-    const exitCode = printBacklog(reporting, [{ space: 'default', queues }]) ? EXIT.ok : EXIT.refused
+    // With --data, this is one of several commands that are known to be needed.
+    const isPartial = upData !== undefined && !isDryRun && hasOtherData
+    const doneCode = isPartial ? EXIT.withoutSome : EXIT.ok
+    const exitCode = printBacklog(reporting, [{ space: 'default', queues }]) ? doneCode : EXIT.refused
     if (isDryRun && !output.json) output.print(NOTHING_CHANGED)
     if (isDryRun || output.json) return exitCode
     if (upData === undefined) adviseStart(parsed, output)

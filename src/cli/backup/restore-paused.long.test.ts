@@ -48,7 +48,8 @@ test('a new cluster starts with its queues paused, and one command resumes them 
       dueSchedules: 0,
       pausedBy: 'restore',
     })
-    const printed = await run(...restore)
+    const { code, stdout: printed } = await skein(restore)
+    assert.equal(code, 8)
     assert.match(printed, /has paused 2 queues\. To resume: .* queue resume --restored --data /)
     assert.match(printed, /restore the rest: .* --all-spaces .*--keep-revisions /)
 
