@@ -10,6 +10,7 @@ import type { ScalingCalls } from './scaling.ts'
 import type { ServerCalls } from './server-calls.ts'
 import type { SpaceCalls } from './spaces.ts'
 import type { StoreCalls } from './store-calls/store-calls.ts'
+import type { TableCalls } from './tables/types.ts'
 import type { UndoOptions, UndoResult } from './undo/types.ts'
 import type { UserCalls } from './users.ts'
 import type { ShardedSpace } from './sharded/sharded-space.ts'
@@ -33,6 +34,7 @@ export interface Client
     StoreCalls,
     TransactCalls,
     IndexCalls,
+    TableCalls,
     CoordinationCalls,
     MemberCalls,
     ServerCalls,

@@ -35,7 +35,7 @@ import type { View, ViewOptions } from './watches/view-types.ts'
 import type { ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
 import type { ShardedSnapshot } from './sharded/snapshot.ts'
 
-import { refuseUnknownOptions, withCheckedNames as check, type Table } from './base/unknown-options.ts'
+import { refuseUnknownOptions, withCheckedNames as check, type OptionTable } from './base/unknown-options.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }
@@ -73,6 +73,7 @@ const WITH: OptionNames<ViewOptions<unknown>> = {
   perPartition: true,
   indexNestedKeys: true,
 }
+const TABLE = { schema: true, perTenant: true, indexes: true, unique: true, search: true } as const
 const ATTEMPTS = {
   attempts: true,
   maxStalls: true,
@@ -99,7 +100,7 @@ const PUSH: OptionNames<PushOptions> = {
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true, replace: true, afterActive: true } as const
 
-const CLIENT: Table<Client> = {
+const CLIENT: OptionTable<Client> = {
   range: [1, READ],
   get: [1, GET],
   scan: [0, { ...KEYS, ...SCAN }],
@@ -142,6 +143,8 @@ const CLIENT: Table<Client> = {
   tryReadLock: [1, HOLD],
   queues: [0, { ...CALL, prefix: true }],
   indexes: [0, { ...CALL, prefix: true, shardKeys: true }, 'rejects'],
+  table: [1, TABLE],
+  tables: [0, CALL],
   memberList: [0, { ...CALL, linearizable: true }],
   memberAdd: [1, CALL],
   memberRemove: [1, CALL],
@@ -150,7 +153,7 @@ const CLIENT: Table<Client> = {
   status: [1, CALL],
   moveLeader: [1, CALL],
 }
-const VIEW: Table<View<unknown>> = {
+const VIEW: OptionTable<View<unknown>> = {
   get: [1, GET],
   put: [2, { ...CALL, ...PUT }],
   touch: [2, TOUCH],
@@ -167,13 +170,13 @@ const VIEW: Table<View<unknown>> = {
   transact: CLIENT.transact,
   with: [0, WITH],
 }
-const OPERATIONS: Table<View<unknown>['op']> = {
+const OPERATIONS: OptionTable<View<unknown>['op']> = {
   put: [2, PUT],
   list: [0, { ...RANGE, limit: true, keysOnly: true }],
   delete: [1, PREVIOUS],
   deleteRange: [1, PREVIOUS],
 }
-const QUEUE: Table<JobQueue<unknown>> = {
+const QUEUE: OptionTable<JobQueue<unknown>> = {
   push: [1, { ...CALL, ...OUTCOME }, 'rejects'],
   pushMany: [
     1,
@@ -207,26 +210,26 @@ const RATE: OptionNames<RateLimit & { window: unknown }> = {
   kind: true,
   by: true,
 }
-const ELECTION: Table<Election> = { campaign: [1, HOLD], leader: [0, CALL], observe: [0, { signal: true }] }
-const BARRIER: Table<Barrier> = { raise: [0, { ...CALL, lease: true }], lift: [0, CALL], wait: [0, CALL] }
-const DOUBLE_BARRIER: Table<DoubleBarrier> = { enter: [0, HOLD] }
-const COUNTER: Table<Counter> = {
+const ELECTION: OptionTable<Election> = { campaign: [1, HOLD], leader: [0, CALL], observe: [0, { signal: true }] }
+const BARRIER: OptionTable<Barrier> = { raise: [0, { ...CALL, lease: true }], lift: [0, CALL], wait: [0, CALL] }
+const DOUBLE_BARRIER: OptionTable<DoubleBarrier> = { enter: [0, HOLD] }
+const COUNTER: OptionTable<Counter> = {
   get: [0, CALL],
   add: [1, { ...CALL, ttlSeconds: true }, 'rejects'],
   compareAndSet: [2, CALL],
 }
-const LIMITER: Table<RateLimiter> = { reset: [1, CALL] }
+const LIMITER: OptionTable<RateLimiter> = { reset: [1, CALL] }
 
 const STALENESS: OptionNames<AvailableReadOptions> = { ...CALL, atMostStaleMs: true }
 const REPLICAS: OptionNames<AvailableDeleteOptions> = { ...CALL, replicas: true }
 const EXPIRING: OptionNames<AvailableWriteOptions> = { ...REPLICAS, ttlSeconds: true }
-const REGISTER: Table<Register<unknown>> = {
+const REGISTER: OptionTable<Register<unknown>> = {
   put: [1, EXPIRING],
   get: [0, STALENESS],
   all: [0, STALENESS],
   delete: [0, REPLICAS],
 }
-const AVAILABLE_COUNTER: Table<AvailableCounter> = {
+const AVAILABLE_COUNTER: OptionTable<AvailableCounter> = {
   add: [1, EXPIRING],
   get: [0, STALENESS],
   delete: [0, { ...REPLICAS, force: true }],
@@ -238,13 +241,13 @@ const DEVICE_TOKEN: OptionNames<DeviceTokenOptions> = {
   write: true,
   ttlSeconds: true,
 }
-const SET: Table<AvailableSet<unknown>> = {
+const SET: OptionTable<AvailableSet<unknown>> = {
   add: [1, EXPIRING],
   delete: [1, REPLICAS],
   has: [1, STALENESS],
   values: [0, STALENESS],
 }
-const VALUES: Table<AvailableValues> = {
+const VALUES: OptionTable<AvailableValues> = {
   watch: [0, { name: true, prefix: true, existing: true, after: true, codec: true, once: true, signal: true }],
 }
 const SHARDED_SCAN = {
@@ -257,12 +260,12 @@ const SHARDED_SCAN = {
   reverse: true,
   wholePartitions: true,
 } as const
-const SNAPSHOT: Table<ShardedSnapshot<unknown>> = {
+const SNAPSHOT: OptionTable<ShardedSnapshot<unknown>> = {
   get: [1, CALL, 'rejects'],
   scan: [0, SHARDED_SCAN],
   with: [0, WITH],
 }
-const SHARDED_SPACE: Table<ShardedSpace> = {
+const SHARDED_SPACE: OptionTable<ShardedSpace> = {
   get: VIEW.get,
   put: VIEW.put,
   getMany: [1, { ...READ, acrossPartitions: true }],
@@ -275,12 +278,14 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   scan: [0, SHARDED_SCAN],
   index: VIEW.index,
   indexes: [0, { ...CALL, prefix: true, shardKeys: true }, 'rejects'],
+  table: [1, TABLE],
+  tables: [0, CALL],
   snapshot: [0, CALL, 'rejects'],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 
 const SHARDED = { ...CALL, replicas: true, splits: true, ifNotExists: true } as const
-const SPACES: Table<Client['spaces']> = {
+const SPACES: OptionTable<Client['spaces']> = {
   create: [1, { ...CALL, replicas: true, kind: true, ifNotExists: true }],
   reserve: [1, { ...CALL, replicas: true }],
   createSharded: [1, SHARDED],
@@ -296,14 +301,18 @@ const SPACES: Table<Client['spaces']> = {
   disallow: [2, CALL],
   users: [1, SERIALIZABLE],
 }
-const SCALING: Table<Client['scaling']> = { status: [0, SERIALIZABLE], setPolicy: [1, CALL], clearPolicy: [0, CALL] }
+const SCALING: OptionTable<Client['scaling']> = {
+  status: [0, SERIALIZABLE],
+  setPolicy: [1, CALL],
+  clearPolicy: [0, CALL],
+}
 const POLICY: OptionNames<Parameters<Client['scaling']['setPolicy']>[0]> = {
   min: true,
   max: true,
   shrinkAfterMs: true,
   targetUtilizationPercent: true,
 }
-const USERS: Table<Client['users']> = {
+const USERS: OptionTable<Client['users']> = {
   login: [2, CALL],
   enable: [0, CALL],
   disable: [0, CALL],
@@ -316,7 +325,7 @@ const USERS: Table<Client['users']> = {
   grant: [2, CALL],
   revoke: [2, CALL],
 }
-const ROLES: Table<Client['users']['roles']> = {
+const ROLES: OptionTable<Client['users']['roles']> = {
   add: [1, { ...CALL, ifNotExists: true }],
   delete: [1, CALL],
   list: [0, CALL],
@@ -326,7 +335,7 @@ const ROLES: Table<Client['users']['roles']> = {
 }
 const LIST_OBJECTS = { ...CALL, prefix: true, after: true, limit: true } as const
 const PRESIGN = { ...CALL, uploadOrigin: true, validSeconds: true, version: true, inline: true } as const
-const BUCKETS: Table<Client['buckets']> = {
+const BUCKETS: OptionTable<Client['buckets']> = {
   create: [1, CALL],
   delete: [1, CALL],
   list: [0, CALL],
@@ -348,18 +357,18 @@ const BUCKETS: Table<Client['buckets']> = {
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
 /** `put` checks its own options. */
-const BUCKET: Table<Omit<Bucket, 'put'>> = {
+const BUCKET: OptionTable<Omit<Bucket, 'put'>> = {
   get: [1, { ...CALL, range: true }, 'rejects'],
   head: [1, CALL, 'rejects'],
   delete: [1, { ...CALL, ifMatch: true }, 'rejects'],
   list: [0, { ...CALL, prefix: true, after: true, limit: true }],
 }
-const ACCESS_KEYS: Table<Client['accessKeys']> = {
+const ACCESS_KEYS: OptionTable<Client['accessKeys']> = {
   create: [0, { ...CALL, user: true }],
   revoke: [1, CALL],
   list: [0, CALL],
 }
-const MAINTENANCE: Table<Client['maintenance']> = {
+const MAINTENANCE: OptionTable<Client['maintenance']> = {
   alarms: [0, CALL],
   raise: [1, CALL],
   disarm: [1, CALL],
@@ -373,19 +382,19 @@ const MAINTENANCE: Table<Client['maintenance']> = {
   erase: [1, CALL],
   hashKv: [2, CALL],
 }
-const DEAD: Table<JobQueue<unknown>['dead']> = {
+const DEAD: OptionTable<JobQueue<unknown>['dead']> = {
   retry: [1, { ...CALL, value: true, from: true, dryRun: true }],
   retryAll: [0, CALL, 'rejects'],
   delete: [1, CALL],
 }
-const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL] }
-const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
+const DONE: OptionTable<JobQueue<unknown>['done']> = { get: [1, CALL] }
+const SCHEDULES: OptionTable<JobQueue<unknown>['schedules']> = {
   set: [3, { ...CALL, ...SCHEDULE_OPTIONS }, 'rejects'],
   get: [1, CALL, 'rejects'],
   delete: [1, CALL, 'rejects'],
   list: [0, CALL],
 }
-const PUSHES: Table<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
+const PUSHES: OptionTable<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
 const TLS_FILES: OptionNames<NonNullable<TlsOptions['files']>> = { cert: true, key: true, ca: true, crl: true }
 const TLS: OptionNames<TlsOptions> = {
   ...TLS_FILES,
@@ -416,20 +425,20 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
 export function withNameChecks(client: Client, directCalls: DirectCalls): Client {
   const overlaps = createOverlapCheck()
   const view = <T>(target: View<T>, prefix: string | undefined): View<T> => {
-    const checked = check('view', target, VIEW as Table<View<T>>)
-    const op = check('view.op', directCalls.tracking(target.op), OPERATIONS as Table<Operations<T>>)
+    const checked = check('view', target, VIEW as OptionTable<View<T>>)
+    const op = check('view.op', directCalls.tracking(target.op), OPERATIONS as OptionTable<Operations<T>>)
     return { ...checked, op, with: (options) => view(checked.with(options), overlaps.useView(options, prefix)) }
   }
   const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
     ...check(
       'queue',
       withCheckedEach(directCalls.guarding('a queue', target, ['push', 'pushMany'])),
-      QUEUE as Table<JobQueue<T, R>>,
+      QUEUE as OptionTable<JobQueue<T, R>>,
     ),
-    dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
-    done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
-    schedules: check('queue.schedules', target.schedules, SCHEDULES as Table<JobQueue<T>['schedules']>),
-    op: check('queue.op', directCalls.tracking(target.op), PUSHES as Table<JobQueue<T>['op']>),
+    dead: check('queue.dead', target.dead, DEAD as OptionTable<JobQueue<T>['dead']>),
+    done: check('queue.done', target.done, DONE as OptionTable<JobQueue<T>['done']>),
+    schedules: check('queue.schedules', target.schedules, SCHEDULES as OptionTable<JobQueue<T>['schedules']>),
+    op: check('queue.op', directCalls.tracking(target.op), PUSHES as OptionTable<JobQueue<T>['op']>),
   })
   const checked = check('client', client, CLIENT)
   const { space } = client
@@ -467,7 +476,7 @@ export function withNameChecks(client: Client, directCalls: DirectCalls): Client
       },
     },
     users: { ...check('users', client.users, USERS), roles: check('users.roles', client.users.roles, ROLES) },
-    bucket: (name) => check('bucket', client.bucket(name), BUCKET as Table<Bucket>),
+    bucket: (name) => check('bucket', client.bucket(name), BUCKET as OptionTable<Bucket>),
     buckets: check('buckets', client.buckets, BUCKETS),
     accessKeys: check('accessKeys', client.accessKeys, ACCESS_KEYS),
     maintenance: check('maintenance', client.maintenance, MAINTENANCE),
@@ -508,10 +517,10 @@ export function availableWithNameChecks(space: AvailableSpace): AvailableSpace {
   const values = (target: AvailableValues): AvailableValues => ({
     ...check('space', target, VALUES),
     register: <T>(name: Bytes, codec?: Codec<T>) =>
-      check('register', target.register(name, codec as Codec<T>), REGISTER as Table<Register<T>>),
+      check('register', target.register(name, codec as Codec<T>), REGISTER as OptionTable<Register<T>>),
     counter: (name) => check('counter', target.counter(name), AVAILABLE_COUNTER),
     set: <T>(name: Bytes, codec?: Codec<T>) =>
-      check('set', target.set(name, codec as Codec<T>), SET as Table<AvailableSet<T>>),
+      check('set', target.set(name, codec as Codec<T>), SET as OptionTable<AvailableSet<T>>),
   })
   return {
     ...check('space', space, { replicationLag: [0, CALL], watch: VALUES.watch }),
@@ -527,12 +536,12 @@ export function availableWithNameChecks(space: AvailableSpace): AvailableSpace {
 /** Wraps a sharded space to refuse unknown options. */
 export function shardedWithNameChecks(space: ShardedSpace, directCalls: DirectCalls): ShardedSpace {
   const snapshot = <T>(target: ShardedSnapshot<T>): ShardedSnapshot<T> => {
-    const checked = check('snapshot', target, SNAPSHOT as Table<ShardedSnapshot<T>>)
+    const checked = check('snapshot', target, SNAPSHOT as OptionTable<ShardedSnapshot<T>>)
     return { ...checked, with: (options) => snapshot(checked.with(options)) }
   }
   const view = <T>(target: ShardedSpace<T>): ShardedView<T> => {
-    const checked = check('space', target, SHARDED_SPACE as Table<ShardedSpace<T>>)
-    const op = check('space.op', directCalls.tracking(target.op), OPERATIONS as Table<Operations<T>>)
+    const checked = check('space', target, SHARDED_SPACE as OptionTable<ShardedSpace<T>>)
+    const op = check('space.op', directCalls.tracking(target.op), OPERATIONS as OptionTable<Operations<T>>)
     return {
       ...checked,
       op,

@@ -78,7 +78,15 @@ export type {
   Transaction,
   When,
 } from './keys/transaction.ts'
-export type { TransactCalls, TransactionFunction, Tx, TxRange, TxView } from './keys/transact/types.ts'
+export type {
+  TransactCalls,
+  TransactionFunction,
+  Tx,
+  TxRange,
+  TxRecords,
+  TxTable,
+  TxView,
+} from './keys/transact/types.ts'
 export type { GrantOptions, Lease, LeaseCalls, LeaseName, LeaseTimes } from './base/lease-types.ts'
 export type { TtlOptions } from './leases/ttl-leases.ts'
 export type { Barrier, BarrierParticipant, DoubleBarrier } from './locks/barrier.ts'
@@ -191,3 +199,32 @@ export type { BoundValue, FieldRange, OneOf } from './keys/indexes/operators.ts'
 export type { EventStreamOptions } from './base/event-stream.ts'
 export type { BestOptions, Search, SearchableQuery, SearchFilters } from './keys/indexes/types.ts'
 export type { WordsField, WordsOptions } from './keys/search/words-field.ts'
+export type {
+  Aggregation,
+  Includes,
+  NewRecord,
+  NumberField,
+  PerTenantTable,
+  QueryExplanation,
+  ScalarField,
+  SchemaInput,
+  SchemaOutput,
+  Storable,
+  StoredFields,
+  Table,
+  TableCalls,
+  TableConditions,
+  TableDeclaration,
+  TableField,
+  TableGroup,
+  TableOperations,
+  TableOptions,
+  TablePage,
+  TablePageOptions,
+  TableQuery,
+  TableRecord,
+  TableScan,
+  Tenant,
+  TenantRecord,
+  WithIncluded,
+} from './tables/types.ts'

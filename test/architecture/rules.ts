@@ -28,7 +28,8 @@ const CLIENT_FOLDERS: Readonly<Record<string, readonly string[]>> = {
   // The features.
   available: ['base'],
   objects: ['base'],
-  sharded: CLIENT_CORE,
+  tables: CLIENT_CORE,
+  sharded: [...CLIENT_CORE, 'tables'],
   locks: CLIENT_CORE,
   primitives: CLIENT_CORE,
   queue: [...CLIENT_CORE, 'locks', 'primitives'],

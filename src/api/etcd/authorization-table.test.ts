@@ -28,7 +28,7 @@ const each = (
 
 const WHO: ReadonlyMap<string, readonly Caller[]> = new Map([
   ...each('etcdserverpb.KV/', ALL, 'Range RangeStream Put DeleteRange Txn'),
-  ...each('skein.v1.Store/', ALL, 'Do AwaitJob History QueryIndex ListIndexes ChangeIndex'),
+  ...each('skein.v1.Store/', ALL, 'Do AwaitJob History QueryIndex ListIndexes ChangeIndex Select'),
   ...each('etcdserverpb.Watch/', ALL, 'Watch'),
   ...each('etcdserverpb.Lease/', ALL, 'LeaseRevoke LeaseKeepAlive'),
   ...each('v3lockpb.Lock/', ALL, 'Lock Unlock'),

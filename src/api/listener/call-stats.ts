@@ -10,7 +10,9 @@ export type CallKind = 'writes' | 'reads'
 const KINDS: ReadonlyMap<string, CallKind> = new Map([
   ...['Put', 'DeleteRange', 'Txn'].map((method) => [`/etcdserverpb.KV/${method}`, 'writes'] as const),
   ...[DO_PATH, AVAILABLE_PATHS.write, DEVICE_PATHS.push].map((path) => [path, 'writes'] as const),
-  ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read, INDEX_PATHS.query].map((path) => [path, 'reads'] as const),
+  ...['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read, INDEX_PATHS.query, INDEX_PATHS.select].map(
+    (path) => [path, 'reads'] as const,
+  ),
 ])
 
 /** Latency above which a call counts as slow. */

@@ -8,7 +8,7 @@ const PITFALLS = {
   ],
   indexPerTenant: [
     'index-per-tenant',
-    'the same index is declared under many prefixes, and a space has at most 64 indexes: if the prefixes are tenants, give their views or indexes the option perPartition, so that all share one. Its value is true for a tenant such as "acme/", and the prefix itself for one such as "tenants/7/"',
+    'the same index is declared under many prefixes, and a space has at most 1,024 indexes: if the prefixes are tenants, give their views or indexes the option perPartition, so that all share one. Its value is true for a tenant such as "acme/", and the prefix itself for one such as "tenants/7/"',
   ],
   onePartition: [
     'one-partition',

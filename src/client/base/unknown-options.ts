@@ -28,7 +28,7 @@ type TableEntry<F> =
     ? readonly [at: At, names: OptionNames<Last>, refusal?: Refusal<F>]
     : never
 /** For each method with options, their parameter index and names. A missing method is a compile error. */
-export type Table<T> = { readonly [Name in Exclude<Optional<T>, undefined>]: TableEntry<T[Name]> }
+export type OptionTable<T> = { readonly [Name in Exclude<Optional<T>, undefined>]: TableEntry<T[Name]> }
 
 function cachedByTable(parse: (table: object) => Entries): (table: object) => Entries {
   const parsed = new WeakMap<object, Entries>()
@@ -39,7 +39,7 @@ function cachedByTable(parse: (table: object) => Entries): (table: object) => En
 const parsedTable = cachedByTable(entriesOf)
 
 /** Wraps an object's methods to check their options' names. `owner` names the object. */
-export function withCheckedNames<T extends object>(owner: string, target: T, table: Table<T>): T {
+export function withCheckedNames<T extends object>(owner: string, target: T, table: OptionTable<T>): T {
   const entries = parsedTable(table)
   const checked: Record<string, unknown> = {}
   for (const [name, [at, names, refusal]] of entries) {

@@ -14,6 +14,8 @@ export type Operation<R> = {
   readonly putKeepingTtl?: PutRequest
   /** A put with `keepTtl: false`, which a transaction function does not give the TTL that it has read. @internal */
   readonly removesTtl?: true
+  /** For a table's `insert`, which a transaction function checks by a read, and then buffers as `put`. @internal */
+  readonly insertion?: { readonly key: Uint8Array; readonly put: Operation<unknown>; readonly exists: () => Error }
   /** Completes `request` before it is sent, with what is known only then, such as the `whole` transaction. @internal */
   readonly prepare?: (options: CallOptions | undefined, whole?: TxnRequest) => Promise<void>
   /** What `prepare` has read. If these no longer hold, the commit prepares and tries again. @internal */

@@ -7,6 +7,7 @@ import { compareBytes, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import type { EntryId, ShardStep, StepResponse } from '../../protocol/wire/index.ts'
 import { checkCrossPartitionTxn, keysOfTransaction, rejectCrossPartition } from '../../protocol/wire/index.ts'
+import { writesTable } from '../keys/table-guards.ts'
 import { isConstrained } from '../keys/unique/guarded-commit.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { allSettled } from '../base/instant.ts'
@@ -34,6 +35,8 @@ export async function commitAcrossPartitions(
   if (isOnePartition) return context.routing.keys.txn(request, options)
   if (request.success.some(isConstrained))
     refuse('invalid-request', 'a transaction across partition keys cannot check the unique fields of a view')
+  if (request.success.some(writesTable))
+    refuse('invalid-request', 'a transaction across partition keys cannot write the records of a table')
   return retryAcrossShards(context, 'commit the transaction', options, async (left) => attempt(context, request, left))
 }
 

@@ -38,6 +38,8 @@ export interface PendingSnapshot<T> {
   prepare(options: () => CallOptions): Promise<readonly InstantSource[] | undefined>
   /** The snapshot at the latest reads of those shards. */
   open(): ShardedSnapshot<T>
+  /** Those shards, at those reads. */
+  shards(): readonly ShardAtRevision[]
   /** Also closes the snapshot. Never rejects. */
   close(): Promise<void>
 }
@@ -72,6 +74,7 @@ export function beginSnapshot<T>(
         close,
       )
     },
+    shards: () => shards.map((shard) => shard.latest()),
     close,
   }
 }

@@ -13,6 +13,7 @@ import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { Compactor } from './storage/compactor.ts'
 import { compactorHostOf, keepsAll } from './storage/compactor-host.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
+import { startTenantDeleter } from './requests/tenant-deleter.ts'
 import { startIndexBuilder } from './requests/index-builder.ts'
 import { startJobUnpacker } from './requests/job-unpacker.ts'
 import { createKeyRequests, type KeyRequests } from './requests/key-requests.ts'
@@ -83,6 +84,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const admission = createAdmissionHost(member, copy, { quota, keys, users, isOpen: () => !isClosed })
   const forecastHost = createForecastHost(member, copy, ownSize, forQuota)
   const builder = startIndexBuilder(member, replica, (done) => checkRoomForIndex(member, copy, ownSize(), done))
+  const tenantDeleter = startTenantDeleter(member, replica, admission)
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
   const requests: Requests = {
@@ -134,6 +136,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       readiness.recheck()
       unpacker.onLeader()
       builder.onLeader()
+      tenantDeleter.onLeader()
     },
     close() {
       isClosed = true
@@ -146,6 +149,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       jobs.close()
       unpacker.close()
       builder.close()
+      tenantDeleter.close()
       stopSweeping()
     },
   }

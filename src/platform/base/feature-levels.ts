@@ -34,6 +34,8 @@ const FEATURES = {
   ownerGate: 53,
   /** The command `doGuarded`, and the record of a queue that rejects foreign keys. */
   guardedQueues: 53,
+  /** Queries of tables, the command `deleteTenant`, and index commands that allow 1,024 indexes. */
+  tables: 53,
 } as const
 
 /**

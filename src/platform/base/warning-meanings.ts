@@ -106,7 +106,8 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
     hint: 'Start them from the module that opens the store, or from a named hook.',
   },
   'index-per-tenant': {
-    meaning: 'A program has declared 30 indexes, many with the same fields under different prefixes. A space has 64.',
+    meaning:
+      'A program has declared 30 indexes, many with the same fields under different prefixes. A space has 1,024.',
     hint: 'Give the views of tenants the option `perPartition`, so that they share their indexes.',
   },
   'one-partition': {

@@ -57,6 +57,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     HISTORY_PATH,
     INDEX_PATHS.query,
     INDEX_PATHS.list,
+    INDEX_PATHS.select,
     LOG_TAILS_PATH,
     ARCHIVED_PATH,
     AWAIT_JOB_PATH,

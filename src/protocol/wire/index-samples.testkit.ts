@@ -9,6 +9,7 @@ const INDEX_SIZES = { id: 1, definition: INDEX, hasGarbage: false, entryCount: 2
 
 export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand>> = {
   create: { type: 'create', definition: INDEX },
+  'create with the high limit': { type: 'create', definition: INDEX, hasHighLimit: true },
   build: { type: 'build', definition: INDEX },
   drop: { type: 'drop', definition: INDEX },
   step: { type: 'step', definition: INDEX, hasRoom: true },

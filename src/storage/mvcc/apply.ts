@@ -52,7 +52,13 @@ export type MvccOperation =
   | { readonly type: 'put'; readonly request: PutRequest }
   | { readonly type: 'deleteRange'; readonly request: DeleteRangeRequest }
   /** `isPrepared`: it is a part of a transaction across shards that has committed, so no constraint may reject it. */
-  | { readonly type: 'txn'; readonly request: TxnRequest; readonly isPrepared?: boolean }
+  | {
+      readonly type: 'txn'
+      readonly request: TxnRequest
+      /** Proposed by the leader, and so not authorized. */
+      readonly isAutomatic?: true
+      readonly isPrepared?: boolean
+    }
   /**
    * A transaction that may contain Skein's queue operations. `timeMs` is the cluster time, or 0 if not yet known.
    * Without `withBatches`, as in the logs of older releases, packed jobs are ordinary keys. Only with
@@ -270,7 +276,7 @@ function runEtcdTxn(
   state: StoreState,
   { request, isPrepared = false }: Extract<MvccOperation, { type: 'txn' }>,
 ): Work<Result<ApplyResponse>> {
-  const rules = { ...etcdQueueOps(state.queues), checksUnique: !isPrepared && state.indexes.unique.length > 0 }
+  const rules = { ...etcdQueueOps(state.queues), checksUnique: !isPrepared && state.indexes.hasUnique }
   return change(state, (write) => runTransaction(write, request, state, state.leases, rules))
 }
 
@@ -323,7 +329,7 @@ function* runQueueTxn(
     ...command,
     beforeHistoryMs: (revision) => beforeHistoryMs(state.notes, state, revision),
   })
-  const rules = { ...ops, withCounts, checksUnique: state.indexes.unique.length > 0 }
+  const rules = { ...ops, withCounts, checksUnique: state.indexes.hasUnique }
   return yield* change(state, (write) => runTransaction(write, request, state, leases, rules))
 }
 

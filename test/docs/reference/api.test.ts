@@ -71,6 +71,7 @@ type Plan = { city: string }
 type Request = skein.DeviceRequest & { session: { person?: string } }
 declare const client: skein.Client, carts: skein.AvailableSpace, limiter: skein.RateLimiter
 declare const users: skein.View<User>, settings: skein.View<string>, accounts: skein.View<number>, stock: typeof accounts
+declare const invoices: skein.Table<{ status: string; month: string; total: number }>
 declare const ada: skein.Entry<number>, bob: typeof ada, list: User[]
 declare const mails: skein.JobQueue<Mail>, thumbnails: skein.JobQueue<string>
 declare const reports: skein.View<string> & skein.JobQueue<{ kind: string }>

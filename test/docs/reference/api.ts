@@ -21,6 +21,7 @@ const TOPICS: readonly Topic[] = [
     paths:
       /^src\/(?:index|client\.ts|client\/(?:interface|base\/(?:types|bytes)|rpc)|platform\/(?:world|base\/failure))/,
   },
+  { file: 'tables', title: 'Tables', entry: 'index', paths: /^src\/client\/tables/ },
   {
     file: 'indexes',
     title: 'Indexes and live queries',
@@ -87,6 +88,9 @@ const RECEIVERS: Readonly<Record<string, string>> = {
   ScalingCalls: 'client.scaling',
   Maintenance: 'client.maintenance',
   SingleObjectCalls: 'client.buckets',
+  TableQuery: 'query',
+  TableOperations: 'table.op',
+  PerTenantTable: 'table',
   JobQueue: 'queue',
   Schedules: 'queue.schedules',
   Operations: 'view.op',

@@ -21,14 +21,27 @@ const DONE = { done: true, value: undefined } as const
 const wakeAll = (waiters: (() => void)[]): void => waiters.splice(0).forEach((wake) => wake())
 
 export function subscribe<T>(live: LiveQueries, spec: LiveSpec<T>, options: SubscriptionOptions): Following<Page<T>> {
-  return withHeartbeatClock(new Subscription(live, spec, options).lifetime.open(), live.host.world.clock)
+  return subscribeAs(live, spec, options, (page) =>
+    withSharedJson<Page<T>>({ ...page, entries: [...page.entries] }, page),
+  )
 }
 
-class Subscription<T> implements FollowedSource<Page<T>> {
-  readonly lifetime: Lifetime<Page<T>>
+/** `present` makes the subscriber's own value of a shared page. */
+export function subscribeAs<T, Shown>(
+  live: LiveQueries,
+  spec: LiveSpec<T>,
+  options: SubscriptionOptions,
+  present: (page: Page<T>) => Shown,
+): Following<Shown> {
+  return withHeartbeatClock(new Subscription(live, spec, options, present).lifetime.open(), live.host.world.clock)
+}
+
+class Subscription<T, Shown> implements FollowedSource<Shown> {
+  readonly lifetime: Lifetime<Shown>
   readonly pausesWithLoops = true
   readonly #live: LiveQueries
   readonly #spec: LiveSpec<T>
+  readonly #present: (page: Page<T>) => Shown
   readonly #signal: AbortSignal | undefined
   readonly #report: ((error: unknown) => void) | undefined
   /** Each with what wakes its pending calls of `next`. */
@@ -38,13 +51,19 @@ class Subscription<T> implements FollowedSource<Page<T>> {
   #ready: Promise<void> = Promise.resolve()
   /** As all subscribers share it, and with this one's own list, which a program may sort. */
   #shared: Page<T> = NO_PAGE
-  #own: Page<T> | undefined
+  #own: Shown | undefined
   #pageCount = 0
 
-  constructor(live: LiveQueries, spec: LiveSpec<T>, { onError, signal }: SubscriptionOptions) {
+  constructor(
+    live: LiveQueries,
+    spec: LiveSpec<T>,
+    { onError, signal }: SubscriptionOptions,
+    present: (page: Page<T>) => Shown,
+  ) {
     this.lifetime = new Lifetime(this, live.host)
     this.#live = live
     this.#spec = spec
+    this.#present = present
     this.#signal = signal
     this.#report = onError && callback(live.host.warn, 'the function onError', onError)
   }
@@ -79,8 +98,8 @@ class Subscription<T> implements FollowedSource<Page<T>> {
     return { type: state.type === 'live' || this.#pageCount === 0 ? 'fresh' : 'behind' }
   }
 
-  current(): Page<T> {
-    this.#own ??= withSharedJson<Page<T>>({ ...this.#shared, entries: [...this.#shared.entries] }, this.#shared)
+  current(): Shown {
+    this.#own ??= this.#present(this.#shared)
     return this.#own
   }
 
@@ -88,7 +107,7 @@ class Subscription<T> implements FollowedSource<Page<T>> {
     return this.#ready
   }
 
-  iterate(): AsyncIterator<Page<T>> {
+  iterate(): AsyncIterator<Shown> {
     let yielded: { readonly page: Page<T>; readonly number: number } | undefined
     const waiters: (() => void)[] = []
     const changed = async (): Promise<void> => new Promise((resolve) => void waiters.push(resolve))
@@ -98,7 +117,7 @@ class Subscription<T> implements FollowedSource<Page<T>> {
       // Successive pages differ. Only a reader that has skipped one can meet its last again.
       return yielded === undefined || yielded.number + 1 === this.#pageCount || !isSamePage(yielded.page, this.#shared)
     }
-    const iterator: AsyncIterator<Page<T>> = {
+    const iterator: AsyncIterator<Shown> = {
       next: async () => {
         while (isOpen() && !hasNews()) await changed()
         this.#throwIfFailed()

@@ -24,16 +24,11 @@ import { checkOperations, isOperation, isUncommitted, type Operation } from '../
 import type { SideCalls } from './direct-calls.ts'
 import type { KeyState, LockHolder } from './key-locks.ts'
 import type { Pair, ReadSet } from './read-set.ts'
+import { tableSourceOf, type TableSource } from './table-sources.ts'
 import type { TransactionFunction, Tx, TxRange, TxView } from './types.ts'
-import type { WriteBack } from './write-back.ts'
+import type { ViewParts } from './view-parts.ts'
 import { WriteBuffer } from './write-buffer.ts'
 
-type ViewParts<T> = {
-  readonly space: string
-  readonly codec: Codec<T>
-  readonly naming: Naming
-  readonly writeBack: WriteBack | undefined
-}
 /** The latest reads of a key without a put between them, and the puts since. `lastStep` orders the last of them. */
 type KeyAccess = { reads: number; puts: number; isParallel: boolean; isPending: boolean; lastStep: number }
 
@@ -65,6 +60,8 @@ export class Run {
   readonly #accesses = new Map<string, KeyAccess>()
   /** For the keys that were read through a schema. */
   readonly #writeBacks = new Map<string, (next: Uint8Array) => Uint8Array>()
+  /** Each rejects if an inserted id exists. */
+  readonly #insertions: Promise<void>[] = []
   readonly #space: string
   readonly #locks: LockHolder
   #pendingReads = 0
@@ -81,18 +78,47 @@ export class Run {
 
   /** Never rejects. */
   async call<R>(body: TransactionFunction<R>): Promise<RunOutcome<R>> {
+    /** Each read has one form for tables, and one for views and their queries. */
+    const read =
+      <Source, Given>(
+        ofTable: (table: TableSource, given: Given) => Promise<unknown>,
+        ofView: (source: Source, given: Given) => Promise<unknown>,
+      ) =>
+      (source: unknown, given?: unknown): Promise<never> =>
+        this.#reading(async () => {
+          const table = tableSourceOf(source)
+          if (table !== undefined) this.#checkParts(table.parts)
+          return (await (table === undefined
+            ? ofView(source as Source, given as Given)
+            : ofTable(table, given as Given))) as never
+        })
     const tx: Tx = {
-      get: (view, key) => this.#reading(async () => this.#get(this.#partsOf(view), key)),
-      getMany: (view, keys) => this.#reading(async () => this.#getMany(this.#partsOf(view), keys)),
-      range: <T>(source: TxView<T> | Query<T>, range?: TxRange) =>
-        this.#reading(async () => this.#range<T>(source, range ?? {})),
-      first: (query, options) => this.#reading(async () => this.#first(query, options ?? {})),
-      count: (source, range) => this.#reading(async () => this.#count(source, range ?? {})),
+      get: read(
+        async (table, id) => (await this.#getRecords(table, [id]))[0],
+        async (view: TxView<unknown>, key: Bytes) => this.#get(this.#partsOf(view), key),
+      ),
+      getMany: read(
+        async (table, ids) => this.#getRecords(table, ids),
+        async (view: TxView<unknown>, keys: readonly Bytes[]) => this.#getMany(this.#partsOf(view), keys),
+      ),
+      range: read(
+        async (table, range) => this.#records(table, range ?? {}, ['limit', 'after']),
+        async (source: TxView<unknown> | Query<unknown>, range?: TxRange) => this.#range(source, range ?? {}),
+      ),
+      first: read(
+        async (table, options) => (await this.#records(table, { ...options, limit: 1 }, ['limit']))[0],
+        async (query: Query<unknown>, options?: TxRange) => this.#first(query, options ?? {}),
+      ),
+      count: read(
+        async (table, range) => this.#countRecords(table, range ?? {}),
+        async (source: object, range?: ViewRange) => this.#count(source, range ?? {}),
+      ),
       do: (...operations) => this.#do(operations),
     }
     try {
       const result = await body(tx)
       this.#checkReturn(result)
+      if (this.#insertions.length > 0) await Promise.all(this.#insertions)
       return this.#refusal ?? { type: 'returned', result }
     } catch (error) {
       return { type: 'threw', error }
@@ -197,17 +223,48 @@ export class Run {
 
   async #range<T>(source: TxView<T> | Query<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
     const query = queryPartsOf(source)
-    const { codec, naming, writeBack } = this.#partsOf((query?.view ?? source) as TxView<T>)
+    const parts = this.#partsOf((query?.view ?? source) as TxView<T>)
     checkRange(range)
     if (query !== undefined) checkOptionNames('tx.range of a query', range, ['limit', 'reverse', 'after'])
     const startStep = this.#step
-    const pairs = await this.#pairs(naming, query, range)
+    const pairs = await this.#pairs(parts.naming, query, range)
     if (query !== undefined) for (const { key } of pairs) this.#onQueried(latin1(key), startStep)
+    return this.#entriesOf(parts, pairs)
+  }
+
+  #entriesOf<T>({ codec, naming, writeBack }: ViewParts<T>, pairs: readonly Pair[]): { key: string; value: T }[] {
     for (const { key, lease, modRevision } of pairs) if (lease !== 0n || modRevision === undefined) this.#keepTtl(key)
     return pairs.map(({ key, value, modRevision = 0 }) => ({
       key: text(key.subarray(naming.prefix.length)),
       value: this.#decode({ codec, writeBack }, key, modRevision, value),
     }))
+  }
+
+  async #getRecords(table: TableSource, given: readonly unknown[]): Promise<unknown[]> {
+    if (!Array.isArray(given)) refuse('invalid-request', 'tx.getMany takes a table and an array of ids')
+    const ids = given.map(table.checkedId)
+    const [isHidden, values] = await Promise.all([table.isHidden(this.reads), this.#getMany(table.parts, ids)])
+    return ids.map((id, at) => (isHidden || values[at] === undefined ? undefined : table.recordOf(values[at], id)))
+  }
+
+  async #records(table: TableSource, range: TxRange, names: readonly string[]): Promise<unknown[]> {
+    checkRange(range)
+    checkOptionNames('a read of a table in a transaction', range, names)
+    const { limit = Infinity, after } = range
+    const [own, startStep] = [this.writes.overlay(table.parts.naming.intervalOf({})), this.#step]
+    if (limit === 0 || (await table.isHidden(this.reads))) return []
+    const pairs = await table.rows(this.reads, own, { limit, after })
+    for (const { key } of pairs) this.#onQueried(latin1(key), startStep)
+    return this.#entriesOf(table.parts, pairs).map(({ key, value }) => table.recordOf(value, key))
+  }
+
+  async #countRecords(table: TableSource, range: ViewRange): Promise<number> {
+    checkOptionNames('tx.count of a table', range, [])
+    const keys = table.parts.naming.intervalOf({})
+    const [written, own] = [this.writes.keysIn(keys), this.writes.overlay(keys)]
+    if (await table.isHidden(this.reads)) return 0
+    if (written !== undefined) return table.count(this.reads, own, written)
+    return (await table.rows(this.reads, own, { limit: Infinity, after: undefined })).length
   }
 
   /** A query counts as a further read of a record only if the function has used that record while it was pending. */
@@ -265,7 +322,7 @@ export class Run {
         this.#checkSpace(operation.space ?? this.#space, 'an operation')
         if (operation.request.type === 'range')
           refuse('invalid-request', 'tx.do returns no results: read with tx.get or tx.range')
-        const name = this.writes.add(operation, this.#keptTtls)
+        const name = this.writes.add(this.#checkedInsertion(operation), this.#keptTtls)
         if (name !== undefined) this.#onPut(name)
         else if (operation.request.type === 'deleteRange') this.#onDeleted(spanOf(operation.request.deleteRange))
       }
@@ -273,6 +330,21 @@ export class Run {
       this.#refusal ??= { type: 'threw', error }
       throw error
     }
+  }
+
+  /** An insertion is a put of a key that does not exist, as the run's earlier writes have left it. */
+  #checkedInsertion(operation: Operation<unknown>): Operation<unknown> {
+    if (operation.insertion === undefined) return operation
+    const { key, put, exists } = operation.insertion
+    const own = this.writes.get(key)
+    if (own?.put !== undefined) throw exists()
+    if (own !== undefined) return put
+    const checking = this.reads
+      .get(key, latin1(key))
+      .then(({ value }) => (value ? Promise.reject(exists()) : undefined))
+    handleRejection(checking)
+    this.#insertions.push(checking)
+    return put
   }
 
   #onPut(name: string): void {
@@ -300,6 +372,11 @@ export class Run {
       refuse('invalid-request', 'a read of tx takes a view first, as in tx.get(client.with({ prefix }), key)')
     this.#checkSpace(parts.space, 'a view')
     return parts
+  }
+
+  #checkParts({ space }: ViewParts<object>): void {
+    this.#checkOpen()
+    this.#checkSpace(space, 'a table')
   }
 
   #checkSpace(origin: string, what: string): void {

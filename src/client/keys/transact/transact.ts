@@ -281,6 +281,7 @@ const REFUSALS: readonly string[] = [
   'permission-denied',
   'lease-not-found',
   'unique-violation',
+  'precondition-failed',
 ]
 
 function isOversized({ code, message, cause }: SkeinError): boolean {

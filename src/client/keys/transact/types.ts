@@ -11,6 +11,20 @@ export type TxView<T> = {
   readonly op: Operations<T>
 }
 
+/** A table or its query, as a transaction reads it. */
+export interface TxRecords<Found> {
+  /** Gives it its type. */
+  first(): Promise<Found | undefined>
+}
+
+/** A table without tenants, or one tenant's records. */
+export interface TxTable<Found> {
+  /** Gives it its type. */
+  get(id: string): Promise<Found | undefined>
+  /** Tells it from a view. */
+  readonly insert: unknown
+}
+
 /** The keys that `tx.range` reads. `{}` is the whole view. */
 export type TxRange = ViewRange & {
   /** The maximum number of entries. Keys beyond the last one cause no conflict. Default: no limit. */
@@ -23,8 +37,12 @@ export type TxRange = ViewRange & {
 
 /** What a transaction function reads and writes through. Its reads see its own puts and deletes. */
 export interface Tx {
+  /** Reads a table's record, or resolves with undefined. */
+  get<Found>(table: TxTable<Found>, id: string): Promise<Found | undefined>
   /** Reads a key's value, or resolves with undefined. */
   get<T>(view: TxView<T>, key: Bytes): Promise<T | undefined>
+  /** Reads a table's records in the order given, with undefined for missing ones. */
+  getMany<Found>(table: TxTable<Found>, ids: readonly string[]): Promise<(Found | undefined)[]>
   /** Reads values in the order given, with undefined for missing keys. */
   getMany<T>(view: TxView<T>, keys: readonly Bytes[]): Promise<(T | undefined)[]>
   /**
@@ -40,13 +58,17 @@ export interface Tx {
     query: Query<T>,
     options?: Omit<PageOptions, 'count'>,
   ): Promise<{ readonly key: string; readonly value: T }[]>
+  /** Reads the matches of a table's query, by default all. A change of any record that it has examined is a conflict. */
+  range<Found>(query: TxRecords<Found>, options?: Pick<PageOptions, 'limit' | 'after'>): Promise<Found[]>
   /** Reads the first match of a query, or resolves with undefined. A record that comes to precede it is a conflict too. */
   first<T>(
     query: Query<T>,
     options?: Pick<PageOptions, 'reverse'>,
   ): Promise<{ readonly key: string; readonly value: T } | undefined>
+  /** Reads the first match of a table's query, or resolves with undefined. */
+  first<Found>(query: TxRecords<Found>): Promise<Found | undefined>
   /** Counts the matches of a query, or the keys of a view's range. The commit fails if their number has changed. */
-  count<T>(source: Query<T> | TxView<T>, range?: ViewRange): Promise<number>
+  count<T>(source: Query<T> | TxView<T> | TxRecords<T>, range?: ViewRange): Promise<number>
   /** Adds operations of views and queues to the commit. The last put or delete of a key wins. */
   do(...operations: readonly Operation<unknown>[]): void
 }

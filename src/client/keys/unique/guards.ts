@@ -212,10 +212,18 @@ export class GuardedTxn {
   }
 }
 
-const abort = ({ put: { key } }: PlacedPut, revision: number): RequestOp => ({
+/** A read of a revision that can never exist, which fails its whole transaction. The error names that revision. */
+export const abortAt = (key: Uint8Array, revision: number): RequestOp => ({
   type: 'range',
   range: { ...RANGE_DEFAULTS, key, revision },
 })
+
+export const abortedAt = (error: unknown): number | undefined =>
+  error instanceof SkeinError && error.code === 'future-revision'
+    ? Number(ABORT_REVISION.exec(error.message)?.[0])
+    : undefined
+
+const abort = ({ put: { key } }: PlacedPut, revision: number): RequestOp => abortAt(key, revision)
 
 const isEnforced = ({ definition }: Constraint): Compare => ({
   ...neverHolds(keysOfView(definition)),

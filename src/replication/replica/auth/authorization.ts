@@ -27,7 +27,8 @@ export function authorizeWrite(
   user: CommandUser | undefined,
   operation: Operation,
 ): Failure | undefined {
-  if (!state.auth.isEnabled || (operation.type === 'do' && operation.isAutomatic === true)) return undefined
+  const isOfLeader = (operation.type === 'do' || operation.type === 'txn') && operation.isAutomatic === true
+  if (!state.auth.isEnabled || isOfLeader) return undefined
   switch (operation.type) {
     case 'put':
       return withPrincipal(state, user, (principal) => authorizePut(principal, operation.request))

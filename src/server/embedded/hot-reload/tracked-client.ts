@@ -9,7 +9,9 @@ const signals = createSignals()
 
 /** The methods of clients, spaces and views that return something to close, and those that return another view or a query. */
 const WATCHING: readonly string[] = ['watch', 'follow', 'followAll']
-const DERIVING: readonly string[] = ['with', 'map', 'partition', 'index', 'where', 'filter']
+const DERIVING: readonly string[] = 'with map partition index where filter search table of acrossTenants orderBy'.split(
+  ' ',
+)
 
 /** What `Skein.open` adds. */
 export type Tracking = Evaluation & {

@@ -13,7 +13,7 @@ import { withStateOnly } from './permitted-entries.ts'
 
 const TRIMMED_PER_STEP = 1_000
 
-type Declare = (index: Pick<IndexRecord, 'definition' | 'phase'>) => void
+type Declare = (index: Pick<IndexRecord, 'definition' | 'phase'>, ofParent: readonly IndexRecord[]) => void
 
 /** Whether the shard has handed some of these keys to a child. */
 export function hasMovedKeys({ end }: FieldIndexes, { rangeEnd }: KeyInterval): boolean {
@@ -59,12 +59,13 @@ export function inherit(
   })
   // Drops come first, because they make room under the limit of indexes.
   for (const { definition, phase } of ofParent)
-    if (phase.type === 'dropped' && indexes.find(definition)?.phase.type !== 'dropped') declare({ definition, phase })
+    if (phase.type === 'dropped' && indexes.find(definition)?.phase.type !== 'dropped')
+      declare({ definition, phase }, ofParent)
   for (const { definition, phase } of ofParent) {
     const own = indexes.find(definition)?.phase.type
     const isRestarted = own === 'dropped' || (own === 'failed' && phase.type !== 'failed')
     if (phase.type === 'dropped' || (own !== undefined && !isRestarted)) continue
-    declare({ definition, phase: own === undefined && !hasKeys ? { type: 'ready' } : UNBUILT })
+    declare({ definition, phase: own === undefined && !hasKeys ? { type: 'ready' } : UNBUILT }, ofParent)
   }
   for (const { definition, isUnique } of ofParent) {
     const own = indexes.find(definition)

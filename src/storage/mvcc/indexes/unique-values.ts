@@ -13,7 +13,6 @@ import {
   entriesAfter,
   entriesWithin,
   parseIndexedRecord,
-  scopedKeyOf,
   successor,
   uniqueValueOf,
   uniqueViolation,
@@ -37,7 +36,7 @@ const ENTRIES_PER_READ = 4
 const NEWEST = Number.MAX_SAFE_INTEGER
 
 export function isConstrained(indexes: FieldIndexes, key: Uint8Array): boolean {
-  return indexes.unique.length > 0 && indexes.unique.some((index) => scopedKeyOf(index, latin1(key)) !== undefined)
+  return indexes.hasUnique && indexes.uniqueOf(latin1(key)).length > 0
 }
 
 /** Call once all of a request's operations have run. */
@@ -75,7 +74,7 @@ function additionsOf(indexes: FieldIndexes, put: PutRequest, before: Uint8Array 
   if (record === undefined) return []
   const key = latin1(put.key)
   const oldRecord = parseVersion(before)?.record
-  return indexes.unique.flatMap((index) => {
+  return indexes.uniqueOf(key).flatMap((index) => {
     const now = encodeRecord(index, key, record)
     const kept = keptElements(oldRecord && encodeRecord(index, key, oldRecord), now)
     const added = now.elements.filter((element) => !kept.has(element))

@@ -1,0 +1,94 @@
+/** Hash aggregation: the count, sums, minima and maxima of each group of matching records. */
+import { excerpt, failure, fromLatin1, text, type Failure } from '../../../platform/base/index.ts'
+import type { GroupsGoal, JsonScalar, SelectedGroup, TableRow } from '../../../protocol/wire/index.ts'
+import { encodeField, ExactSum, fieldReaderOf, SELECT_LIMITS } from '../../../protocol/wire/index.ts'
+
+type Extreme = { value: JsonScalar; encoded: string | undefined }
+type GroupTotals = {
+  readonly by: readonly JsonScalar[]
+  count: number
+  readonly sums: readonly ExactSum[]
+  /** The minima, and then the maxima. */
+  readonly extremes: readonly Extreme[]
+}
+type Column = { readonly field: string; readonly read: (row: TableRow) => unknown }
+
+/** What each of a group's values takes in a response, beside the length of a string. */
+const VALUE_BYTES = 24
+
+const columnsOf = (fields: readonly string[]): readonly Column[] =>
+  fields.map((field) => ({ field, read: fieldReaderOf(field) }))
+
+export class Groups {
+  sizeBytes = 0
+  readonly #by: readonly Column[]
+  readonly #summed: readonly Column[]
+  readonly #compared: readonly Column[]
+  readonly #minCount: number
+  readonly #groups = new Map<string, GroupTotals>()
+
+  constructor({ by, sum, min, max }: GroupsGoal) {
+    this.#by = columnsOf(by)
+    this.#summed = columnsOf(sum)
+    this.#compared = columnsOf([...min, ...max])
+    this.#minCount = min.length
+  }
+
+  /** As in SQL, null and missing values count in no sum, minimum or maximum. */
+  add(row: TableRow): Failure | undefined {
+    let name = ''
+    for (const column of this.#by) {
+      const encoded = encodeField(column.read(row))
+      if (encoded === undefined) return unfit(column, row, 'is an object or an array')
+      name += encoded
+    }
+    const group = this.#groups.get(name) ?? this.#open(name, row)
+    group.count++
+    for (let at = 0; at < this.#summed.length; at++) {
+      const column = this.#summed[at] as Column
+      const value = column.read(row) ?? 0
+      if (typeof value !== 'number') return unfit(column, row, 'is no number')
+      group.sums[at]?.add(value)
+    }
+    for (let at = 0; at < this.#compared.length; at++) {
+      const [column, extreme] = [this.#compared[at] as Column, group.extremes[at] as Extreme]
+      const value = column.read(row) ?? null
+      const encoded = encodeField(value)
+      if (encoded === undefined) return unfit(column, row, 'is an object or an array')
+      const known = extreme.encoded
+      if (value === null || (known !== undefined && (at < this.#minCount ? encoded >= known : encoded <= known)))
+        continue
+      this.sizeBytes += encoded.length - (known?.length ?? 0)
+      extreme.value = value as JsonScalar
+      extreme.encoded = encoded
+    }
+    return this.#groups.size > SELECT_LIMITS.groups || this.sizeBytes > SELECT_LIMITS.groupBytes ? TOO_MANY : undefined
+  }
+
+  *results(): Iterable<SelectedGroup> {
+    for (const { by, count, sums, extremes } of this.#groups.values()) {
+      const values = extremes.map(({ value }) => value)
+      yield [by, count, sums.map((sum) => sum.partial()), values.slice(0, this.#minCount), values.slice(this.#minCount)]
+    }
+  }
+
+  #open(name: string, row: TableRow): GroupTotals {
+    const group: GroupTotals = {
+      by: this.#by.map(({ read }) => (read(row) ?? null) as JsonScalar),
+      count: 0,
+      sums: this.#summed.map(() => new ExactSum()),
+      extremes: this.#compared.map(() => ({ value: null, encoded: undefined })),
+    }
+    this.#groups.set(name, group)
+    this.sizeBytes += name.length + VALUE_BYTES * (1 + group.sums.length + group.extremes.length)
+    return group
+  }
+}
+
+const TOO_MANY = failure(
+  'invalid-request',
+  `an aggregate has at most ${SELECT_LIMITS.groups} groups and ${SELECT_LIMITS.groupBytes / 1_048_576} MiB: narrow it with where, or scan the records`,
+)
+
+const unfit = ({ field }: Column, { key }: TableRow, why: string): Failure =>
+  failure('invalid-request', `cannot aggregate ${field}: in ${excerpt(text(fromLatin1(key)))} it ${why}`)
