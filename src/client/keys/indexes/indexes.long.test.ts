@@ -23,6 +23,10 @@ clusterTest(
     let scanned = 0
     for await (const { key, value } of open.scan()) if (scanned++ === 0) await tickets.put(key, { ...value, n: 1e6 })
     assert.equal(scanned, 1_200)
+    const found = []
+    for await (const { key } of open.scan())
+      if (found.push(key) === 1) await tickets.put('2398', { status: 'open', n: -1 })
+    assert.deepEqual([found.length, found.at(-2)], [1_200, '2398'])
     await tickets.put('x', { status: 'open', n: 1, tags: ['a', 'b', 'a'], owner: { name: 'Zoë' } })
     assert.equal(
       keysOf(await tickets.index(['tags[]', 'owner.name']).where({ tags: 'a', 'owner.name': 'Zoë' }).page()),
