@@ -17,6 +17,7 @@ import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
 import { benchSearch } from './search/index.ts'
 import { benchShardedIndexes } from './sharded-indexes.ts'
+import { benchTables } from './tables.ts'
 import { benchSizing } from './sizing/index.ts'
 import { benchSleepers } from './steps/sleepers.ts'
 import { benchSteps } from './steps/throughput.ts'
@@ -54,6 +55,8 @@ indexes [RECORDS]
     CPU time of builds, writes, pages and counts with secondary indexes, against PostgreSQL's jsonb.
 search [RECORDS]
     CPU time, bytes and relevance of text search, against SQLite's FTS5. Needs Node.js 24 and Debian's dict-gcide.
+tables [RECORDS]
+    CPU time of a table's loading, reports, lists and deletion, against SQLite. Needs Node.js 24.
 sharded-indexes [RECORDS]
     CPU time of a page within one partition key, and of one across all, at 1 and 100 shards.
 index-build [RECORDS]
@@ -103,6 +106,7 @@ else if (what === 'cost') await benchCost(count === undefined ? [] : [count, ...
 else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'search') await benchSearch(Number(count ?? (isSmoke ? 500 : 22_000)), isSmoke)
+else if (what === 'tables') await benchTables(Number(count ?? (isSmoke ? 1_000 : 100_000)))
 else if (what === 'sharded-indexes') await benchShardedIndexes(Number(count ?? (isSmoke ? 1_000 : 50_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
 else if (what === 'steps') await benchSteps(isSmoke)
