@@ -3,7 +3,7 @@ import { fromLatin1, latin1, type SpaceId } from '../../../platform/base/index.t
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import { deletionMarkOf, successor, tenantOfKey, tenantPrefixOf } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
-import { storedKey } from '../version-encoding.ts'
+import { stepsOf, storedKey } from '../version-encoding.ts'
 import { liveVersion, versionInterval, visitLive, visitLiveInReverse, type VersionSource } from '../versions.ts'
 
 /** A space at one revision, and the work that is left in the time slice. */
@@ -24,6 +24,13 @@ export function* visitKeys(
   visit: (stored: Uint8Array) => boolean,
 ): Work<void> {
   if (from >= to) return
+  if (to === `${from}\0`) {
+    if (budget.left <= 0) yield
+    const stored = liveVersion(versions.reader, versions.space, fromLatin1(from), revision)
+    budget.left -= stored === undefined ? 1 : stepsOf(stored)
+    if (stored !== undefined) visit(stored)
+    return
+  }
   let interval = versionInterval(versions.space, fromLatin1(from), fromLatin1(to))
   budget.left -= SEEK_STEPS
   for (;;) {
