@@ -1,6 +1,7 @@
 /** Tables beside failovers, users, splits and upgrades. */
 import assert from 'node:assert/strict'
 import { enableAuth } from '../../lab/scenarios/mixed/users.ts'
+import { fillStore, SMALL_QUOTA } from '../full-store.testkit.ts'
 import { connectClient } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { customersOf, idsOf, invoicesOf, numbered } from './invoices.testkit.ts'
@@ -133,4 +134,39 @@ clusterTest(
     await counting(notes.where({ kind: 'a' }))
     assert.equal((await notes.get('count'))?.n, 10_001)
   },
+)
+
+clusterTest('scans keep their revision after more changes than an index can undo', async ({ clients: [ann] }) => {
+  const notes = ann.table<{ n: number }>('notes', { indexes: [['n']] })
+  const view = ann.with<{ n: number }>({ prefix: '~/~notes/', perPartition: true })
+  const numbers = Array.from({ length: 1_200 }, (_, n) => n)
+  await notes.insertMany(numbers.map((n) => ({ n })))
+  const ofTable = notes.orderBy('n', 'desc').scan()[Symbol.asyncIterator]()
+  const ofView = view.index(['n']).where().scan({ reverse: true })[Symbol.asyncIterator]()
+  await Promise.all([ofTable.next(), ofView.next()])
+  // Values that are no records cost the least, and count as changes too.
+  const junk = ann.with<number>({ prefix: '~/~notes/junk' })
+  for (let from = 0; from <= 50_000; from += 2_000)
+    await ann
+      .txn()
+      .do(...Array.from({ length: 2_000 }, (_, n) => junk.op.put(String(from + n), 0)))
+      .commit()
+  await notes.patch((await notes.where({ n: 0 }).first())?.id ?? '', { n: 5_000 })
+  const found: number[][] = [[], []]
+  for await (const { n } of { [Symbol.asyncIterator]: () => ofTable }) found[0]?.push(n)
+  for await (const { value } of { [Symbol.asyncIterator]: () => ofView }) found[1]?.push(value.n)
+  const expected = numbers.slice(0, -1).toReversed()
+  assert.deepEqual(found, [expected, expected])
+})
+
+clusterTest(
+  'a full store still deletes a tenant',
+  async ({ clients: [ann] }) => {
+    const mine = invoicesOf(ann).of('acme')
+    await mine.insertMany(numbered(300, (total) => ({ status: 'open', total })))
+    await fillStore(ann)
+    await ann.tenant('acme').delete({ timeoutMs: 60_000 })
+    assert.equal((await ann.range({ prefix: '~acme/', countOnly: true })).count, 0)
+  },
+  SMALL_QUOTA,
 )

@@ -62,3 +62,28 @@ operatorTest('a restore keeps old duplicates and the constraint, and makes no ne
   const keys = (await deskOf(restored).scan().all()).map(({ key }) => key)
   assert.deepEqual(keys, ['a/t/1', 'a/t/2', 'a/t/3', 'a/t/lost5'])
 })
+
+operatorTest(
+  'a restored sharded space has its tables, and nothing of a tenant that was being deleted',
+  async (operator) => {
+    const { it, client, save, open } = operator
+    await client.spaces.createSharded('desk', { splits: ['~b/'] })
+    const notesOf = (of: Client) =>
+      of.space('desk', { kind: 'sharded' }).table<{ text: string }>('notes', { perTenant: true, unique: [['text']] })
+    const notes = Array.from({ length: 120 }, (_, n) => ({ text: `${n}`, padding: 'x'.repeat(33_000) }))
+    await notesOf(client).of('a').insertMany(notes)
+    await notesOf(client).of('b').insert({ text: 'stays' })
+    const deleting = client.space('desk', { kind: 'sharded' }).tenant('a').delete()
+    while ((await notesOf(client).of('a').first()) !== undefined);
+    const opened = await open(await save())
+    await deleting
+
+    const fresh = createSimCluster(it.simulation, 1, {}, [], 2)
+    await it.until('it has a leader', () => fresh.leader() !== undefined)
+    const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
+    await restored.maintenance.finishUpgrade()
+    await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, 'desk')
+    assert.deepEqual(await deskOf(restored).scan({ prefix: '~a/', keysOnly: true, limit: 1 }).all(), [])
+    await assert.rejects(notesOf(restored).of('b').insert({ text: 'stays' }), { code: 'unique-violation' })
+  },
+)

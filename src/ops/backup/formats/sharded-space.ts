@@ -3,7 +3,16 @@
  * split moves. The first record holds the split keys. The first byte of each record's key is its type (`RECORD`).
  */
 import type { Result } from '../../../platform/base/index.ts'
-import { compareBytes, concatBytes, EMPTY, equalBytes, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  equalBytes,
+  latin1,
+  SkeinError,
+  text,
+  utf8,
+} from '../../../platform/base/index.ts'
 import { codecs, type Client, type Entry, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import type { CallOptions, InstantSource, ShardedSnapshot } from '../../../client/index.ts'
 import type {
@@ -21,7 +30,9 @@ import {
   SPACE_USERS_RESPONSE,
   MAX_INITIAL_SHARDS,
   partitionKeyOf,
+  recordsOfTenant,
   RESTORE_MARKER_KEY,
+  tenantOfMark,
 } from '../../../protocol/wire/index.ts'
 import { restorePermissions, settingsOfInfo, usersToSave } from './available-space.ts'
 import { putMissing } from './missing-keys.ts'
@@ -194,7 +205,7 @@ export async function* encodeShardedSpace(
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const { key, value } of content.pairs) {
+  for await (const { key, value } of withoutDeletedTenants(content.pairs)) {
     block.push(record(RECORD.key, key, value))
     sizeBytes += key.length + value.length
     if (sizeBytes < BLOCK_BYTES) continue
@@ -212,6 +223,20 @@ export async function* encodeShardedSpace(
   const indexes = await content.indexes()
   if (indexes !== undefined) yield encoder.block([record(RECORD.indexes, EMPTY, indexes)])
   yield encoder.end()
+}
+
+/**
+ * A restore writes key by key. The leader would remove a tenant's mark before its last records arrive, and those would stay.
+ * So the backup has the deletion complete.
+ */
+async function* withoutDeletedTenants(pairs: AsyncIterable<BackupPair>): AsyncGenerator<BackupPair> {
+  let hiddenEnd = ''
+  for await (const pair of pairs) {
+    const key = latin1(pair.key)
+    const tenant = tenantOfMark(key)
+    if (tenant !== undefined) hiddenEnd = recordsOfTenant(tenant).to
+    if (key >= hiddenEnd) yield pair
+  }
 }
 
 /** Reads from a snapshot. If there is none, or a full shard compacts it, the rest is read one partition key at a time. */
