@@ -54,6 +54,15 @@ test('unique names stay unique, and merged pages agree with their records, besid
   ])
 })
 
+test('tables keep their sums while tenants are deleted, beside a restore', async () => {
+  await reach({ workloads: ['tables'], operators: ['restore-cluster'] }, [
+    'tables transfers',
+    'tables comparisons',
+    'tables deletions',
+    'restore-cluster checked by tables',
+  ])
+})
+
 test('indexes and live queries agree with their records beside an undo and a restore', async () => {
   await reach({ workloads: ['indexes'], operators: ['undo', 'restore-cluster'] }, [
     'indexes pages',
@@ -77,6 +86,13 @@ test('sharded indexes and searches agree with their records through splits, besi
     'sharded-indexes children',
     'sharded-indexes restores',
     'undo done',
+  ])
+})
+
+test('tables are refused until the upgrade is finished', async () => {
+  await reach({ workloads: ['tables'], operators: ['upgrade'], release: '0.11.0' }, [
+    'tables refusals',
+    'tables reports',
   ])
 })
 

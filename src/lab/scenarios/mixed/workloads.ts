@@ -32,6 +32,7 @@ import { AUDIT_LOG } from './workload-notary.ts'
 import { JOBS } from './workload-queue.ts'
 import { LINKED_SITES } from './workload-sites.ts'
 import { RUNS } from './workload-steps.ts'
+import { TABLES } from './workload-tables.ts'
 import type { MixedWorkload, WorkloadHooks } from './workload.ts'
 
 const BULLMQ_CHANCE = 0.4
@@ -112,6 +113,7 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   RUNS,
   INDEXES,
   QUERIES,
+  TABLES,
   ARCHIVE,
   fromTemplate(SHARDED_INDEX_KEYS, {
     data: { kind: 'sharded', name: INDEXED_SPACE },

@@ -1,0 +1,112 @@
+/** Bugs in the keys, queries and transactions of tables, and in the deletion of tenants. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const [CLIENT, STORAGE] = ['src/client/tables', 'src/storage/mvcc/tables']
+const [TABLES, QUERIES] = [`${CLIENT}/tables.test.ts`, `${CLIENT}/queries.test.ts`]
+
+const NAMES = { file: TABLES, name: 'no name or id reaches the records of another tenant or table' }
+const DECLARING = { file: TABLES, name: 'concurrent first uses lose no part of a declaration' }
+const COMMITS = { file: TABLES, name: 'operations of tables commit with others, or fail the whole transaction' }
+const SCAN = { file: QUERIES, name: 'a scan and what it includes read one revision' }
+const CONFLICTS = { file: QUERIES, name: 'a transaction conflicts with a change in the range that it has examined' }
+const COUNTS = { file: QUERIES, name: 'a repeated count follows every change, and a transaction’s earlier revision' }
+const SUMS = { file: QUERIES, name: 'sums are exact whatever their order, or refused' }
+const DELETION = {
+  file: `${CLIENT}/clusters.long.test.ts`,
+  name: 'a deleted tenant is hidden at once, and the next leader finishes after all servers have crashed',
+}
+const MODEL = {
+  file: `${CLIENT}/sqlite-model.long.test.ts`,
+  name: 'queries agree with SQLite, with and without each index',
+}
+
+export const TABLE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'table-name-keeps-percent',
+    bug: 'a percent sign is not escaped, so two tenants share their keys',
+    edits: [{ file: 'src/protocol/wire/table-keys.ts', text: '\\x1f%/~]', replacement: '\\x1f/~]' }],
+    test: NAMES,
+  },
+  {
+    name: 'table-declaration-overwrites',
+    bug: 'a client that has lost the race for a declaration takes its own for stored',
+    edits: [
+      {
+        file: `${CLIENT}/declarations.ts`,
+        text: 'deadline.limits())).succeeded',
+        replacement: 'deadline.limits())).revision > 0',
+      },
+    ],
+    test: DECLARING,
+  },
+  {
+    name: 'table-insert-replaces',
+    bug: 'an insertion has no guard',
+    edits: [
+      { file: 'src/client/keys/table-guards.ts', text: '...insertions,', replacement: '...insertions.slice(1),' },
+    ],
+    test: COMMITS,
+  },
+  {
+    name: 'table-scan-mixes-revisions',
+    bug: 'each request of a query reads the newest revision',
+    edits: [{ file: `${CLIENT}/reading.ts`, text: 'select, this.revision,', replacement: 'select, 0,' }],
+    test: SCAN,
+  },
+  {
+    name: 'table-guard-misses-update',
+    bug: 'a query without an index guards only the number of its keys',
+    edits: [{ file: `${CLIENT}/transact-source.ts`, text: 'revision + 1)', replacement: 'revision + 1_000)' }],
+    test: CONFLICTS,
+  },
+  {
+    name: 'table-count-from-the-future',
+    bug: 'a remembered count answers for a revision before its last change',
+    edits: [
+      {
+        file: `${STORAGE}/entry-counts.ts`,
+        text: 'Math.min(known.revision, revision)',
+        replacement: 'Math.max(known.revision, 0 * revision)',
+      },
+    ],
+    test: COUNTS,
+  },
+  {
+    name: 'table-sum-rounds-early',
+    bug: 'a sum drops its rounding errors',
+    edits: [
+      { file: 'src/protocol/wire/exact-sum.ts', text: 'parts[kept++] = error', replacement: 'parts[kept] = error' },
+    ],
+    test: SUMS,
+  },
+  {
+    name: 'table-stops-among-ties',
+    bug: 'a branch ends among records that its index does not order',
+    edits: [
+      {
+        file: `${STORAGE}/evaluation.ts`,
+        text: 'position, this.#plan.orderedCount)',
+        replacement: 'position, this.#plan.orderedCount + 1)',
+      },
+    ],
+    test: MODEL,
+  },
+  {
+    name: 'tenant-deletion-not-resumed',
+    bug: 'a restarted server looks for no marks',
+    edits: [{ file: `${STORAGE}/deleted-tenants.ts`, text: '#isSearched = false', replacement: '#isSearched = true' }],
+    test: DELETION,
+  },
+  {
+    name: 'tenant-writes-while-deleted',
+    bug: 'a write ignores the mark of its tenant',
+    edits: [
+      {
+        file: 'src/client/keys/table-guards.ts',
+        text: 'abortIfExists(fromLatin1(mark), error)',
+        replacement: 'abortIfExists(fromLatin1(`${mark}0`), error)',
+      },
+    ],
+    test: DELETION,
+  },
+]
