@@ -42,7 +42,7 @@ function assertBackupThenPrune(commands: readonly ReturnType<typeof understand>[
       ['prune', target],
     ],
   )
-  assert.deepEqual([backup?.flag('all-spaces'), backup?.flag('files'), prune?.text('keep')], [true, true, '14d'])
+  assert.deepEqual([backup?.text('space'), prune?.text('keep')], [undefined, '14d'])
 }
 
 const VARIANTS: readonly (readonly string[])[] = [
@@ -69,7 +69,7 @@ const VARIANTS: readonly (readonly string[])[] = [
 describe('the chart', { skip: missing('helm') }, () => {
   test('helm lint passes, and invalid settings are rejected', () => {
     for (const settings of VARIANTS) assert.match(lint(settings), /0 chart\(s\) failed/)
-    assert.throws(() => render([]), /Without TLS anybody/)
+    assert.throws(() => render([]), /Without TLS the network/)
     assert.throws(() => render(['insecure=true', 'replicas=2']), /could not begin/)
     assert.throws(() => render(['insecure=true', 'tls.clientCertAuth=true']), /needs tls.secretName/)
     assert.throws(() => render(['insecure=true', 'replicas=0']), /replicas/)
