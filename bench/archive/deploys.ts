@@ -56,9 +56,11 @@ class Service {
     if (isReady) this.#live = next
     for (const { length } = this.acknowledged; this.acknowledged.length < length + 10;) await pause(20)
     const times = this.acknowledged.slice(Math.max(0, from - 1)).map(({ atMs }) => atMs)
-    return times
+    const gapMs = times
       .toSorted((one, other) => one - other)
       .reduce((most, atMs, at, all) => Math.max(most, atMs - (all[at - 1] ?? atMs)), 0)
+    console.error(`${options.name} ${failure ?? (isReady ? 'serves' : 'has not started')}: no write for ${gapMs} ms`)
+    return gapMs
   }
 
   /** Stops the service, and resolves with the number of acknowledged writes that it lacked. */
