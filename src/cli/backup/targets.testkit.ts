@@ -110,6 +110,33 @@ export async function startGarage(t: TestContext, directory: string): Promise<st
   return `127.0.0.1:${port}`
 }
 
+/** It is optional, even in CI. */
+export const lacksSeaweedFs = (): string | false =>
+  spawnSync('weed', ['version']).status !== 0 && 'weed is not installed'
+
+export async function startSeaweedFs(t: TestContext, directory: string): Promise<string> {
+  const port = await freePortRange(8)
+  const file = join(directory, 's3.json')
+  const credentials = [{ accessKey: KEY.id, secretKey: KEY.secret }]
+  writeFileSync(file, JSON.stringify({ identities: [{ name: 'test', credentials, actions: ['Admin'] }] }))
+  const ports = ['s3', 'master', 'volume', 'filer'].flatMap((name, at) => [
+    `-${name}.port=${port + 2 * at}`,
+    `-${name}.port.grpc=${port + 2 * at + 1}`,
+  ])
+  const words = ['server', `-dir=${directory}`, '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-s3', `-s3.config=${file}`]
+  start(
+    t,
+    'weed',
+    [...words, ...ports, '-s3.port.iceberg=0', '-master.volumeSizeLimitMB=64', '-master.telemetry=false'],
+    { HOME: directory },
+  )
+  const s3 = s3Client(`127.0.0.1:${port}`, KEY)
+  const accepts = async (path: string): Promise<boolean> =>
+    (await s3('PUT', path).catch(() => undefined))?.status === 200
+  await untilTrue('SeaweedFS has a bucket', async () => accepts('/backups'))
+  return `127.0.0.1:${port}`
+}
+
 /** Backs up twice, restores from the first backup, and prunes it. Resolves with what the prune wrote to stderr. */
 export async function roundTrip({ at, s3 }: Source, address: string): Promise<string> {
   const location = 's3://backups/every night+größe'

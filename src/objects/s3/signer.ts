@@ -16,7 +16,8 @@ export type Signer = {
 
 /**
  * Signs a request with SigV4 and returns all its headers, which must include `host`. `payload` is the body's SHA-256 in
- * hex, or `UNSIGNED-PAYLOAD` (the default).
+ * hex, or `UNSIGNED-PAYLOAD` (the default). A request with Google's headers gets Google's form of the signature, because
+ * Google Cloud Storage refuses a mix with Amazon's.
  */
 export function signedFields(
   { method, path, fields }: HttpRequest,
@@ -25,10 +26,12 @@ export function signedFields(
   payload: string = 'UNSIGNED-PAYLOAD',
 ): ReadonlyMap<string, string> {
   const time = basicDate(nowMs)
-  const all = new Map([...fields, ['x-amz-date', time], ['x-amz-content-sha256', payload]])
-  if (token !== undefined) all.set('x-amz-security-token', token)
+  const isGoogle = Array.from(fields.keys()).some((name) => name.startsWith('x-goog-'))
+  const [prefix, version, service] = isGoogle ? ['x-goog', 'GOOG4', 'storage/goog4'] : ['x-amz', 'AWS4', 's3/aws4']
+  const all = new Map([...fields, [`${prefix}-date`, time], [`${prefix}-content-sha256`, payload]])
+  if (token !== undefined && !isGoogle) all.set('x-amz-security-token', token)
   const names = Array.from(all.keys()).sort()
-  const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
+  const scope = `${time.slice(0, 8)}/${region}/${service}_request`
   const request = { method, path, fields: all }
   const unsigned: Signature = {
     keyId: id,
@@ -44,7 +47,7 @@ export function signedFields(
   const credential = `Credential=${id}/${scope}`
   return all.set(
     'authorization',
-    `AWS4-HMAC-SHA256 ${credential},SignedHeaders=${names.join(';')},Signature=${signature}`,
+    `${version}-HMAC-SHA256 ${credential},SignedHeaders=${names.join(';')},Signature=${signature}`,
   )
 }
 

@@ -229,7 +229,7 @@ const sentAsLatin1: HeaderForm = (value, name) =>
   foldingWhitespace(/^(?:x-amz-meta-|content-)/.test(name) ? latin1(utf8(value)) : value)
 
 function signCanonical(canonical: string, { time, scope }: Signature, key: Uint8Array): string {
-  return sign(key, [ALGORITHM, time, scope, toHex(sha256(fromLatin1(canonical)))])
+  return sign(key, [`${versionOf(scope)}-HMAC-SHA256`, time, scope, toHex(sha256(fromLatin1(canonical)))])
 }
 
 /** Yields the distinct canonical forms that signers give a request, the standard one first. */
@@ -279,8 +279,11 @@ export function sign(key: Uint8Array, lines: readonly string[]): string {
 
 /** Derives the SigV4 signing key for a date, region and service. */
 export function signingKey({ scope }: Pick<Signature, 'scope'>, secret: string): Uint8Array {
-  return scope.split('/').reduce((key, part) => hmac(sha256, key, utf8(part)), utf8(`AWS4${secret}`))
+  return scope.split('/').reduce((key, part) => hmac(sha256, key, utf8(part)), utf8(`${versionOf(scope)}${secret}`))
 }
+
+/** Google Cloud Storage has the same scheme under its own names. */
+const versionOf = (scope: string): string => (scope.endsWith('/goog4_request') ? 'GOOG4' : 'AWS4')
 
 /** Constant-time string comparison, against timing attacks on signatures. Their length is no secret. */
 export function constantTimeEqual(a: string, b: string): boolean {

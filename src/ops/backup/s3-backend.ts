@@ -30,12 +30,15 @@ const ONLY_NEW: ReadonlyMap<string, string> = new Map([['if-none-match', '*']])
  * connection after a failed condition, and R2 takes one write a second to a name.
  */
 const PROBE_RETRY_MS = 10_000
+/** Google Cloud Storage ignores `If-None-Match` on writes. Source: its "Request preconditions". */
+const ONLY_NEW_AT_GOOGLE: ReadonlyMap<string, string> = new Map([['x-goog-if-generation-match', '0']])
+const GOOGLE_HOST = /(?:^|\.)googleapis\.com(?::\d+)?$/
 const LIST_ATTEMPTS = 3
 const LIST_PAUSE_MS = 500
 const MAX_PAGE_KEYS = 1_000
 
 export function openBucket(config: S3Bucket): Backend {
-  const send = retrying(config)
+  const send = conditionsInDialect(config, retrying(config))
   const finder = addressFinder(config, send)
   const retryForMs = Math.max(PROBE_RETRY_MS, config.retryForMs ?? RETRY_FOR_MS)
   const prober = backendOf(config, async (draft, deadline) => send({ ...draft, retryForMs }, deadline), finder)
@@ -43,6 +46,17 @@ export function openBucket(config: S3Bucket): Backend {
   return {
     ...backendOf(config, send, finder),
     hasConditionalWrites: async (deadline) => (isConditional ||= await prober.hasConditionalWrites(deadline)),
+  }
+}
+
+/** Behind another name, the first response shows Google Cloud Storage. A probe precedes every write that needs it. */
+function conditionsInDialect({ host }: S3Bucket, send: SendRetrying): SendRetrying {
+  let isGoogle = GOOGLE_HOST.test(host)
+  return async (draft, deadline) => {
+    const isTranslated = isGoogle && draft.fields === ONLY_NEW
+    const response = await send(isTranslated ? { ...draft, fields: ONLY_NEW_AT_GOOGLE } : draft, deadline)
+    isGoogle ||= response.fields?.has('x-guploader-uploadid') === true
+    return response
   }
 }
 
