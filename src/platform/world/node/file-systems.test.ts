@@ -1,0 +1,31 @@
+/** Which places a deploy erases, for mount tables that the test supplies. */
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { test } from 'node:test'
+import { placeOf } from './file-systems.ts'
+
+const [EXT4, OVERLAY] = [0xef_53, 0x79_4c_76_30]
+const DYNO = { DYNO: 'web.1' }
+
+test('with DYNO, only a volume is persistent', { skip: process.platform !== 'linux' }, async (t) => {
+  let mounts: readonly (readonly [point: string, type: number])[] = []
+  const indexOf = (path: string): number => mounts.findLastIndex(([point]) => path.startsWith(point))
+  t.mock.method(fs.promises, 'realpath', async (path: string) => path)
+  t.mock.method(fs.promises, 'stat', async (path: string) => ({ dev: indexOf(path) }))
+  t.mock.method(fs.promises, 'statfs', async (path: string) => ({ type: mounts[indexOf(path)]?.[1] }))
+  const ephemeral = async (path: string, variables = DYNO) => (await placeOf(path, variables)).ephemeral
+
+  // Dokku
+  mounts = [
+    ['/', OVERLAY],
+    ['/app/storage', EXT4],
+  ]
+  assert.equal(await ephemeral('/app/storage/data'), undefined)
+  assert.match((await ephemeral('/app/data')) ?? '', /dyno/)
+  // Heroku
+  mounts = [
+    ['/', EXT4],
+    ['/app', EXT4],
+  ]
+  for (const path of ['/app/data', '/var/data']) assert.match((await ephemeral(path)) ?? '', /dyno/)
+})
