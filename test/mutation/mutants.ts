@@ -5,6 +5,7 @@ import { AGEING_MUTANTS } from './mutants/ageing.ts'
 import { FLOOR_REVIEW_MUTANTS } from './mutants/floor-review.ts'
 import { FLOOR_MUTANTS } from './mutants/floor.ts'
 import { FULL_STORE_MUTANTS } from './mutants/full-stores.ts'
+import { ARCHIVE_DAMAGE_MUTANTS } from './mutants/archive-damage.ts'
 import { ARCHIVE_UPKEEP_MUTANTS } from './mutants/archive-upkeep.ts'
 import { ARCHIVE_MUTANTS } from './mutants/archive.ts'
 import { APPLICATION_MUTANTS } from './mutants/application.ts'
@@ -166,6 +167,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FULL_STORE_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...ARCHIVE_UPKEEP_MUTANTS,
+  ...ARCHIVE_DAMAGE_MUTANTS,
   ...OVERSIZED_SNAPSHOT_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,

@@ -6,12 +6,13 @@ import { beginStore, onSite, textOf } from './site.testkit.ts'
 
 const DAY_MS = 86_400_000
 
-for (const [what, offsetMs, side, before, after] of [
-  ['ahead', DAY_MS, 'after', 'packed', 'delivered'],
-  ['behind', -DAY_MS, 'before', 'packed', 'delivered'],
-] as const)
-  test(`a clock that was ${what} for one write misleads no restore`, async () =>
-    onSite({}, async (site) => {
+test('a clock that was ahead or behind for one write misleads no restore', async () => {
+  const [before, after] = ['packed', 'delivered'] as const
+  for (const [offsetMs, side] of [
+    [DAY_MS, 'after'],
+    [-DAY_MS, 'before'],
+  ] as const)
+    await onSite({}, async (site) => {
       const { machine, client } = await beginStore(site)
       const { clock } = machine.process.world
       const write = async (value: string): Promise<number> => {
@@ -41,4 +42,5 @@ for (const [what, offsetMs, side, before, after] of [
       const [earlySide, lateSide] = side === 'after' ? [undefined, side] : [side, undefined]
       await assert.rejects(restored(side === 'after' ? lateMs : earlyMs), { message: /clock was set back/ })
       assert.deepEqual([await restored(earlyMs, earlySide), await restored(lateMs, lateSide)], [before, after])
-    }))
+    })
+})

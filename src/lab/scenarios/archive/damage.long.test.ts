@@ -157,6 +157,17 @@ test('a directory of another store does not take a target whose marks are lost',
     assert.equal(await textOf(await replaceMachine(site, other), 'order'), 'paid')
   }))
 
+test('a restore refuses a break whose image has vanished', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await site.start(machine, { backup: false })
+    await site.start(machine)
+    await archiveValues(site, client, ['packed'])
+    site.kill(machine)
+    site.bucket.files.delete(namesIn(site, 'images').at(-1) ?? '')
+    await assert.rejects(site.start(site.addMachine()), { code: 'backup-damaged', hint: /--at/ })
+  }))
+
 test('a restore accepts a break whose image was never complete', async () =>
   onSite({}, async (site) => {
     const { machine, client } = await beginStore(site)

@@ -84,26 +84,26 @@ async function checkRestore(site: Site, { confirmedMs }: History, name: string):
   return 'refused'
 }
 
-for (const [end, harm] of [
-  ['stop', 'deleted'],
-  ['kill', 'deleted'],
-  ['kill', 'flipped'],
-] as const)
-  test(`after a ${end}, no ${harm} file makes a restore empty or older`, async () =>
-    onSite({}, async (site) => {
-      const history = await makeHistory(site, end)
-      const { files } = site.bucket
-      const names = [...history.files.keys()].toSorted()
-      // ARCHIVE-48. Nothing shows that a crashed writer's last record has existed.
-      const unwitnessed = end === 'kill' && harm === 'deleted' && names.findLast((name) => name.includes('/log/'))
-      const outcomes = new Set<string>()
-      for (const name of names.filter((one) => one !== unwitnessed)) {
-        files.clear()
-        for (const [path, bytes] of history.files) files.set(path, bytes)
-        if (harm === 'deleted') files.delete(name)
-        else site.bucket.flip(name, (files.get(name)?.length ?? 0) >> 1)
-        outcomes.add(await checkRestore(site, history, name))
-        await site.simulation.sleep(1_000)
-      }
-      assert.deepEqual([...outcomes].toSorted(), ['complete', 'refused', 'without an object'])
-    }))
+async function harmEachFile(end: 'stop' | 'kill', harm: 'deleted' | 'flipped'): Promise<void> {
+  await onSite({}, async (site) => {
+    const history = await makeHistory(site, end)
+    const { files } = site.bucket
+    const names = [...history.files.keys()].toSorted()
+    // ARCHIVE-48. Nothing shows that a crashed writer's last record has existed.
+    const unwitnessed = end === 'kill' && harm === 'deleted' && names.findLast((name) => name.includes('/log/'))
+    const outcomes = new Set<string>()
+    for (const name of names.filter((one) => one !== unwitnessed)) {
+      files.clear()
+      for (const [path, bytes] of history.files) files.set(path, bytes)
+      if (harm === 'deleted') files.delete(name)
+      else site.bucket.flip(name, (files.get(name)?.length ?? 0) >> 1)
+      outcomes.add(await checkRestore(site, history, name))
+      await site.simulation.sleep(1_000)
+    }
+    assert.deepEqual([...outcomes].toSorted(), ['complete', 'refused', 'without an object'])
+  })
+}
+
+test('after a stop, no deleted file makes a restore empty or older', async () => harmEachFile('stop', 'deleted'))
+test('after a crash, no deleted file makes a restore empty or older', async () => harmEachFile('kill', 'deleted'))
+test('no flipped bit makes a restore empty or older', async () => harmEachFile('kill', 'flipped'))

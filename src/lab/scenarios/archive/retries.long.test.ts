@@ -5,9 +5,9 @@ import { err, failure } from '../../../platform/base/index.ts'
 import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
 import type { SiteMachine } from './site.ts'
 
-for (const fate of ['throttled', 'hangs', 'stale'] as const)
-  test(`a restore outlasts ten seconds in which its reads meet the fate ${fate}`, async () =>
-    onSite({}, async (site) => {
+test('a restore outlasts ten seconds of throttled, hung or stale reads', async () => {
+  for (const fate of ['throttled', 'hangs', 'stale'] as const)
+    await onSite({}, async (site) => {
       await site.stop((await beginStore(site)).machine)
       const endMs = site.simulation.nowMs + 10_000
       site.bucket.intercept = (method, name) =>
@@ -15,7 +15,8 @@ for (const fate of ['throttled', 'hangs', 'stale'] as const)
       const next = site.addMachine()
       await site.start(next)
       assert.equal(await textOf(site.connect(next), 'order'), 'paid')
-    }))
+    })
+})
 
 test('a stop repeats a hung upload before it gives up', async () =>
   onSite({}, async (site) => {
@@ -59,12 +60,12 @@ function failChunkReads({ process }: SiteMachine, errno: string): () => void {
   return () => void (disk.readWhole = readWhole)
 }
 
-for (const [errno, code, warnings] of [
-  ['EMFILE', 'timed-out', []],
-  ['EIO', 'backup-damaged', ['backup-incomplete']],
-] as const)
-  test(`archived() confirms no object whose read fails with ${errno}, until it is sent`, async () =>
-    onSite({}, async (site) => {
+test('archived() confirms no object whose read fails, until it is sent', async () => {
+  for (const [errno, code, warnings] of [
+    ['EMFILE', 'timed-out', []],
+    ['EIO', 'backup-damaged', ['backup-incomplete']],
+  ] as const)
+    await onSite({}, async (site) => {
       const { machine, client } = await beginStore(site)
       await client.buckets.create('photos')
       const recover = failChunkReads(machine, errno)
@@ -75,4 +76,5 @@ for (const [errno, code, warnings] of [
       await client.maintenance.archived()
       const restored = await replaceMachine(site, machine)
       assert.equal(await (await restored.bucket('photos').get('cat'))?.text(), PHOTO)
-    }))
+    })
+})

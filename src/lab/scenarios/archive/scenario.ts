@@ -79,7 +79,16 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
   const application = new Application(site, report)
   let drawn = 0
   const below = (limit: number): number => simulation.draws('archive', phase).integer(drawn++, limit)
-  const stage: ArchiveStage = { site, application, machine: site.addMachine(), safe: [], blindSpots: [], below, count }
+  const stage: ArchiveStage = {
+    site,
+    application,
+    machine: site.addMachine(),
+    safe: [],
+    blindSpots: [],
+    faultEndMs: 0,
+    below,
+    count,
+  }
   const play = async (): Promise<void> => {
     await startStore(stage)
     for (const [number, name] of steps.entries()) {

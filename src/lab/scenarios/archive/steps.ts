@@ -6,12 +6,14 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import { Halt, type Application } from './application.ts'
 import type { SimBucket } from './bucket.ts'
 import { SHARDED } from './lanes.ts'
+import { writeToRivals } from './rivals.ts'
 import { DATA, type SiteMachine, type Site } from './site.ts'
 
 const ARCHIVED_MS = 90_000
 /** A healthy archive loses less: an interval, and the upload of a few chunks. */
 const MAX_LOSS_MS = 2_500
-const SERVES_WITHIN_MS = 90_000
+/** After the last fault, and while requests keep failing. */
+const SERVES_WITHIN_MS = { healthy: 30_000, flaky: 180_000 } as const
 const IDLE_MS = 60_000
 /** Sweeps and expiries that the last writes have left. */
 const MAX_IDLE_PUTS = 6
@@ -26,6 +28,8 @@ export type ArchiveStage = {
   safe: readonly number[]
   /** The spans of wall time in which the machine that served was paused, or ran without its archive. */
   readonly blindSpots: [fromMs: number, toMs: number][]
+  /** When the last fault that `disturb` has drawn ends. */
+  faultEndMs: number
   readonly below: (limit: number) => number
   readonly count: (what: string, more?: number) => void
 }
@@ -62,10 +66,10 @@ export async function awaitArchived(stage: ArchiveStage): Promise<void> {
 }
 
 /** The promises about other servers hold while the writer reaches the target. */
-async function heal(stage: ArchiveStage): Promise<void> {
+async function heal(stage: ArchiveStage, isServing: boolean = true): Promise<void> {
   stage.site.bucket.failureOdds = 0
-  await sleep(stage, 2_500)
-  await awaitArchived(stage)
+  await sleep(stage, Math.max(0, stage.faultEndMs - stage.site.simulation.nowMs) + 2_500)
+  if (isServing) await awaitArchived(stage)
 }
 
 /** Checks a machine that has restored the store, and lets the application continue there. */
@@ -139,8 +143,33 @@ async function loseDisk(
     await sleep(stage, 1_000)
     count('crashed restores')
   }
-  await site.start(next)
+  disturb(stage)
+  await supervise(stage, next)
   await moveTo(stage, next, least, check)
+}
+
+/** The restore is complete or refused. Then the operator puts back the file's last version. */
+async function damageAndLoseDisk(stage: ArchiveStage): Promise<void> {
+  const { site, below, count } = stage
+  const { files } = site.bucket
+  site.kill(stage.machine, false)
+  // Its last requests may still take effect.
+  await sleep(stage, Math.max(0, stage.faultEndMs - site.simulation.nowMs) + 13_000)
+  // The lanes would miss a lost object, and nothing shows that the last record has existed (ARCHIVE-48).
+  const names = [...files.keys()].filter((name) => /\/(?:images|pieces|log)\//.test(name)).toSorted()
+  const lastRecord = names.findLast((name) => name.includes('/log/'))
+  const folder = ['/images/', '/pieces/', '/log/'][below(3)] as string
+  const newest = names.filter((name) => name.includes(folder)).slice(-4)
+  const name = newest[below(newest.length)] as string
+  const intact = files.get(name) as Uint8Array
+  if (name !== lastRecord && below(2) === 0) files.delete(name)
+  else site.bucket.flip(name, below(intact.length))
+  const next = site.addMachine()
+  const started = await site.launch(next)
+  files.set(name, intact)
+  if (!started.ok) await supervise(stage, next)
+  count(started.ok ? 'restores despite damage' : 'refused restores')
+  await moveTo(stage, next, keptBy(stage), 'damage-loses-nothing')
 }
 
 /** Whether a write is acknowledged only once the bucket has it. */
@@ -151,9 +180,14 @@ const keptBy = (stage: ArchiveStage): readonly number[] => (isGated(stage) ? sta
 
 /** Starts a machine as its supervisor would: again after a start that a fault has failed. */
 async function supervise(stage: ArchiveStage, machine: SiteMachine): Promise<void> {
-  const untilMs = stage.site.simulation.nowMs + SERVES_WITHIN_MS
-  for (let started; !(started = await stage.site.launch(machine)).ok; await sleep(stage, 1_000))
-    if (stage.site.simulation.nowMs > untilMs) throw new Halt(`some-serves: ${started.error.message}`)
+  const { simulation, bucket } = stage.site
+  const withinMs = bucket.failureOdds === 0 ? SERVES_WITHIN_MS.healthy : SERVES_WITHIN_MS.flaky
+  const untilMs = Math.max(simulation.nowMs, stage.faultEndMs) + withinMs
+  for (; ; await sleep(stage, 1_000)) {
+    const started = await stage.site.launch(machine)
+    if (simulation.nowMs > untilMs) throw new Halt(`some-serves: ${started.ok ? 'too late' : started.error.message}`)
+    if (started.ok) return
+  }
 }
 
 /** Draws a fault of the bucket, which begins and ends by itself during the next step. */
@@ -165,12 +199,16 @@ function disturb(stage: ArchiveStage): void {
   const faults: readonly SimBucket['intercept'][] = [
     undefined,
     () => 'refuse',
+    () => 'throttled',
+    (_method, _name, machine) => (machine === old ? 'hangs' : undefined),
+    (_method, _name, machine) => (machine === old ? undefined : 'hangs'),
     (_method, _name, machine) => (machine === old ? 'refuse' : undefined),
     (_method, _name, machine) => (machine === old ? undefined : 'refuse'),
     (method, _name, machine) =>
       machine === old && method === 'put' && !hasStalled ? ((hasStalled = true), forMs) : undefined,
   ]
   const fault = faults[below(faults.length)]
+  stage.faultEndMs = fromMs + forMs
   if (fault !== undefined) count('faults in successions')
   site.bucket.intercept = (...request) =>
     site.simulation.nowMs >= fromMs && site.simulation.nowMs < fromMs + forMs ? fault?.(...request) : undefined
@@ -180,12 +218,14 @@ async function deploy(stage: ArchiveStage): Promise<void> {
   const { site, application } = stage
   const [old, next] = [stage.machine, site.addMachine()]
   disturb(stage)
+  const checkRivals = writeToRivals(site, [old, next])
   await supervise(stage, next)
   // The old server may be cut off and still run, but it acknowledges nothing.
   await sleep(stage, 500)
   await application.halt(true)
   site.kill(old)
   await moveTo(stage, next, application.positions, 'handover-loses-nothing')
+  await checkRivals(next)
 }
 
 /** The new release ends at some point of its start, or soon after. The old directory takes the store back. */
@@ -193,6 +233,7 @@ async function failedDeploy(stage: ArchiveStage): Promise<void> {
   const { site, application, below, count } = stage
   const [old, next] = [stage.machine, site.addMachine()]
   disturb(stage)
+  const checkRivals = writeToRivals(site, [old, next])
   void site.launch(next)
   await sleep(stage, below(8_000))
   await application.halt(true)
@@ -210,22 +251,29 @@ async function failedDeploy(stage: ArchiveStage): Promise<void> {
     count('stores handed back')
   }
   await moveTo(stage, old, application.positions, 'handover-loses-nothing')
+  await checkRivals(old)
 }
 
 async function race(stage: ArchiveStage): Promise<void> {
   const { site } = stage
-  await heal(stage)
+  // Without `handOver`, a winner that a fault cuts off is displaced, and has acknowledged writes by then (ARCHIVE-17).
+  if (isGated(stage)) disturb(stage)
+  else await heal(stage)
   site.kill(stage.machine)
   const rivals = [site.addMachine(), site.addMachine()]
+  const checkRivals = writeToRivals(site, rivals)
   const launches = rivals.map(async (machine) =>
     sleep(stage, stage.below(2_000)).then(async () => site.launch(machine)),
   )
   await Promise.all(launches)
   // With `handOver`, the loser of the claim asks the winner, which then stops.
-  if (isGated(stage)) await sleep(stage, 15_000)
+  if (isGated(stage)) await heal(stage, false).then(async () => sleep(stage, 25_000))
+  if (isGated(stage) && rivals.every(({ running }) => running === undefined))
+    await supervise(stage, rivals[0] as SiteMachine)
   const winners = rivals.filter(({ running }) => running !== undefined)
   if (winners.length !== 1) throw new Halt(`one-history: ${winners.length} of two empty servers are running`)
   await moveTo(stage, winners[0] as SiteMachine, keptBy(stage), 'archived-is-kept')
+  await checkRivals(stage.machine)
 }
 
 /** A refused copy tries again while the real server restarts. */
@@ -408,11 +456,31 @@ export const STEPS: Readonly<Record<string, ArchiveStep>> = {
   },
   'stop-and-lose-disk': {
     async run(stage) {
-      await heal(stage)
-      await sleep(stage, stage.below(1_000))
-      await stage.site.stop(stage.machine)
-      await stage.application.halt(true)
-      await loseDisk(stage, stage.application.positions, 'stop-loses-nothing')
+      const { site, application, machine } = stage
+      disturb(stage)
+      await sleep(stage, stage.below(5_000))
+      const known = machine.events.length
+      await site.stop(machine)
+      await application.halt(true)
+      const hasWarned = machine.events.slice(known).some((event) => event.type === 'warning' && event.isFinal === true)
+      await loseDisk(stage, hasWarned ? keptBy(stage) : application.positions, 'stop-loses-nothing')
+    },
+  },
+  'damage-and-lose-disk': { run: damageAndLoseDisk },
+  'lose-marks': {
+    async run(stage) {
+      const { files } = stage.site.bucket
+      for (const name of files.keys()) if (!name.startsWith('servers/') && stage.below(2) === 0) files.delete(name)
+      await awaitArchived(stage)
+    },
+  },
+  'unreadable-chunks': {
+    async run(stage) {
+      const { disk } = stage.machine.process
+      disk.fault = (operation, path) =>
+        operation === 'read' && path.includes('/files/') ? 'permission-denied' : undefined
+      await sleep(stage, stage.below(5_000))
+      disk.fault = undefined
     },
   },
   deploy: { needs: ({ handOver }) => handOver === true, run: deploy },
