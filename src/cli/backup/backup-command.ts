@@ -84,6 +84,25 @@ export const BACKUP_COMMAND: Command = noun({
         (await archiveCommands()).releaseArchive(location, parsed, output),
     },
     {
+      name: 'rollback',
+      summary: 'make an earlier moment the newest of a single server’s archive',
+      usage: 'TARGET --at TIME',
+      options: {
+        at: option('TIME', 'the moment, such as 30m or 2026-03-01T14:30 (required)'),
+        ...CLOCK_STEP_OPTIONS,
+        'dry-run': flag('print what would be set aside, and change nothing'),
+        'no-pause-queues': flag('let workers run the restored jobs at once, even those that have run since'),
+        ...SINGLE_WRITER_OPTION,
+      },
+      details: [
+        'Takes the archive from the running server, and prints the writes that it sets aside, which stay restorable. Then restart the application on an empty directory.',
+        'It needs room in TMPDIR for two copies of the store.',
+      ],
+      examples: ['rollback s3://backups/shop --at 30m'],
+      run: async ([location = ''], parsed, output) =>
+        (await import('./archive/rollback.ts')).rollBack(location, parsed, output),
+    },
+    {
       name: 'list',
       summary: 'list the snapshots in a target, or the restorable ranges of an archive',
       usage: 'TARGET',

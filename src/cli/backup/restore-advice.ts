@@ -27,12 +27,11 @@ const quotedCommand = (...words: readonly string[]): string => commandLine(words
 
 /** The command by which a cluster takes over the target at `place`, without the options that name the cluster. */
 export const adoptCommand = (parsed: Parsed, location: string): string =>
-  quotedCommand(
-    'backup',
-    'adopt',
-    location,
-    ...givenOptions(parsed, ['encryption-key-file', ...Object.keys(S3_OPTIONS)]),
-  )
+  quotedCommand('backup', 'adopt', location, ...targetOptions(parsed))
+
+/** The given options that another command needs to open the same target. */
+export const targetOptions = (parsed: Parsed): readonly string[] =>
+  givenOptions(parsed, ['encryption-key-file', ...Object.keys(S3_OPTIONS)])
 
 export function adviseAdoption(output: Output, command: string): void {
   output.print(

@@ -8,8 +8,10 @@ import { requireFencing, withoutImage } from './mark.ts'
 import { refuseCluster } from './restore.ts'
 import { archiveNameOf, type ServerArchive } from './server-archive.ts'
 import { revisionAfter, skipEntry } from './skip.ts'
+import type { Candidate } from './succession.ts'
 import { takeOver } from './takeover.ts'
 import { resultOf } from './waits.ts'
+import { canAnswerProbes, needsTarget, newWriterId } from './writer-id.ts'
 
 export type AdoptRequest = {
   /** The archives of the store's members. */
@@ -17,10 +19,16 @@ export type AdoptRequest = {
   readonly store: string | undefined
   readonly dataDirectory: string
   readonly onWait?: () => void
+  /** Waits for a writer without `handOver`, which would otherwise refuse, and mark the target as contested. */
+  readonly waitsForStop?: boolean
 }
 
-/** The server's next start sends an image. Until then, and afterwards, the archive keeps the moments of the old history. */
-export async function adopt({ members, store, dataDirectory, onWait = () => undefined }: AdoptRequest): Promise<void> {
+/**
+ * The server's next start sends an image. Until then, and afterwards, the archive keeps the moments of the old history.
+ * Resolves with the last of them.
+ */
+export async function adopt(request: AdoptRequest): Promise<number> {
+  const { members, store, dataDirectory, onWait = () => undefined, waitsForStop = false } = request
   const [{ files }] = members as [ServerArchive]
   const { world, of } = files
   const readOwn = async (): Promise<Identity> =>
@@ -33,7 +41,7 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
   // Locking would create a mistyped directory.
   await readOwn()
   await requireFencing(files)
-  await withLock(world, dataDirectory, async () => {
+  return withLock(world, dataDirectory, async () => {
     const identity = await readOwn()
     const archive =
       members.find(({ name }) => name === archiveNameOf(identity)) ??
@@ -48,7 +56,14 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
     const { head, damage } = await archive.end(newest)
     if (damage !== undefined)
       refuse('backup-damaged', damage.message, 'No record can follow a damaged one. Give this directory a new target.')
-    const id = toHex(world.random.bytes(8))
+    const { owner } = head.state
+    // A standby probes a writer with a full id, and would take the archive back before the operator starts the server.
+    const id = waitsForStop ? newWriterId(world) : toHex(world.random.bytes(8))
+    const standsBy = waitsForStop && !of.isSingleWriter && canAnswerProbes(owner) && !needsTarget(owner)
+    const role: Candidate['role'] = standsBy
+      ? { type: 'standby', sinceMs: world.clock.monotonicMs() }
+      : { type: 'replacement' }
+    let lastMs = head.state.atMs
     const known = await readLocalState(world, dataDirectory)
     const local = new LocalStateFile(world, dataDirectory, {
       ...known,
@@ -60,6 +75,7 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
     const prepare: Parameters<typeof takeOver>[0]['prepare'] = async ({ number, state }) => {
       if (!state.isAlone) refuseCluster(of.location)
       const revision = revisionAfter(state)
+      lastMs = state.atMs
       // Both are harmless if the claim fails, and must be durable if it succeeds.
       const logs = await resultOf<StoredLogs>((done) => amendLogs(world, dataDirectory, [], done))
       await resultOf((done) => amendLogs(world, dataDirectory, skipsOf(logs, revision), done))
@@ -67,10 +83,8 @@ export async function adopt({ members, store, dataDirectory, onWait = () => unde
       return { revision, lastBreak: number + 1, logs: [] }
     }
     const ignore = async (): Promise<void> => undefined
-    await takeOver(
-      { archive, id, role: { type: 'replacement' }, onRecord: ignore, catchUp: ignore, onWait, prepare },
-      head,
-    )
+    await takeOver({ archive, id, role, onRecord: ignore, catchUp: ignore, onWait, prepare }, head)
+    return lastMs
   })
 }
 

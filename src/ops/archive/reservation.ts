@@ -29,7 +29,8 @@ const describeContested = (location: string): string =>
 
 const isContested = async (files: TargetFiles): Promise<boolean> => (await files.getPlain(CONTESTED)) !== undefined
 
-async function readDeployment(files: TargetFiles): Promise<string | undefined> {
+/** Undefined if the writer has no `handOver`, and empty if its deployment has no name. */
+export async function readDeployment(files: TargetFiles): Promise<string | undefined> {
   const stored = await files.getPlain(DEPLOYMENT)
   if (stored === undefined) return undefined
   try {

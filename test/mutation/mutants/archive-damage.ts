@@ -13,13 +13,13 @@ const RETRIES = inLab('retries', 'a restore outlasts ten seconds of throttled, h
 
 export const ARCHIVE_DAMAGE_MUTANTS: readonly Mutant[] = [
   {
-    name: 'archive-gives-up-at-503',
+    name: 'archive-gives-up-when-throttled',
     bug: 'neither the S3 client nor the archive retries a throttled request',
     edits: edit('backup/s3-errors', 'retryForMs === 0 && isRetryable', 'retryForMs === -1 && isRetryable'),
     test: RETRIES,
   },
   {
-    name: 'archive-believes-stale-404',
+    name: 'archive-believes-stale-absence',
     bug: 'a file counts as lost although it is listed',
     edits: edit('archive/target-files', 'if (!(await this.isListed(name)))', 'if (failures === 0)'),
     test: RETRIES,

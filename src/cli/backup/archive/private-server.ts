@@ -46,7 +46,8 @@ export async function withPrivateServer<T>(
   }
   const [client, objects] = [connectClient(world, connection), connectObjectBackup(world, connection)]
   try {
-    await awaitRecovery(world, { address, client })
+    // A writer has recovered before it starts, and may hand over at once.
+    if (!changes.backup) await awaitRecovery(world, { address, client })
     return await use({ world, client, objects })
   } finally {
     client.close()
