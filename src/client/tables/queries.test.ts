@@ -74,6 +74,22 @@ clusterTest(
   },
 )
 
+clusterTest('a slow query does not hold up its client’s later ones', async ({ clients: [ann] }) => {
+  const mine = await loaded(ann, 1_500)
+  const finished: string[] = []
+  await Promise.all([
+    mine
+      .where({ month: '2027-01' })
+      .count()
+      .then(() => finished.push('slow')),
+    mine
+      .where({ id: lt('00300') })
+      .count()
+      .then(() => finished.push('fast')),
+  ])
+  assert.deepEqual(finished, ['fast', 'slow'])
+})
+
 clusterTest('a scan and what it includes read one revision', async ({ clients: [ann, bob] }) => {
   const mine = await loaded(ann, 1_500)
   const people = customersOf(bob).of('acme')

@@ -87,7 +87,7 @@ export type TablePageOptions = Omit<PageOptions, 'reverse'>
 
 /** Some records, as they were at one revision. */
 export type TablePage<Found> = {
-  /** The records. A page also ends after 16 MiB. */
+  /** The records. A page also ends after 4 MiB. */
   readonly records: readonly Found[]
   /** The cursor of the next page, or undefined on the last. It never expires. */
   readonly next: string | undefined

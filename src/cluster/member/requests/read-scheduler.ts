@@ -9,6 +9,7 @@
 import { err, failure, type Result } from '../../../platform/base/index.ts'
 import { checkReadInShard, type Answer, type Replica, type SlicedRange } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { MAX_PAGE_RECORDS } from '../../../protocol/wire/index.ts'
 import type { RangeSink, Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 import type { Traffic } from './traffic.ts'
@@ -51,7 +52,7 @@ type OpenRead = {
   sliced: SlicedRange | undefined
   /** True once a slice was written. The read can then no longer restart. */
   hasWritten: boolean
-  /** True once the read has made way for its client's next long read, because it waited for the client. */
+  /** True once the read has made way for its client's next long read, because it waited for the client or is a small select. */
   isStreaming: boolean
   heldBytes: number
 }
@@ -210,15 +211,23 @@ function writeSlice(job: OpenRead, sink: RangeSink): boolean {
   return sink.write(slice)
 }
 
-/** Parks a read until its client has read the last slice. One slow stream must not delay the connection's others. */
-function waitForClient(reads: KeyReads, job: OpenRead, sink: RangeSink): void {
+/** Lets the next long read of its client run beside this one. */
+function makeWay(reads: KeyReads, job: OpenRead): void {
   const { client } = job.read
   const streaming = reads.streaming.get(client) ?? 0
-  if (!job.isStreaming && streaming < MAX_STREAMING) {
-    job.isStreaming = true
-    reads.streaming.set(client, streaming + 1)
-    startNextLongRead(reads, client)
-  }
+  if (job.isStreaming || streaming >= MAX_STREAMING) return
+  job.isStreaming = true
+  reads.streaming.set(client, streaming + 1)
+  startNextLongRead(reads, client)
+}
+
+/** A table's report reads much and returns little, and an application has one client for all its requests. */
+const isSmallSelect = ({ request }: Read): boolean =>
+  'select' in request && (request.select.goal.type !== 'rows' || request.select.goal.sortedLimit <= MAX_PAGE_RECORDS)
+
+/** Parks a read until its client has read the last slice. One slow stream must not delay the connection's others. */
+function waitForClient(reads: KeyReads, job: OpenRead, sink: RangeSink): void {
+  makeWay(reads, job)
   reads.parked++
   let isWaiting = true
   const stallTimer = reads.world.clock.setTimer(MAX_STALL_MS, () => {
@@ -290,6 +299,7 @@ function requeue(reads: KeyReads, job: OpenRead): void {
     reads.queuedLongReads.set(client, [])
     job.isLong = true
   }
+  if (job.isLong && isSmallSelect(job.read)) makeWay(reads, job)
   if (job.isLong) return void reads.running.push(job)
   // The client already has a long read running. Discard this one's partial result, so that it holds no memory while it
   // waits.
