@@ -81,6 +81,13 @@ clusterTest('no name or id reaches the records of another tenant or table', asyn
   assert.throws(() => ann.table('redis'), INVALID)
 })
 
+clusterTest('another program’s key is not taken for the mark of a deletion', async ({ clients: [ann], simulation }) => {
+  for (const key of ['~ann/~', '~ann/~notes']) await ann.put(key, 'mine')
+  await assert.rejects(ann.tenant('ann').delete(), { ...INVALID, message: /in other use/ })
+  await simulation.sleep(2_000)
+  assert.equal((await ann.range({ prefix: '~ann/', countOnly: true })).count, 2)
+})
+
 clusterTest('declarations add up, and constraints bind every writer', async ({ clients: [ann, bob], callsOf }) => {
   await customersOf(ann).of('acme').insert({ name: 'Ann', email: 'ann@example.com' })
   const older = bob.table<{ name: string; email: string }>('customers', { perTenant: true, indexes: [['name']] })

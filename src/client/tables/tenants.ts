@@ -1,6 +1,12 @@
 /** `client.tenant`. The client only commits the mark: the leader deletes the records, and then the mark. */
-import { failure, fromLatin1, jitteredBackoffMs, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import { deletionMarkOf, tenantPrefixOf, unescapeName } from '../../protocol/wire/index.ts'
+import { failure, fromLatin1, jitteredBackoffMs, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import {
+  DELETION_MARK_VALUE,
+  deletionMarkOf,
+  isDeletionMark,
+  tenantPrefixOf,
+  unescapeName,
+} from '../../protocol/wire/index.ts'
 import { mayRetry } from '../base/retry.ts'
 import { Deadline } from '../keys/deadline.ts'
 import { CALL_OPTIONS, checkOptionNames } from '../keys/indexes/conditions.ts'
@@ -27,6 +33,8 @@ export function openTenant(host: TableHost, name: string): Tenant {
         await new Deadline(host.transactions, limits()).backOff(jitteredBackoffMs(POLL, attempt, 1))
         try {
           const { kvs } = await host.client.range({ key: fromLatin1(deletionMarkOf(tenant)) }, limits())
+          if (kvs[0] !== undefined && !isDeletionMark(kvs[0].value))
+            refuse('invalid-request', `cannot delete the tenant ${name}: the key ${text(kvs[0].key)} is in other use`)
           // A newer mark is that of a later deletion.
           if ((kvs[0]?.createRevision ?? Infinity) > markedAt) return
         } catch (error) {
@@ -45,7 +53,14 @@ async function mark(host: TableHost, tenant: string, limits: () => CallOptions):
   const select = { ...NO_FILTER, table, goal: { type: 'declaration' } } as const
   await host.indexes.requests.select(keysOfTable(table, tenant), select, 0, limits())
   const key = fromLatin1(deletionMarkOf(tenant))
-  const put = { key, value: utf8('deleting'), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }
+  const put = {
+    key,
+    value: utf8(DELETION_MARK_VALUE),
+    lease: 0n,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  }
   const request = { compare: [hasModRevision(key, 0)], success: [{ type: 'put', put }], failure: [] } as const
   // It makes room, so a full store must accept it.
   return (await host.client.txn(request, { ...limits(), ...CLAIMED })).revision

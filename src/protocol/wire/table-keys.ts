@@ -8,11 +8,15 @@
  * A tenant is one partition key and one permission. Names are escaped, so none contains a slash or a tilde. An id needs no
  * escape, because it ends the key. Unless noted, strings here are in Latin-1, and names are escaped.
  */
-import { fromLatin1, latin1, text, utf8 } from '../../platform/base/index.ts'
+import { equalBytes, fromLatin1, latin1, text, utf8 } from '../../platform/base/index.ts'
 
 /** What every key of a table begins with. */
 export const TABLES_PREFIX = '~'
 export const DECLARATIONS_PREFIX = '~~/tables/'
+
+/** Of a mark. Nothing is deleted for the sake of an older program's key that only looks like one. */
+export const DELETION_MARK_VALUE = 'skein: this tenant is being deleted'
+export const isDeletionMark = (value: Uint8Array): boolean => equalBytes(value, utf8(DELETION_MARK_VALUE))
 
 // oxlint-disable-next-line no-control-regex -- An index accepts no zero byte in a partition.
 const UNSAFE = /[\x00-\x1f%/~]/g

@@ -95,7 +95,7 @@ export function createLoading(state: StoreState): Loading {
       const userKey = userKeyOf(isNewest ? key : newestOfSuperseded(key))
       writer.put(revisionKey(space, storedMain(value), storedSub(value)), revisionValue(userKey, isTombstone(value)))
       if (!isNewest || isTombstone(value)) return { keys: 0, leases: 0 }
-      state.indexes.deletedTenants.follow(userKey)
+      state.indexes.deletedTenants.follow(userKey, value)
       const lease = storedLease(value)
       if (lease !== 0n) writer.put(attachedKey(space, lease, userKey), EMPTY)
       return { keys: 1, leases: 0 }

@@ -4,6 +4,8 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const [CLIENT, STORAGE] = ['src/client/tables', 'src/storage/mvcc/tables']
 const [TABLES, QUERIES] = [`${CLIENT}/tables.test.ts`, `${CLIENT}/queries.test.ts`]
 
+const SLICES = `${STORAGE}/slices.test.ts`
+
 const NAMES = { file: TABLES, name: 'no name or id reaches the records of another tenant or table' }
 const DECLARING = { file: TABLES, name: 'concurrent first uses lose no part of a declaration' }
 const COMMITS = { file: TABLES, name: 'operations of tables commit with others, or fail the whole transaction' }
@@ -80,6 +82,18 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
     test: SUMS,
   },
   {
+    name: 'table-report-holds-up-client',
+    bug: 'a client’s long queries run one at a time',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/read-scheduler.ts',
+        text: 'job.isLong && isSmallSelect',
+        replacement: 'job.hasWritten && isSmallSelect',
+      },
+    ],
+    test: { file: QUERIES, name: 'a slow query does not hold up its client’s later ones' },
+  },
+  {
     name: 'table-stops-among-ties',
     bug: 'a branch ends among records that its index does not order',
     edits: [
@@ -92,10 +106,28 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
     test: MODEL,
   },
   {
+    name: 'table-reads-dropped-index',
+    bug: 'a query continues in an index that was dropped between its time slices',
+    edits: [
+      {
+        file: `${STORAGE}/evaluation.ts`,
+        text: "if (index.phase !== this.#phase) return 'index-lost'",
+        replacement: '',
+      },
+    ],
+    test: {
+      file: SLICES,
+      name: 'a query answers for its first revision, while records change and its index is dropped and built again',
+    },
+  },
+  {
     name: 'tenant-deletion-not-resumed',
     bug: 'a restarted server looks for no marks',
     edits: [{ file: `${STORAGE}/deleted-tenants.ts`, text: '#isSearched = false', replacement: '#isSearched = true' }],
-    test: DELETION,
+    test: {
+      file: SLICES,
+      name: 'a reopened store resumes a deletion, and a late batch spares the next tenant of that name',
+    },
   },
   {
     name: 'tenant-writes-while-deleted',

@@ -28,6 +28,7 @@ import {
   decodeSpaceSettings,
   encodeSpaceSettings,
   SPACE_USERS_RESPONSE,
+  isDeletionMark,
   MAX_INITIAL_SHARDS,
   partitionKeyOf,
   recordsOfTenant,
@@ -234,7 +235,7 @@ async function* withoutDeletedTenants(pairs: AsyncIterable<BackupPair>): AsyncGe
   for await (const pair of pairs) {
     const key = latin1(pair.key)
     const tenant = tenantOfMark(key)
-    if (tenant !== undefined) hiddenEnd = recordsOfTenant(tenant).to
+    if (tenant !== undefined && isDeletionMark(pair.value)) hiddenEnd = recordsOfTenant(tenant).to
     if (key >= hiddenEnd) yield pair
   }
 }
