@@ -21,10 +21,7 @@ const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   [/^since must be a time after 1970, and withinMs at least 0/, 'the time must be after 1970'],
   [/^withinMs must be above 0, and finite/, 'the duration must be above 0'],
   [/^min, max and shrinkAfterMs must /, '--min, --max and --shrink-after must '],
-  [
-    /; (?:open it as client\.space\(.*\), and back it up with .* or newer|\S+ and newer use it as client\.space\(.*\), and their skein backup saves it)/,
-    '; get, put, del, watch and backup do',
-  ],
+  [/; open it as client\.space\(.*?\}\)/, '; get, put, del, watch and backup do'],
 ]
 
 export function withFlags(text: string): string {
