@@ -83,11 +83,10 @@ async function setVersion(client: Client, version: string): Promise<void> {
 const versionOf = async (space: Client): Promise<string | undefined> =>
   (await space.with({ codec: codecs.text }).get('version'))?.value
 
-async function assertFilled({ client }: SecuredCluster, version: string): Promise<void> {
-  for (const space of [client, client.space('orders')]) {
-    assert.equal(await versionOf(space), version)
-    assert.ok((await space.users.status()).enabled)
-  }
+async function assertFilled({ client, anonymous }: SecuredCluster, version: string): Promise<void> {
+  for (const space of [client, client.space('orders')]) assert.equal(await versionOf(space), version)
+  for (const space of [anonymous, anonymous.space('orders')])
+    await assert.rejects(versionOf(space), { code: 'authentication-failed' })
   assert.equal((await client.space('visits', { kind: 'sharded' }).get('ann/1'))?.value, 'seen')
   assert.equal(await client.space('carts', { kind: 'available' }).counter('items').get({ atMostStaleMs: 0 }), 3)
   assert.equal(await (await client.bucket('photos').get('cat'))?.text(), VALUE)

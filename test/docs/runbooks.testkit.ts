@@ -33,6 +33,7 @@ export function assertShown(page: string, heading: string, printed: string): voi
 export type SecuredCluster = TestCluster & {
   /** Logs in as root. */
   readonly client: Client
+  readonly anonymous: Client
   /** Runs a command as root, checks its exit code, and resolves with all that it has printed. */
   readonly run: (words: Words | undefined, exitCode?: number, endpoints?: readonly string[]) => Promise<string>
   readonly stop: (name: string) => Promise<void>
@@ -50,14 +51,17 @@ export function securedClusters(
   return async (count, options) => {
     const cluster = await startCluster(count, { tls: { files }, bcryptCost: 4, ...options })
     const client = Skein.connect({ endpoints: cluster.endpoints, tls, auth: ROOT, timeoutMs: 60_000 })
+    const anonymous = Skein.connect({ endpoints: cluster.endpoints, tls, timeoutMs: 60_000 })
     t.after(async () => {
       client.close()
+      anonymous.close()
       await cluster.close()
     })
     await allListed(cluster.endpoints, { tls })
     return {
       ...cluster,
       client,
+      anonymous,
       async run(words = assert.fail('the runbook lacks a step'), exitCode = 0, endpoints = cluster.endpoints) {
         const user = `${ROOT.username}:${ROOT.password}`
         const env = { SKEIN_ENDPOINTS: endpoints.join(), SKEIN_TLS_CA: testCa.ca, SKEIN_USER: user }
