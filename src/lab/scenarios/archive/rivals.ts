@@ -19,7 +19,8 @@ export function writeToRivals(site: Site, machines: readonly SiteMachine[]): (su
   let isOver = false
   const write = async (machine: SiteMachine): Promise<void> => {
     const client = site.connect(machine, TIMEOUT_MS)
-    for (; !isOver; await simulation.sleep(PAUSE_MS)) {
+    for (; ; await simulation.sleep(PAUSE_MS)) {
+      if (isOver) break
       if (machine.running === undefined) continue
       const [earlier, key] = [acknowledged.at(-1), `rival/${machine.process.name}/${simulation.nowMs}`]
       if ((await client.put(key, '').catch(unlessFailed)) === 'failed') continue

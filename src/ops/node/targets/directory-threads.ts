@@ -86,7 +86,9 @@ function filesOf(send: Call, onCall: () => void): DirectoryFiles {
     mkdir: async (path, options) => call('mkdir', path, options),
     async readdir(path, options) {
       const entries = await call<readonly (PlainEntry | fs.Dirent)[]>('readdir', path, options)
-      return entries.map((entry) => ('isFolder' in entry ? { ...entry, isDirectory: () => entry.isFolder } : entry))
+      return entries.map((entry) =>
+        'isFolder' in entry ? { name: entry.name, isDirectory: () => entry.isFolder } : entry,
+      )
     },
     async open(path, flags, mode = 0o666) {
       const fd = await call<number>('open', path, flags, mode)
