@@ -288,6 +288,28 @@ clusterTest('a skip compacts the history, also by value, and a used space is nev
   await assert.rejects(copy.range({ key: 'a', revision }), { code: 'compacted' })
 })
 
+clusterTest('a restore completes the deletion of a tenant, also by value', {}, async (it) => {
+  const shop = await createShop(it)
+  const notesOf = (space: Client) => space.table<{ text: string }>('notes', { perTenant: true })
+  await notesOf(shop)
+    .of('a')
+    .insertMany(Array.from({ length: 150 }, () => ({ text: 'x'.repeat(17_000) })))
+  await notesOf(shop).of('b').insert({ text: 'stays' })
+  const deleting = shop.tenant('a').delete()
+  while ((await notesOf(shop).of('a').first()) !== undefined);
+  const file = await backUp(it, shop)
+  await deleting
+  const copy = clientOf(it).space('copy')
+  const leftovers = async (): Promise<number> => (await copy.range({ prefix: '~a/', countOnly: true })).count
+  for (const isByValue of [false, true]) {
+    assert.equal(/restored by value/.test(await restore(it, file)), isByValue)
+    assert.equal((await leftovers()) === 0, isByValue)
+    await it.simulation.sleep(10_000)
+    assert.deepEqual([await leftovers(), await notesOf(copy).of('b').count()], [0, 1])
+    await copy.deleteRange({ prefix: '' })
+  }
+})
+
 clusterTest('a restore refuses a large space without counting its keys', {}, async (it) => {
   const file = await backUp(it, await createShop(it))
   await clientOf(it).spaces.create('copy')

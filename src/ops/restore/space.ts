@@ -5,6 +5,7 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
 import {
+  followTenantDeletions,
   isValuesRecord,
   putMissing,
   restorePermissions,
@@ -371,8 +372,9 @@ async function restoreStrongValues(restore: SpaceRestore, space: Client): Promis
   // Settings that an application has written meanwhile stay, but not without the pause.
   if (restore.pausesQueues === true) for (const queue of file.backlog) await ensurePaused(space, queue)
   let [dueKeys, headers] = [0, 0]
+  const isBeingDeleted = followTenantDeletions()
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
-    const keys = keysIn(pairs)
+    const keys = keysIn(pairs).filter((kv) => !isBeingDeleted(kv))
     dueKeys += keys.filter(isDueKey).length
     headers += keys.filter(isRunHeader).length
     await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv) && !isRunHeader(kv)))

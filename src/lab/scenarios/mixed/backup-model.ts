@@ -1,6 +1,6 @@
 /** What the operators of backup and restore share: a backup directory, and the contents of spaces and their backups. */
 import { codecs, type Client } from '../../../client/index.ts'
-import { isShardedKey, isValuesRecord, MARKER_KEY } from '../../../ops/backup/formats/index.ts'
+import { followTenantDeletions, isShardedKey, isValuesRecord, MARKER_KEY } from '../../../ops/backup/formats/index.ts'
 import type { BackupContext, Manifest, SaveReport } from '../../../ops/backup/index.ts'
 import { verifiedChunks, checkTarget, listSnapshots, readSpace } from '../../../ops/backup/index.ts'
 import { crc32, failure, latin1, SkeinError } from '../../../platform/base/index.ts'
@@ -13,7 +13,7 @@ import { type OperatorStage, spaceOf } from './operator.ts'
 
 export type SavedKind = 'strong' | 'available' | 'sharded'
 
-/** The values of a space, by key or by `register:NAME` and so on. Those with a lease or TTL may expire at any time. */
+/** The values of a space, by key or by `register:NAME` and so on. Those with a lease or TTL, or of a deleted tenant, may expire at any time. */
 export type SpaceContents = Map<string, { readonly value: string; readonly expires: boolean }>
 
 const MAX_SHOWN_BYTES = 40
@@ -44,13 +44,17 @@ export async function savedContents(
   const space = spaces.find((one) => one.name === name)
   if (space === undefined) return undefined
   const contents: SpaceContents = new Map()
+  const isBeingDeleted = followTenantDeletions()
   const add = (pair: BackupPair): void => {
     if (kind === 'available' && isValuesRecord(pair)) addValues(contents, pair.value)
     if (kind === 'sharded' && isShardedKey(pair))
       contents.set(latin1(pair.key.subarray(1)), { value: shown(pair.value), expires: false })
     const live = kind === 'strong' ? liveRecordOf(pair.key, pair.value) : undefined
     if (live?.type === 'pair')
-      contents.set(latin1(live.pair.key), { value: shown(live.pair.value), expires: live.pair.lease !== 0n })
+      contents.set(latin1(live.pair.key), {
+        value: shown(live.pair.value),
+        expires: isBeingDeleted(live.pair) || live.pair.lease !== 0n,
+      })
   }
   const parts = verifiedChunks(context, readSpace(context, space), { onPairs: (pairs) => pairs.forEach(add) })
   while ((await parts.next()).done !== true);
@@ -60,6 +64,7 @@ export async function savedContents(
 /** Reads a space. An available space is read at any one replica. */
 export async function liveContents(client: Client, name: string, kind: SavedKind): Promise<SpaceContents> {
   const contents: SpaceContents = new Map()
+  const isBeingDeleted = followTenantDeletions()
   if (kind === 'available')
     for await (const record of client.space(name, { kind }).backup.save()) addValues(contents, record)
   else if (kind === 'sharded')
@@ -70,7 +75,7 @@ export async function liveContents(client: Client, name: string, kind: SavedKind
       contents.set(latin1(keyBytes), { value: shown(bytes), expires: false })
   else
     for (const { key, value, lease } of (await spaceOf(client, name).range({ prefix: '' })).kvs)
-      contents.set(latin1(key), { value: shown(value), expires: lease !== 0n })
+      contents.set(latin1(key), { value: shown(value), expires: isBeingDeleted({ key, value }) || lease !== 0n })
   return contents
 }
 
@@ -83,8 +88,10 @@ export async function revisionsOf(
 ): Promise<readonly string[]> {
   const space = kind === 'sharded' ? client.space(name, { kind: 'sharded' }) : spaceOf(client, name)
   const lines: string[] = []
-  for await (const { keyBytes, modRevision, lease } of space.with({ codec: codecs.bytes }).scan()) {
+  const isBeingDeleted = followTenantDeletions()
+  for await (const { keyBytes, bytes, modRevision, lease } of space.with({ codec: codecs.bytes }).scan()) {
     const key = latin1(keyBytes)
+    if (isBeingDeleted({ key: keyBytes, value: bytes })) continue
     // Keys with a lease may expire, and a killed run's request for the marker may arrive late.
     if (!lease && !MARKERS.includes(key) && !isIgnored(key)) lines.push(`${name}: ${key} at ${modRevision}`)
   }

@@ -4,10 +4,11 @@
  * (`table-index`, TABLE-9). A deleted tenant leaves no key (`table-leftover`).
  */
 import { gte, type Client, type PerTenantTable } from '../../../client/index.ts'
+import { text } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import type { OperationContext, ScenarioTemplate } from '../scenario-template.ts'
 import { spaceOf } from './operator.ts'
-import { hasCode } from './retry.ts'
+import { hasCode, unless } from './retry.ts'
 import { fromTemplate } from './template-workload.ts'
 import type { MixedWorkload } from './workload.ts'
 
@@ -54,6 +55,15 @@ async function report(client: Client, { stage, tally }: TablesState): Promise<vo
   tally.reports++
 }
 
+const reportIfUpgraded = async (client: Client, state: TablesState): Promise<boolean> =>
+  (await report(client, state).then(() => true, unless('unimplemented'))) === true
+
+async function checkRestored(client: Client, state: TablesState): Promise<void> {
+  // A writer beside a restore replaces some values with plain text.
+  const { kvs } = await client.range({ prefix: '~' })
+  if (!kvs.some(({ value }) => text(value).startsWith('live '))) await reportIfUpgraded(client, state)
+}
+
 async function compare({ client, integer }: OperationContext, tenant: string, state: TablesState): Promise<void> {
   const purses = pursesOf(client).of(tenant)
   const least = gte(integer(2, 2 * OPENING_BALANCE))
@@ -81,7 +91,7 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
     try {
       if (choice < 0.4) return await transfer(turn, tenant, state)
       if (choice < 0.9) return await (choice < 0.7 ? report(turn.client, state) : compare(turn, tenant, state))
-      // Without waiting, so that this client too meets the deletion in progress.
+      // A report follows at once, to meet the deletion in progress.
       const deleting = turn.client.tenant(tenant).delete({ timeoutMs: 2_000 })
       await Promise.all([deleting, turn.sleep(turn.integer(2, 20)).then(async () => report(turn.client, state))])
       state.tally.deletions++
@@ -93,12 +103,7 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
     return undefined
   },
   async settle(client, state) {
-    try {
-      await report(client, state)
-    } catch (error) {
-      if (hasCode(error, 'unimplemented')) return
-      throw error
-    }
+    if (!(await reportIfUpgraded(client, state))) return
     const leaving = client.tenant(TENANTS[0])
     await leaving.delete()
     const { count } = await client.range({ prefix: leaving.prefix, countOnly: true })
@@ -109,5 +114,5 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
 }
 
 export const TABLES: MixedWorkload = fromTemplate(TEMPLATE, {
-  checkRestored: async ({ root, name }, state) => report(spaceOf(root, name), state),
+  checkRestored: async ({ root, name }, state) => checkRestored(spaceOf(root, name), state),
 })

@@ -3,16 +3,7 @@
  * split moves. The first record holds the split keys. The first byte of each record's key is its type (`RECORD`).
  */
 import type { Result } from '../../../platform/base/index.ts'
-import {
-  compareBytes,
-  concatBytes,
-  EMPTY,
-  equalBytes,
-  latin1,
-  SkeinError,
-  text,
-  utf8,
-} from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, equalBytes, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 import { codecs, type Client, type Entry, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import type { CallOptions, InstantSource, ShardedSnapshot } from '../../../client/index.ts'
 import type {
@@ -28,14 +19,12 @@ import {
   decodeSpaceSettings,
   encodeSpaceSettings,
   SPACE_USERS_RESPONSE,
-  isDeletionMark,
   MAX_INITIAL_SHARDS,
   partitionKeyOf,
-  recordsOfTenant,
   RESTORE_MARKER_KEY,
-  tenantOfMark,
 } from '../../../protocol/wire/index.ts'
 import { restorePermissions, settingsOfInfo, usersToSave } from './available-space.ts'
+import { followTenantDeletions } from './deleted-tenants.ts'
 import { putMissing } from './missing-keys.ts'
 import { restoreIndexes, saveIndexes } from './sharded-indexes.ts'
 
@@ -206,7 +195,9 @@ export async function* encodeShardedSpace(
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const { key, value } of withoutDeletedTenants(content.pairs)) {
+  const isBeingDeleted = followTenantDeletions()
+  for await (const { key, value } of content.pairs) {
+    if (isBeingDeleted({ key, value })) continue
     block.push(record(RECORD.key, key, value))
     sizeBytes += key.length + value.length
     if (sizeBytes < BLOCK_BYTES) continue
@@ -224,20 +215,6 @@ export async function* encodeShardedSpace(
   const indexes = await content.indexes()
   if (indexes !== undefined) yield encoder.block([record(RECORD.indexes, EMPTY, indexes)])
   yield encoder.end()
-}
-
-/**
- * A restore writes key by key. The leader would remove a tenant's mark before its last records arrive, and those would stay.
- * So the backup has the deletion complete.
- */
-async function* withoutDeletedTenants(pairs: AsyncIterable<BackupPair>): AsyncGenerator<BackupPair> {
-  let hiddenEnd = ''
-  for await (const pair of pairs) {
-    const key = latin1(pair.key)
-    const tenant = tenantOfMark(key)
-    if (tenant !== undefined && isDeletionMark(pair.value)) hiddenEnd = recordsOfTenant(tenant).to
-    if (key >= hiddenEnd) yield pair
-  }
 }
 
 /** Reads from a snapshot. If there is none, or a full shard compacts it, the rest is read one partition key at a time. */
