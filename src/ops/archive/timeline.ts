@@ -87,7 +87,8 @@ export function momentIn(eras: readonly Era[], untilMs: number, side: ClockSide 
       `the archive has the time ${timeText(untilMs)} more than once: the server's clock was set back from ${timeText(first.toMs)} to ${timeText(second.fromMs)}`,
       'If the clock was ahead until then, add --after-clock-step. If it was behind from then on, add --before-clock-step.',
     )
-  const { after, before } = (side === 'before' ? first : covering.at(-1)) ?? (eras[0] as Era)
+  const era = (side === 'before' ? first : covering.at(-1)) ?? eras[0]
+  const { after, before } = era as Era
   return { untilMs, ...(after && { after }), ...(before && { before }) }
 }
 
