@@ -46,8 +46,8 @@ export const KEY: Source['key'] = { id: `GK${'0'.repeat(24)}`, secret: '1'.repea
 /** The domain under which MinIO and Garage take a bucket's name from the host. */
 export const S3_DOMAIN = 's3.localhost'
 
-export const lacks = (program: string): string | false =>
-  process.env['CI'] !== 'true' && spawnSync(program, ['--version']).status !== 0 && `${program} is not installed`
+export const lacks = (program: string, versionArgument: string = '--version'): string | false =>
+  process.env['CI'] !== 'true' && spawnSync(program, [versionArgument]).status !== 0 && `${program} is not installed`
 
 function start(t: TestContext, program: string, words: readonly string[], env: Record<string, string> = {}): void {
   const child = spawn(program, words, { stdio: 'ignore', env: { PATH: process.env['PATH'], ...env } })
@@ -109,10 +109,6 @@ export async function startGarage(t: TestContext, directory: string): Promise<st
   await garage('bucket', 'allow', '--read', '--write', 'backups', '--key', KEY.id)
   return `127.0.0.1:${port}`
 }
-
-/** It is optional, even in CI. */
-export const lacksSeaweedFs = (): string | false =>
-  spawnSync('weed', ['version']).status !== 0 && 'weed is not installed'
 
 export async function startSeaweedFs(t: TestContext, directory: string): Promise<string> {
   const port = await freePortRange(8)

@@ -4,7 +4,7 @@ import { test, type TestContext } from 'node:test'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
 import { openTarget } from '../../../ops/node/targets/index.ts'
 import { temporaryDirectory } from '../../cli.testkit.ts'
-import { KEY, lacks, lacksSeaweedFs, startGarage, startMinio, startSeaweedFs, variablesOf } from '../targets.testkit.ts'
+import { KEY, lacks, startGarage, startMinio, startSeaweedFs, variablesOf } from '../targets.testkit.ts'
 import { labOf, valueOf, type Lab } from './archive.testkit.ts'
 
 const TARGET = 's3://backups/the shop+größe'
@@ -46,7 +46,7 @@ async function deploy({ serve }: Lab, flags: string[]) {
 
 for (const [provider, skip, start] of [
   ['MinIO', lacks('minio'), startMinio],
-  ['SeaweedFS', lacksSeaweedFs(), startSeaweedFs],
+  ['SeaweedFS', lacks('weed', 'version'), startSeaweedFs],
 ] as const)
   test(`${provider} returns a lost disk, and fences a copy and a deploy`, { skip }, async (t) => {
     const lab = await labWith(t, start)
