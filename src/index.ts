@@ -12,6 +12,7 @@ import type {
   EmbeddedServer,
   OpenedSkein,
   OpenOptions,
+  TemporaryOptions,
   SingleServerOptions,
   StartOptions,
 } from './server/embedded/index.ts'
@@ -382,6 +383,7 @@ export type {
   EmbeddedServer,
   OpenedSkein,
   OpenOptions,
+  TemporaryOptions,
   Readiness,
   ReadyOptions,
   ServerHandle,
@@ -423,7 +425,7 @@ function start(
  *
  * Throws `invalid-request` for invalid options. `onEvent` receives the server's events while this process runs it.
  */
-function open(options: OpenOptions, onEvent?: (event: ServerEvent) => void): OpenedSkein {
+function open(options: OpenOptions | TemporaryOptions, onEvent?: (event: ServerEvent) => void): OpenedSkein {
   return openOnNode(options, onEvent, { connect, connectThrough })
 }
 

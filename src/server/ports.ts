@@ -55,7 +55,8 @@ function groupByTls(urls: readonly ListenUrl[], tls: TlsOptions | undefined): re
 
 function clientPorts({ options, server, port, services, page, guard }: PortsContext): readonly PortPlan[] {
   const { clients = [], peers } = options.listeners ?? {}
-  const own = options.sharing === undefined ? [options.listen] : [options.listen, options.sharing.clients]
+  const { listen, sharing } = options
+  const own = [...(sharing?.isPortless === true ? [] : [listen]), ...(sharing === undefined ? [] : [sharing.clients])]
   const urls = [...own.map((address) => ({ address, hasTls: port.tls !== undefined })), ...clients]
   return groupByTls(urls, port.tls).map((group, index) => {
     const console = consoleOf(options, group.tls, server.requests, page)

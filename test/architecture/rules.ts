@@ -51,6 +51,8 @@ const STOP_SIGNALS: readonly string[] = [
   'src/platform/world/node/stop-signals.ts',
   'src/platform/world/node/deferred-exit.ts',
 ]
+/** It deletes them when the process exits, with one listener for all, and handles no signal. */
+const TEMPORARY_STORES = 'src/platform/world/node/temporary-directory.ts'
 
 /** Layers that run inside a server, where results arrive by callback. */
 const CALLBACK_LAYERS: readonly string[] = ['raft', 'protocol', 'storage', 'replication', 'cluster', 'api', 'objects']
@@ -334,7 +336,7 @@ export const RULES: readonly Rule[] = [
     // of a process's threads are shared as its ports are, and no simulation has threads.
     check: (sources) =>
       sources
-        .filter(({ path }) => isSource(path) && path !== 'src/ops/node/temporary.ts')
+        .filter(({ path }) => isSource(path) && path !== 'src/ops/node/temporary.ts' && path !== TEMPORARY_STORES)
         .filter(({ path }) => path !== 'src/platform/base/lab-checks.ts')
         .filter(({ path }) => path !== 'src/platform/world/node/thread-listeners.ts')
         .flatMap(mutableModuleState),
@@ -370,7 +372,7 @@ export const RULES: readonly Rule[] = [
           isSource(path) &&
           moduleOf(path) !== 'cli' &&
           moduleOf(path) !== 'ops/node' &&
-          ![THREADS, ...STOP_SIGNALS].includes(path),
+          ![THREADS, TEMPORARY_STORES, ...STOP_SIGNALS].includes(path),
         /(?<![.\w])process\.(?:exit|abort|exitCode|on|once|addListener|prependListener)\b/g,
       ),
   },

@@ -13,7 +13,7 @@ export { withLogWarnings } from './log-warnings.ts'
 export { openSkein } from './open/open.ts'
 export type { OpenedDirectory } from './open/opened-directory.ts'
 export type { OpenHost, ServerObserver } from './open/host.ts'
-export type { OpenedSkein, OpenOptions } from './open/types.ts'
+export type { OpenedSkein, OpenOptions, TemporaryOptions } from './open/types.ts'
 export { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent, type Runtime } from './runtime.ts'
 export type {
   EmbeddedServer,

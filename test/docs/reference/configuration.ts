@@ -96,6 +96,8 @@ export function configurationPage(): string {
     memberTable(START_OPTIONS, SINGLE_SERVER_DEFAULTS),
     '`Skein.open` also takes these:',
     memberTable(membersOf('server/embedded/', 'OpenOptions')),
+    'In place of `dataDirectory`, a test gives it:',
+    memberTable(membersOf('server/embedded/', 'TemporaryOptions')),
     '## Client options',
     'The options of `Skein.connect`.',
     memberTable(CONNECT_OPTIONS),

@@ -17,11 +17,13 @@ import {
   openSharedDirectory,
   placeOf,
   platformGracePeriodMs,
+  reserveTemporaryDirectory,
   runningBuild,
   variable,
 } from '../../../platform/world/node/index.ts'
 import { inBackground, observed, openSkein } from '../index.ts'
 import type { OnEvent, OpenedDirectory, OpenedSkein, OpenHost, OpenOptions, Runtime, ServerObserver } from '../index.ts'
+import type { TemporaryOptions } from '../index.ts'
 import { checkPlace, nodeRuntime } from './start.ts'
 import { startInThread } from './thread.ts'
 
@@ -32,6 +34,7 @@ const DIRECTORIES: unique symbol = Symbol.for(`skein.directories@${VERSION}`)
 const IN_SANDBOX = {
   gracePeriodMs: platformGracePeriodMs({}),
   absolutePath: (path) => path,
+  reserveTemporaryDirectory: () => ({ path: `temporary-${currentSandbox()?.world.random.fraction()}`, remove() {} }),
   checkPlace: async () => undefined,
   placeOf: async () => ({ isLocal: true, network: undefined, ephemeral: undefined }),
   openSharedDirectory: undefined,
@@ -58,7 +61,7 @@ function backgroundRuntime(runtime: Runtime, observer: ServerObserver): Runtime 
 }
 
 export function openOnNode(
-  given: OpenOptions,
+  given: OpenOptions | TemporaryOptions,
   onEvent: OnEvent | undefined,
   { connect, connectThrough }: Pick<Runtime, 'connect'> & Pick<OpenHost, 'connectThrough'>,
 ): OpenedSkein {
@@ -83,6 +86,7 @@ export function openOnNode(
     callers,
     gracePeriodMs: platformGracePeriodMs(),
     absolutePath,
+    reserveTemporaryDirectory,
     runningBuild,
     checkPlace,
     placeOf,

@@ -46,6 +46,8 @@ export type OpenHost = {
   readonly callers: () => readonly string[]
   readonly gracePeriodMs: number
   readonly absolutePath: (path: string) => string
+  /** Names a new directory, and does not create it. */
+  readonly reserveTemporaryDirectory: () => { readonly path: string; readonly remove: () => void }
   readonly runningBuild: () => string | undefined
   /** Rejects if a build or a deploy would erase the directory. */
   readonly checkPlace: (directory: string, backupTarget: string | undefined, allowEphemeral: boolean) => Promise<void>

@@ -68,7 +68,7 @@ export async function localLink(
   claimed?: Pick<SharedDirectory, 'sockets'> & { readonly release: () => void },
 ): Promise<Link> {
   const awaitsRestore = options.awaitRestore
-  const sharing = claimed && { ...claimed.sockets, awaitsRestore }
+  const sharing = claimed && { ...claimed.sockets, awaitsRestore, isPortless: options.temporary?.hasPort === false }
   const listeners = { onEvent, onProgress }
   const launch = async (moved?: Partial<ServerOptions>): Promise<Launched> => {
     const shared = { ...options, isGuest, server: { ...options.server, ...moved, ...(sharing && { sharing }) } }

@@ -12,7 +12,7 @@ import type { OpenHost } from './host.ts'
 import { OpenedDirectory } from './opened-directory.ts'
 import { resolveOpenOptions, type ResolvedOpenOptions } from './options.ts'
 import { stoppedError } from './state.ts'
-import type { OpenedSkein, OpenOptions } from './types.ts'
+import type { OpenedSkein, OpenOptions, TemporaryOptions } from './types.ts'
 
 const signals = createSignals()
 
@@ -23,7 +23,7 @@ const BUILD_OPTIONS: OpenOptions = { dataDirectory: 'unopened' }
 export function openSkein(
   host: OpenHost,
   directories: Map<string, OpenedDirectory>,
-  given: OpenOptions,
+  given: OpenOptions | TemporaryOptions,
   onEvent: OnEvent | undefined,
 ): OpenedSkein {
   if (onEvent !== undefined && typeof onEvent !== 'function')
@@ -83,6 +83,8 @@ function handleOf(directory: OpenedDirectory, opening: Opening): Omit<OpenedSkei
     start,
     readiness: async () => directory.readiness(),
     async server() {
+      if (directory.options.temporary?.hasPort === false)
+        refuse('invalid-request', 'a temporary store has no port', "Give it one, as with listen: '127.0.0.1:0'.")
       const { address, server } = await (role.type === 'released' ? directory.link() : directory.use(opening))
       return { address, isLocal: server !== undefined }
     },

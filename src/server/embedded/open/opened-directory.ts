@@ -531,6 +531,7 @@ export class OpenedDirectory {
     this.#dispatch({ type: 'drained' })
     await this.#until(({ link }) => link.type === 'closed')
     this.#prepared?.shared?.close()
+    this.options.temporary?.remove()
   }
 
   async #probe(): Promise<Readiness | undefined> {

@@ -5,7 +5,7 @@ import { settingsOf, type Settings } from '../hot-reload/shared-server.ts'
 import { startError } from '../runtime.ts'
 import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '../start-options.ts'
 import type { OpenHost } from './host.ts'
-import type { OpenOptions } from './types.ts'
+import type { OpenOptions, TemporaryOptions } from './types.ts'
 
 type OwnOptions = Required<Pick<OpenOptions, 'gracePeriodMs' | 'handleSignals' | 'singleProcess'>>
 export type ResolvedOpenOptions = ResolvedOptions &
@@ -15,11 +15,29 @@ export type ResolvedOpenOptions = ResolvedOptions &
     readonly handsOver: boolean
     /** Without `listen` and `advertise`, nobody relies on the default port. */
     readonly mayChoosePort: boolean
+    readonly temporary?: { readonly hasPort: boolean; readonly remove: () => void }
   }
 
 const MAX_GRACE_PERIOD_MS = 86_400_000
+const LASTING_OPTIONS = ['dataDirectory', 'cluster', 'join', 'backup', 'singleProcess'] as const
 
-export function resolveOpenOptions(host: OpenHost, given: OpenOptions): ResolvedOpenOptions {
+export function resolveOpenOptions(host: OpenHost, given: OpenOptions | TemporaryOptions): ResolvedOpenOptions {
+  const { temporary = false, ...rest }: Partial<OpenOptions> & { readonly temporary?: unknown } = given ?? {}
+  if (typeof temporary !== 'boolean') refuse('invalid-request', 'the option temporary must be true or false')
+  return temporary ? resolveTemporary(host, rest) : resolveDirectory(host, rest as OpenOptions)
+}
+
+function resolveTemporary(host: OpenHost, given: Partial<OpenOptions>): ResolvedOpenOptions {
+  const lasting = LASTING_OPTIONS.find((name) => given[name] !== undefined)
+  if (lasting !== undefined) refuse('invalid-request', `a temporary store takes no option ${lasting}`)
+  const { path, remove } = host.reserveTemporaryDirectory()
+  // Port 0 in the membership leads no client to another server.
+  const { listen = '127.0.0.1:0', handleSignals = false } = given
+  const options = { ...given, listen, handleSignals, dataDirectory: path, allowEphemeral: true }
+  return { ...resolveDirectory(host, options), temporary: { hasPort: given.listen !== undefined, remove } }
+}
+
+function resolveDirectory(host: OpenHost, given: OpenOptions): ResolvedOpenOptions {
   if (typeof given?.dataDirectory !== 'string' || given.dataDirectory === '')
     refuse('invalid-request', 'the option dataDirectory must be the path of a directory')
   const { gracePeriodMs = host.gracePeriodMs, handleSignals = true, singleProcess = false, ...rest } = given

@@ -19,6 +19,15 @@ export type OpenOptions = Pick<StartOptions, 'dataDirectory'> &
     readonly singleProcess?: boolean
   }
 
+/** The options of `Skein.open` for a test. */
+export type TemporaryOptions = Omit<OpenOptions, 'dataDirectory' | 'cluster' | 'join' | 'backup' | 'singleProcess'> & {
+  /**
+   * Opens a new, empty store, which `stop` or the exit of the process deletes. It has no port without `listen`, and
+   * handles no signals without `handleSignals`.
+   */
+  readonly temporary: true
+}
+
 /** An application's store, which this process or another one on the same directory serves. */
 export interface OpenedSkein {
   /** Its first request opens the store. Its workers and repeated jobs wait for `start`. */
