@@ -126,18 +126,18 @@ export function spaceName(parsed: Parsed): string | undefined {
 /** A command's handlers for available and sharded spaces. */
 export type OtherSpaceHandlers = {
   readonly available?: (space: AvailableSpace) => Promise<number>
-  readonly sharded?: (space: ShardedSpace<Uint8Array>) => Promise<number>
+  readonly sharded?: (space: ShardedSpace<Uint8Array>, session: CommandSession) => Promise<number>
 }
 
 /** Calls `use` with a client of the selected space, or the handler in `others` for that kind of space. */
 export async function withSpace(
   parsed: Parsed,
-  use: (client: Client) => Promise<number>,
+  use: (client: Client, session: CommandSession) => Promise<number>,
   otherKinds?: OtherSpaceHandlers,
 ): Promise<number> {
   const name = spaceName(parsed)
-  return withSpaceAndCluster(parsed, async (client, spaceClient) => {
-    if (otherKinds === undefined || name === undefined) return use(spaceClient)
+  return withSpaceAndCluster(parsed, async (client, spaceClient, session) => {
+    if (otherKinds === undefined || name === undefined) return use(spaceClient, session)
     // A serializable read, so that the command also works on a partitioned server.
     const spaces = await client.spaces.list({ serializable: true })
     const space = spaces.find((candidate) => candidate.name === name || candidate.shard?.of === name)
@@ -145,18 +145,18 @@ export async function withSpace(
     if (space?.kind === 'available' && available !== undefined)
       return available(client.space(name, { kind: 'available' }))
     if (space?.shard?.of === name && sharded !== undefined)
-      return sharded(client.space(name, { kind: 'sharded' }).with({ codec: codecs.bytes }))
-    return use(spaceClient)
+      return sharded(client.space(name, { kind: 'sharded' }).with({ codec: codecs.bytes }), session)
+    return use(spaceClient, session)
   })
 }
 
 /** Calls `use` with a client of the cluster, and with a client of the chosen space. */
 export async function withSpaceAndCluster(
   parsed: Parsed,
-  use: (client: Client, spaceClient: Client) => Promise<number>,
+  use: (client: Client, spaceClient: Client, session: CommandSession) => Promise<number>,
 ): Promise<number> {
   const name = spaceName(parsed)
-  return withClient(parsed, (client) => use(client, name === undefined ? client : client.space(name)))
+  return withClient(parsed, (client, session) => use(client, name === undefined ? client : client.space(name), session))
 }
 
 /** Calls `use` with a function that connects clients, and closes all these clients afterwards. */

@@ -33,6 +33,8 @@ export type Command = {
   readonly examples: readonly string[]
   /** Subcommands, such as `run` in `skein lab run`, each with its own help and options. */
   readonly subcommands?: readonly Subcommand[]
+  /** The subcommand that takes any other first word. Its name is a placeholder, as in `skein import TABLE`. */
+  readonly placeholder?: string
   /** Loads the subcommands lazily; see `withSubcommands`. */
   readonly loadSubcommands?: () => Promise<readonly Subcommand[]>
   /** Chooses the verb if none is given. */

@@ -21,7 +21,7 @@ export function completion(commands: readonly Command[], parsed: Parsed, output:
   return EXIT.ok
 }
 
-type CompletedCommand = Pick<Command, 'name' | 'summary' | 'options' | 'subcommands'>
+type CompletedCommand = Pick<Command, 'name' | 'summary' | 'options' | 'subcommands' | 'placeholder'>
 
 /** `skein help` is added by hand: the dispatcher handles it, so it is not in the command table. */
 const HELP: CompletedCommand = { name: 'help', summary: 'show all commands, or the options of one', options: {} }
@@ -62,7 +62,7 @@ function wordsOf(command: CompletedCommand, commands: readonly CompletedCommand[
     case 'restart':
       return ['leader']
     default:
-      return command.subcommands?.map(({ name }) => name) ?? []
+      return command.subcommands?.map(({ name }) => name).filter((name) => name !== command.placeholder) ?? []
   }
 }
 

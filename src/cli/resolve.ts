@@ -31,7 +31,10 @@ export async function resolve(name: string, args: readonly string[]): Promise<Re
   const [first, ...rest] = given.positionals
   const verb = first ?? (given.flag('help') ? undefined : noun.defaultVerb?.(given))
   if (verb === undefined) return { command: noun, parsed: given }
-  const command = verbs.get(verb) ?? rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
+  const command =
+    verbs.get(verb) ??
+    verbs.get(noun.placeholder ?? verb) ??
+    rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
   const misplaced = Object.keys(all).find((option) => isGiven(given, option) && !Object.hasOwn(command.options, option))
   if (misplaced !== undefined) rejectMisplaced(misplaced, [...verbs.values()])
   return { command, parsed: { ...given, positionals: [verb, ...rest] } }
@@ -41,7 +44,12 @@ export async function resolve(name: string, args: readonly string[]): Promise<Re
 export async function find(name: string, verb?: string): Promise<Runnable> {
   const noun = await findCommand(name)
   if (noun.subcommands === undefined || verb === undefined) return noun
-  return verbsOf(noun).get(verb) ?? rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
+  const verbs = verbsOf(noun)
+  return (
+    verbs.get(verb) ??
+    verbs.get(noun.placeholder ?? verb) ??
+    rejectUnknown(`${name} ${verb}`, noun.subcommands, `${name} `)
+  )
 }
 
 async function findCommand(name: string): Promise<Command> {

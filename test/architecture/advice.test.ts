@@ -82,8 +82,9 @@ function check([name = '', ...rest]: readonly string[], isWhole: boolean): void 
   if (name.includes(ANY) || NOT_COMMANDS.test(name)) return
   if (name === 'help') return /^[a-z]/.test(rest[0] ?? '') ? check(rest.slice(0, 1), false) : undefined
   const top = COMMANDS.find((one) => one.name === name) ?? assert.fail(`there is no command ${name}`)
-  const command = top.subcommands?.find((one) => one.name === rest[0]) ?? top
-  const forms = top.subcommands?.map((one) => one.name) ?? formsOf(top)
+  const verbOf = (word: string | undefined) => top.subcommands?.find((one) => one.name === word)
+  const command = verbOf(rest[0]) ?? (rest.length > 0 ? verbOf(top.placeholder) : undefined) ?? top
+  const forms = top.placeholder === undefined ? (top.subcommands?.map((one) => one.name) ?? formsOf(top)) : undefined
   const [form = ''] = rest
   if (top.subcommands !== undefined && form.includes(ANY)) return
   if (top.subcommands !== undefined && command === top && isWhole && form !== '')

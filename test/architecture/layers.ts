@@ -119,6 +119,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'ops/node/scale': ['ops/node', 'ops/scale'],
   'ops/node/follow': [...ON_NODE, 'ops/follow'],
   'ops/node/sites': [...ON_NODE, 'ops/sites'],
+  'ops/node/tables': ON_NODE,
   'ops/node/backup-files': [...ON_NODE, 'ops/node/supervisor', 'cluster/member'],
   'ops/node/backup': [
     ...ON_NODE,

@@ -7,6 +7,7 @@ import { elect, ELECT_OPTIONS, lock, LOCK_OPTIONS } from './lock-and-elect.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './kv.ts'
 import { log, LOG_OPTIONS } from './log.ts'
 import { refuseUndo, undo, UNDO_OPTIONS } from './undo.ts'
+import { TABLE_COMMAND } from '../tables/commands.ts'
 import { INDEX_COMMAND } from './index-command.ts'
 import { LEASE_COMMAND } from './lease.ts'
 import { QUEUE_COMMAND } from './queue-command.ts'
@@ -144,6 +145,7 @@ export const DATA_COMMANDS: readonly Command[] = [
         sharded: () => refuseUndo('sharded'),
       }),
   },
+  TABLE_COMMAND,
   INDEX_COMMAND,
   VALUE_COMMAND,
   LEASE_COMMAND,

@@ -3,6 +3,7 @@ import { DATA_OPTIONS } from '../client-session.ts'
 import type { Command, Subcommand } from '../command.ts'
 import { usage } from '../exit.ts'
 import { flag, option } from '../options.ts'
+import { EXPORT_TABLES, IMPORT_TABLE } from '../tables/commands.ts'
 
 const DRY_RUN = { 'dry-run': flag('report what would happen, and change nothing') } as const
 const REDIS_URL = {
@@ -85,21 +86,23 @@ export const MIGRATION_COMMANDS: readonly Command[] = [
   {
     name: 'import',
     group: 'migration',
-    summary: 'move jobs from BullMQ, or copy keys from Redis',
-    usage: 'bullmq QUEUE | redis PREFIX',
+    summary: 'load a file into a table, move jobs from BullMQ, or copy keys from Redis',
+    usage: 'TABLE FILE | bullmq QUEUE | redis PREFIX',
     options: {},
-    subcommands: IMPORTS,
-    examples: ['import bullmq mails --dry-run', 'import redis settings:'],
-    run: () => usage('skein import needs a source: bullmq, redis'),
+    subcommands: [IMPORT_TABLE, ...IMPORTS],
+    placeholder: IMPORT_TABLE.name,
+    examples: ['import invoices invoices.csv', 'import bullmq mails --dry-run', 'import redis settings:'],
+    run: () => usage('skein import needs a table and a file, or a source: bullmq, redis'),
   },
   {
     name: 'export',
     group: 'migration',
-    summary: 'mirror keys to a PostgreSQL table',
-    usage: 'postgresql PREFIX --table NAME',
+    summary: 'write tables to JSON lines, CSV or SQLite, or mirror keys to PostgreSQL',
+    usage: 'TABLE… --as FORMAT | postgresql PREFIX --table NAME',
     options: {},
-    subcommands: EXPORTS,
-    examples: ['export postgresql orders/ --table orders'],
-    run: () => usage('skein export needs a destination: postgresql'),
+    subcommands: [EXPORT_TABLES, ...EXPORTS],
+    placeholder: EXPORT_TABLES.name,
+    examples: ['export invoices --as csv --to invoices.csv', 'export postgresql orders/ --table orders'],
+    run: () => usage('skein export needs tables, or a destination: postgresql'),
   },
 ]
