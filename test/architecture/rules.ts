@@ -186,6 +186,7 @@ function mayUsePackage(path: string, name: string): boolean {
   if (name === 'lmdb') return isLmdb(path)
   if (name === 'bcryptjs') return moduleOf(path) === NODE_WORLD
   if (name === 'mrmime') return moduleOf(path) === 'cli'
+  if (name === 'csv-parse') return moduleOf(path) === 'ops/node/tables'
   // Optional peer dependencies, which are loaded on use.
   if (name === 'ioredis' || name === 'pg') return path === 'src/cli/migration/drivers.ts'
   if (name === 'better-auth' || name === '@better-auth/core')
@@ -301,7 +302,7 @@ export const RULES: readonly Rule[] = [
   },
   {
     name: 'packages only where they belong (rule 1)',
-    fix: 'the library may use @noble/hashes anywhere, lmdb in engine/lmdb*.ts, bcryptjs in world/node and drivers in cli/migration/drivers.ts; do without others',
+    fix: 'the library may use @noble/hashes anywhere, lmdb in engine/lmdb*.ts, bcryptjs in world/node, csv-parse in ops/node/tables and drivers in cli/migration/drivers.ts; do without others',
     check: (sources) =>
       sources.flatMap((source) =>
         importsOf(source).flatMap(({ specifier, at }) => {

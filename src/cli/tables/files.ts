@@ -2,8 +2,8 @@
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { extname } from 'node:path'
-import { openStoredTable, readFreeQuota, type StoredTable } from '../../client/index.ts'
-import type { ColumnType, CsvOptions, ExportDestination, FileFormat } from '../../ops/node/tables/index.ts'
+import { openStoredTable, readFreeQuota } from '../../client/index.ts'
+import type { ColumnType, CsvOptions, ExportDestination, FileFormat, TargetTable } from '../../ops/node/tables/index.ts'
 import {
   exportTables,
   FILE_FORMATS,
@@ -14,6 +14,7 @@ import {
   readJsonLines,
   readSqlite,
   spellColumnType,
+  withStoredTypes,
 } from '../../ops/node/tables/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import { spaceName } from '../client-session.ts'
@@ -84,19 +85,22 @@ export async function runImport(parsed: Parsed, output: Output): Promise<number>
   if (path === undefined || others.length > 0) usage(`usage: ${commandName()} import TABLE FILE`)
   const format =
     choiceOf(parsed, 'as', FILE_FORMATS) ?? formatOfPath(path) ?? usage('name the format: --as jsonl, csv or sqlite')
-  const misplaced = ['type', 'delimiter', 'decimal'].find((option) => format !== 'csv' && isGiven(parsed, option))
+  const misplaced = ['delimiter', 'decimal'].find((option) => format !== 'csv' && isGiven(parsed, option))
   if (misplaced !== undefined) usage(`--${misplaced} is only for CSV`)
   if (format === 'sqlite' && path === '-') usage('SQLite cannot be read from standard input')
   if (parsed.flag('per-tenant') && !parsed.flag('create')) usage('--per-tenant needs --create')
   const ifExisting = choiceOf(parsed, 'existing', IF_EXISTING) ?? 'refuse'
   const options = csvOptionsOf(parsed, path)
+  const typed = [...options.types.keys()]
+  if (format !== 'csv' && parsed.texts('type').some((type) => !type.endsWith('=json')))
+    usage('this format has its own types: --type FIELD=json only allows values unlike the stored ones')
   const isDryRun = parsed.flag('dry-run')
   return withTables(parsed, async (declared) => {
     const target = targetOf(declared, name, parsed)
     const readers = {
-      jsonl: () => readJsonLines(bytesOf(path), options.encoding),
+      jsonl: () => withStoredTypes(readJsonLines(bytesOf(path), options.encoding), target, typed),
       csv: () => readCsv(bytesOf(path), target, options),
-      sqlite: () => readSqlite(path, name),
+      sqlite: () => withStoredTypes(readSqlite(path, name), target, typed),
     }
     const report = await importTable({
       ...target,
@@ -118,7 +122,7 @@ async function* bytesOf(path: string): AsyncGenerator<Uint8Array> {
   yield* (path === '-' ? process.stdin : createReadStream(path)) as AsyncIterable<Uint8Array>
 }
 
-function targetOf(declared: DeclaredTables, name: string, parsed: Parsed): { table: StoredTable; isStored: boolean } {
+function targetOf(declared: DeclaredTables, name: string, parsed: Parsed): TargetTable {
   const perTenant = parsed.flag('per-tenant')
   if (parsed.flag('create') && !declared.declarations.some((one) => one.name === name)) {
     const declaration = { name, perTenant, indexes: [], unique: [], search: [] }

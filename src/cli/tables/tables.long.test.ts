@@ -115,7 +115,7 @@ test('a bad last line changes nothing', async () => {
     ['{"tenant":"a","n":1234567890123456789}', /cannot hold/],
     ['{"tenant":"a","email":"U5"}', /line 6 has the same email/],
     ['{"tenant":"a","email":"ANN@example.com"}', /stored record "ann" has the same email/],
-    ['{"tenant":"a","email":{}}', /has an object/],
+    ['{"tenant":"a","email":7}', /type number, but in the stored records the type string/],
     ['{"tenant":"a","id":"ann","email":"other"}', /stored with another email/],
     [JSON.stringify({ tenant: 'a', text: 'x'.repeat(1_600_000) }), /at most \d+ bytes/],
   ]
@@ -126,6 +126,8 @@ test('a bad last line changes nothing', async () => {
     assert.match(printed, /^skein: line 1201: /)
     assert.match(printed, message)
   }
+  writeFileSync(pathOf('users.jsonl'), '{"tenant":"a","email":{}}')
+  assert.match(await skein('import users @users.jsonl --type email=json', 1), /line 1: .* has an object/)
   writeFileSync(
     pathOf('users.jsonl'),
     '{"tenant":"b","email":"u1"}\n{"tenant":"a","id":"ann","email":"ANN@example.com"}',

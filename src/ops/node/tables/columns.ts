@@ -1,6 +1,5 @@
 /** The columns of a table, whose types come from its stored records. */
 import type { AnyRecord, TablePages } from '../../../client/index.ts'
-import { refuse } from '../../../platform/base/index.ts'
 
 const KINDS = ['string', 'date', 'number', 'boolean', 'json'] as const
 
@@ -21,7 +20,6 @@ export type Column = ColumnType & {
   readonly isCertain: boolean
 }
 
-export const MAX_COLUMNS = 1_000
 export const ISO_DATE: RegExp =
   /^\d{4}-(?:0[1-9]|1[0-2])(?:-(?:0[1-9]|[12]\d|3[01])(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)?)?)?$/
 // oxlint-disable-next-line no-control-regex -- Spreadsheets and SQLite end a text at a zero byte.
@@ -62,8 +60,6 @@ export async function surveyColumns(
         else seen.kinds.add(kindOf(record[name]))
       }
     }
-    if (fields.size > MAX_COLUMNS)
-      refuse('invalid-request', `the records have over ${MAX_COLUMNS} different fields`, 'Use JSON lines.')
   }
   const key = { kind: 'string', empty: undefined, isInteger: false, isCertain: true } as const
   const others = [...fields].filter(([name]) => !keyFields.includes(name))

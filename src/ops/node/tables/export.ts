@@ -28,7 +28,7 @@ type ExportedTable = {
   readonly pages: TablePages
   /** None for JSON lines. */
   readonly columns: readonly Column[]
-  /** How many its last reading has yielded. */
+  /** How many `pages` has yielded. */
   readonly counted: { records: number }
 }
 
@@ -39,6 +39,7 @@ export type ExportReport = {
   readonly columns: readonly Column[]
 }
 
+const MAX_COLUMNS = 1_000
 /** Excel reads a file as UTF-8 only if it has this. */
 const BYTE_ORDER_MARK = '\uFEFF'
 
@@ -52,6 +53,8 @@ export async function exportTables({ tables, tenant, format, to }: TableExport):
       const keyFields = declaration.perTenant && tenant === undefined ? ['tenant', 'id'] : ['id']
       const read = allPages[at] as TablePages
       const columns = format === 'jsonl' ? [] : await surveyColumns(read(), keyFields)
+      if (columns.length > MAX_COLUMNS)
+        refuse('invalid-request', `${declaration.name} has over ${MAX_COLUMNS} different fields`, 'Use JSON lines.')
       const counted = { records: 0 }
       const pages: TablePages = async function* () {
         for await (const page of read()) {

@@ -1,10 +1,11 @@
 /** Compares the rows of an import with the stored records, and decides what to do with each. It writes nothing. */
 import { isDeepStrictEqual } from 'node:util'
-import { forEachConcurrently, oneOf, type AnyRecord, type StoredTable } from '../../../client/index.ts'
+import { forEachConcurrently, oneOf, type AnyRecord } from '../../../client/index.ts'
 import { groupBy } from '../../../platform/base/index.ts'
 import { ownField } from './columns.ts'
 import { quoted, refuseLine } from './rows.ts'
 import type { Spool, SpooledRow } from './spool.ts'
+import type { TargetTable } from './stored-columns.ts'
 import { UniqueCheck } from './unique-check.ts'
 
 /** What to do with a row whose id is stored with other values. */
@@ -20,7 +21,7 @@ export type ImportPlan = {
   readonly sizeBytes: number
 }
 
-export type PlanTarget = { readonly table: StoredTable; readonly isStored: boolean; readonly ifExisting: IfExisting }
+export type PlanTarget = TargetTable & { readonly ifExisting: IfExisting }
 
 export const byTenant = (rows: readonly SpooledRow[]): readonly [string | undefined, readonly SpooledRow[]][] => [
   ...groupBy(rows, ({ tenant }) => tenant),

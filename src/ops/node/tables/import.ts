@@ -47,7 +47,7 @@ async function write(spool: Spool, { actions }: ImportPlan, table: StoredTable):
     for (const [tenant, rows] of byTenant(batch)) {
       const records = table.of(tenant)
       const withAction = (action: RowAction): SpooledRow[] => rows.filter(({ index }) => actions[index] === action)
-      const inserted = withAction('inserted').map(({ id, fields }) => ({ ...fields, id }))
+      const inserted = withAction('inserted').map(({ id, fields }) => Object.assign(fields, { id }))
       for (let at = 0; at < inserted.length; at += RECORDS_PER_WRITE)
         writes.push(async () => records.insertMany(inserted.slice(at, at + RECORDS_PER_WRITE)))
       for (const { id, fields } of withAction('replaced')) writes.push(async () => records.put(id, fields))

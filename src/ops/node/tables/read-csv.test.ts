@@ -70,7 +70,7 @@ test('what is ambiguous or broken is refused with its line', async () => {
     [`${good}2,a"b,1,true,2027-01-01\n`, /line 4: a quote stands/],
     [Buffer.from(`${good}2,J\xF6rg,1,true,2027-01-01`, 'latin1'), /line 4: this is no text in utf-8/],
     [Buffer.from(good, 'utf16le'), /line 1: this is no text/],
-    [semicolons, /line 1: the only column/, typed({ '*': 'string' })],
+    [`${semicolons}\n2;"a"`, /line 1: the only column/, typed({ '*': 'string' })],
     [semicolons, /line 2: .* may separate thousands/, { delimiter: ';', decimal: 'unstated' }],
     [semicolons, /line 2: .* no plain number/, { delimiter: ';', decimal: ',' }],
     [`Invoices,,,,\n${good}`, /line 1: .* no single type for the column "Invoices"/],
@@ -111,11 +111,13 @@ test('any records return unchanged from their cells, of which none is a formula'
   ]
   await checkCases({ word: 'read-csv', count: 60, reaches: [] }, async (dice) => {
     const fields = ['=name', '__proto__', 'a,b'].map((name) => {
-      const blanks = dice.pick([[], [null], [undefined], [null, undefined]])
-      return { name, pool: [...dice.pick(pools), ...blanks] }
+      const blanks = dice.pick([], [null], [undefined], [null, undefined])
+      return { name, pool: [...dice.pick(...pools), ...blanks] }
     })
     const records = Array.from({ length: 6 }, (_, at): AnyRecord => {
-      const entries = fields.map(({ name, pool }) => [name, dice.pick(pool)]).filter(([, value]) => value !== undefined)
+      const entries = fields
+        .map(({ name, pool }) => [name, dice.pick(...pool)])
+        .filter(([, value]) => value !== undefined)
       return Object.fromEntries([['id', `-${at}`], ...entries]) as AnyRecord
     })
     const columns = await surveyColumns(streamOf([records]), ['id'])

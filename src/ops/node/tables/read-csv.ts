@@ -1,10 +1,10 @@
 /** Reads CSV whose first row names the fields. A column's type is given, or else that of the stored records. */
 import { pipeline } from 'node:stream'
 import { CsvError, parse } from 'csv-parse'
-import type { StoredTable } from '../../../client/index.ts'
 import { unescapedText, valueOf, type DecimalMark } from './cells.ts'
-import { surveyColumns, type Column, type ColumnType } from './columns.ts'
+import type { Column, ColumnType } from './columns.ts'
 import { quoted, refuseLine, type SourceRow } from './rows.ts'
+import { keyFieldsOf, storedColumns, type TargetTable } from './stored-columns.ts'
 import { decodedText, MAX_LINE_LENGTH } from './text-lines.ts'
 
 export type CsvOptions = {
@@ -15,13 +15,10 @@ export type CsvOptions = {
   readonly types: ReadonlyMap<string, ColumnType | 'skip'>
 }
 
-/** `isStored` is false for a table that the import is about to create. */
-type CsvTarget = { readonly table: StoredTable; readonly isStored: boolean }
 type CsvRow = { readonly line: number; readonly cells: readonly string[] }
 type HeaderCell = { readonly name: string; readonly type: ColumnType | 'skip' | 'unnamed' }
 
 const LINE_ENDS = /\r\n|\r|\n/g
-const PAGE_RECORDS = 1_000
 const QUOTE_PROBLEMS: Readonly<Record<string, string>> = {
   CSV_QUOTE_NOT_CLOSED: 'a quote is never closed',
   CSV_INVALID_CLOSING_QUOTE: 'a quoted cell goes on after its closing quote',
@@ -32,7 +29,7 @@ const DELIMITER_HINT = "If cells are not separated by commas, add --delimiter ';
 
 export async function* readCsv(
   bytes: AsyncIterable<Uint8Array>,
-  target: CsvTarget,
+  target: TargetTable,
   options: CsvOptions,
 ): AsyncGenerator<SourceRow> {
   let header: readonly HeaderCell[] | undefined
@@ -44,10 +41,23 @@ export async function* readCsv(
   if (header === undefined) refuseLine(1, 'the file has no row that names the fields')
 }
 
-async function* rowsOf(bytes: AsyncIterable<Uint8Array>, { encoding, delimiter }: CsvOptions): AsyncGenerator<CsvRow> {
+async function* rowsOf(
+  bytes: AsyncIterable<Uint8Array>,
+  { encoding, delimiter, types }: CsvOptions,
+): AsyncGenerator<CsvRow> {
   // The parser counts where a row ends, and a CRLF in quotes as two lines.
   let line = 1
+  let isFirst = true
   const withLine = (cells: string[]): CsvRow => {
+    const [only = ''] = cells
+    // Here, because with the wrong delimiter the parser soon fails at a quote, and drops the rows that it has read.
+    if (isFirst && cells.length === 1 && /[,;\t|]/.test(only) && !types.has(only))
+      refuseLine(
+        line,
+        `the only column is called ${quoted(only)}`,
+        `The first row must name the fields. ${DELIMITER_HINT}`,
+      )
+    isFirst &&= only === '' && cells.length === 1
     const row = { line, cells }
     line += cells.reduce((sum, cell) => sum + (cell.match(LINE_ENDS)?.length ?? 0), 1)
     return row
@@ -69,20 +79,13 @@ async function* rowsOf(bytes: AsyncIterable<Uint8Array>, { encoding, delimiter }
   }
 }
 
-async function headerOf({ line, cells }: CsvRow, target: CsvTarget, { types }: CsvOptions): Promise<HeaderCell[]> {
+async function headerOf({ line, cells }: CsvRow, target: TargetTable, { types }: CsvOptions): Promise<HeaderCell[]> {
   const names = cells.map(unescapedText)
   const repeated = names.find((name, at) => name !== '' && names.indexOf(name) < at && types.get(name) !== 'skip')
   if (repeated !== undefined) refuseLine(line, `two columns are called ${quoted(repeated)}`)
-  const joined = names.find((name) => /[,;\t|]/.test(name) && !types.has(name))
-  if (joined !== undefined && names.length === 1)
-    refuseLine(
-      line,
-      `the only column is called ${quoted(joined)}`,
-      `The first row must name the fields. ${DELIMITER_HINT}`,
-    )
 
-  const keyFields = target.table.declaration.perTenant ? ['id', 'tenant'] : ['id']
-  const stored = await surveyColumns(storedPages(target), keyFields)
+  const keyFields = keyFieldsOf(target)
+  const stored = await storedColumns(target)
   const header = names.map((name) => ({ name, type: typeOf(name, stored, types) }))
   const unknown = header.filter(({ type }) => type === undefined).map(({ name }) => quoted(name))
   if (unknown.length > 0)
@@ -120,16 +123,6 @@ function typeOf(name: string, stored: readonly Column[], types: CsvOptions['type
   if (column !== undefined) return column.isCertain ? column : undefined
   const isMisspelt = name !== name.trim() || stored.some((one) => one.name.toLowerCase() === name.toLowerCase())
   return isMisspelt ? undefined : types.get('*')
-}
-
-async function* storedPages({ table, isStored }: CsvTarget): AsyncGenerator<readonly SourceRow['record'][]> {
-  if (!isStored) return
-  let after: string | undefined
-  do {
-    const page = await table.query(undefined).page({ limit: PAGE_RECORDS, after })
-    yield page.records
-    after = page.next
-  } while (after !== undefined)
 }
 
 function recordOf(header: readonly HeaderCell[], { line, cells }: CsvRow, decimal: DecimalMark): SourceRow {

@@ -29,7 +29,7 @@ export type SqliteTable = {
 /** "Skei". Other programs' files do not say which integers are booleans, or which texts are JSON. */
 const APPLICATION_ID = 0x53_6b_65_69
 /** SQL has only NULL, so this column lists the fields that a record lacks. */
-const ABSENT = 'skein_absent'
+const ABSENT = '_absent'
 /** `JSON` alone would have numeric affinity. */
 const JSON_TYPE = 'JSON TEXT'
 const PAGE_ROWS = 100
@@ -121,15 +121,15 @@ function* rowsOfTable(database: SqliteDatabase, table: string): Generator<Source
     refuse('invalid-request', `the columns of ${table} hide its rowid`, 'Use JSON lines or CSV.')
   const selected = columns.map(({ name }, at) => `${identifier(name)} AS "${at}"`).join()
   const from = `FROM ${identifier(table)} WHERE ${rowid} >= ? ORDER BY ${rowid} LIMIT ${PAGE_ROWS}`
-  const select = database.prepare(`SELECT ${rowid} AS skein_line, ${selected} ${from}`)
+  const select = database.prepare(`SELECT ${rowid} AS line, ${selected} ${from}`)
   select.setReadBigInts(true)
   for (let rows = select.all(-Infinity); rows.length > 0;) {
     for (const row of rows) {
-      const line = Number(row['skein_line'])
+      const line = Number(row['line'])
       const fields = columns.map((column, at) => [column.name, jsonValueOf(column, row[at] ?? null, line)] as const)
       yield { line, record: withoutAbsent(fields) }
     }
-    rows = select.all((rows.at(-1)?.['skein_line'] as bigint) + 1n)
+    rows = select.all((rows.at(-1)?.['line'] as bigint) + 1n)
   }
 }
 
