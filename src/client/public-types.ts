@@ -202,6 +202,7 @@ export type { WordsField, WordsOptions } from './keys/search/words-field.ts'
 export type {
   Aggregation,
   Includes,
+  MigrationOptions,
   NewRecord,
   NumberField,
   PerTenantTable,
@@ -217,6 +218,7 @@ export type {
   TableDeclaration,
   TableField,
   TableGroup,
+  TableMigrations,
   TableOperations,
   TableOptions,
   TablePage,

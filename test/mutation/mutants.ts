@@ -45,6 +45,7 @@ import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
 import { SEARCH_MUTANTS } from './mutants/search.ts'
+import { TABLE_MIGRATION_MUTANTS } from './mutants/table-migrations.ts'
 import { TABLE_MUTANTS } from './mutants/tables.ts'
 import { TOTAL_INDEX_MUTANTS } from './mutants/total-indexes.ts'
 import { SHARDED_INDEX_MUTANTS } from './mutants/sharded-indexes.ts'
@@ -96,6 +97,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIVE_MUTANTS,
   ...TOTAL_INDEX_MUTANTS,
   ...TABLE_MUTANTS,
+  ...TABLE_MIGRATION_MUTANTS,
   ...SHARDED_INDEX_MUTANTS,
   ...SEARCH_MUTANTS,
   ...QUERY_MUTANTS,

@@ -3,7 +3,7 @@
  * constraints are created before the declaration names them, so a client that finds its own there has nothing to do.
  */
 import { failure, fromLatin1, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
 import type { KeyInterval, Select } from '../../protocol/wire/index.ts'
 import { declarationKeyOf, DECLARATIONS_PREFIX, indexedKeys, parseIndexedRecord } from '../../protocol/wire/index.ts'
 import { keyAfter } from '../base/bytes.ts'
@@ -16,8 +16,16 @@ import { words } from '../keys/search/words-field.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { indexOfTable, keysOfTable, type TableDefinition } from './definition.ts'
 import type { TableHost } from './host.ts'
+import { STAMP_FIELD } from './stamps.ts'
 import type { TableDeclaration } from './types.ts'
 
+/** Awaits the declaration, and returns undefined once it is stored. `tenant` is the caller's. */
+export type AwaitDeclaration = (tenant: string | undefined, options?: CallOptions) => Promise<void> | undefined
+
+type ProposedTable = TableDefinition & {
+  /** Rejects if its new migrations must not be stored. */
+  readonly rehearse: (limits: () => CallOptions) => Promise<void>
+}
 type FieldLists = TableDeclaration['indexes']
 type StoredDeclaration = { readonly declaration: TableDeclaration; readonly modRevision: number }
 
@@ -30,6 +38,11 @@ export const NO_FILTER: Pick<Select, 'conditions' | 'search' | 'isGuarded'> = {
   search: undefined,
   isGuarded: false,
 }
+
+export const plainPut = (key: Uint8Array, value: Uint8Array): RequestOp => ({
+  type: 'put',
+  put: { key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
+})
 
 const missingFrom = (known: FieldLists, wanted: FieldLists): FieldLists =>
   wanted.filter((fields) => !known.some((other) => JSON.stringify(other) === JSON.stringify(fields)))
@@ -46,8 +59,7 @@ export class Declarations {
     this.#host = host
   }
 
-  /** Returns what awaits the declaration, and returns undefined once it is stored. `tenant` is the caller's. */
-  of(definition: TableDefinition): (tenant: string | undefined, options?: CallOptions) => Promise<void> | undefined {
+  of(definition: ProposedTable): AwaitDeclaration {
     const name = JSON.stringify(definition.declaration)
     return (tenant, options) =>
       this.#states.get(name) === 'stored' ? undefined : this.#await(name, definition, tenant, options)
@@ -61,7 +73,7 @@ export class Declarations {
   /** Concurrent calls wait for one attempt. If that fails, perhaps by its own timeout, the next makes another. */
   async #await(
     name: string,
-    definition: TableDefinition,
+    definition: ProposedTable,
     tenant: string | undefined,
     options: CallOptions | undefined,
   ): Promise<void> {
@@ -83,19 +95,27 @@ export class Declarations {
     await attempt
   }
 
-  async #declare(definition: TableDefinition, tenant: string | undefined, deadline: Deadline): Promise<void> {
+  async #declare(definition: ProposedTable, tenant: string | undefined, deadline: Deadline): Promise<void> {
     const { table, declaration: own } = definition
     await retryConflicts<void>({ deadline, action: () => `declare the table ${own.name}` }, async () => {
       const stored = await this.#read(table, tenant, deadline)
-      const known = stored?.declaration ?? { ...own, indexes: [], unique: [], search: [] }
+      const known = stored?.declaration ?? {
+        name: own.name,
+        perTenant: own.perTenant,
+        indexes: [],
+        unique: [],
+        search: [],
+      }
       if (known.perTenant !== own.perTenant) throw otherTenancy(known)
-      if (stored !== undefined && LISTS.every((list) => missingFrom(known[list], own[list]).length === 0))
-        return undefined
+      const addsMigrations = newMigrations(known, own).length > 0
+      const addsLists = LISTS.some((list) => missingFrom(known[list], own[list]).length > 0)
+      if (stored !== undefined && !addsLists && !addsMigrations) return undefined
       try {
         if (stored === undefined && (await this.#hasKeys(definition, deadline))) {
           if ((await this.#read(table, tenant, deadline)) !== undefined) return CONFLICT
           throw inOtherUse(own)
         }
+        if (addsMigrations) await definition.rehearse(() => withoutFlush(deadline))
         return (await this.#extend(definition, known, stored?.modRevision ?? 0, deadline)) ? undefined : CONFLICT
       } catch (error) {
         if (!(error instanceof SkeinError) || error.code !== 'permission-denied') throw error
@@ -138,7 +158,9 @@ export class Declarations {
   ): Promise<boolean> {
     const { client, indexes } = this.#host
     const [plain = [], unique = [], search = []] = LISTS.map((list) => missingFrom(known[list], own[list]))
-    for (const fields of [...plain, ...search.map((texts) => [words(texts)])])
+    const migrations = [...(known.migrations ?? []), ...newMigrations(known, own)]
+    const stamps = known.migrations === undefined && migrations.length > 0 ? [[STAMP_FIELD]] : []
+    for (const fields of [...plain, ...search.map((texts) => [words(texts)]), ...stamps])
       await indexes.requests.create(indexOfTable(table, fields), deadline.limits())
     for (const fields of unique) await indexes.requests.constrain(indexOfTable(table, fields), deadline.limits())
     const sum = {
@@ -146,23 +168,25 @@ export class Declarations {
       indexes: [...known.indexes, ...plain],
       unique: [...known.unique, ...unique],
       search: [...known.search, ...search],
+      ...(migrations.length > 0 && { migrations }),
     }
     const key = fromLatin1(declarationKeyOf(table))
-    const put = {
-      key,
-      value: utf8(JSON.stringify(sum)),
-      lease: 0n,
-      prevKv: false,
-      ignoreValue: false,
-      ignoreLease: false,
-    }
-    const request = {
-      compare: [hasModRevision(key, modRevision)],
-      success: [{ type: 'put', put }],
-      failure: [],
-    } as const
+    const success = [plainPut(key, utf8(JSON.stringify(sum)))]
+    const request = { compare: [hasModRevision(key, modRevision)], success, failure: [] }
     return (await client.txn(request, deadline.limits())).succeeded
   }
+}
+
+/** A stamp counts migrations, so every release must list the same ones in the same order, as far as it knows them. */
+function newMigrations({ name, migrations: known = [] }: TableDeclaration, own: TableDeclaration): readonly string[] {
+  const { migrations = [] } = own
+  const at = known.findIndex((other, position) => (migrations[position] ?? other) !== other)
+  if (at < 0) return migrations.slice(known.length)
+  return refuse(
+    'invalid-request',
+    `the table ${name} has the migration ${known[at]} where this client declares ${migrations[at]}`,
+    `Declare these first, in this order: ${known.join(', ')}. One that is abandoned may return its record unchanged.`,
+  )
 }
 
 function decode({ key, value }: KeyValue): TableDeclaration {

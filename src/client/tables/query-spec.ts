@@ -14,14 +14,16 @@ import {
 } from '../../protocol/wire/index.ts'
 import { boundedInterval, encodeCondition, isPlain } from '../keys/indexes/conditions.ts'
 import { boundsIn, isOneOf } from '../keys/indexes/operators.ts'
-import type { CallOptions } from '../rpc/index.ts'
+import type { AwaitDeclaration } from './declarations.ts'
 import { keysOfTable, type TableDefinition } from './definition.ts'
 import type { TableHost } from './host.ts'
+import type { Migrations } from './migrations.ts'
 
 export type DeclaredTable = TableDefinition & {
   readonly host: TableHost
-  /** Undefined once the declaration is stored. */
-  readonly declared: (tenant: string | undefined, options?: CallOptions) => Promise<void> | undefined
+  readonly migrations: Migrations
+  /** That of the current version. */
+  readonly declared: AwaitDeclaration
 }
 
 /** A table and an escaped tenant, which is empty for a table without tenants, and undefined for all tenants. */

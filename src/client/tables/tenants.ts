@@ -12,7 +12,7 @@ import { Deadline } from '../keys/deadline.ts'
 import { CALL_OPTIONS, checkOptionNames } from '../keys/indexes/conditions.ts'
 import { hasModRevision } from '../keys/messages.ts'
 import { CLAIMED, type CallOptions } from '../rpc/index.ts'
-import { NO_FILTER } from './declarations.ts'
+import { NO_FILTER, plainPut } from './declarations.ts'
 import { checkedName, keysOfTable } from './definition.ts'
 import type { TableHost } from './host.ts'
 import type { Tenant } from './types.ts'
@@ -53,15 +53,11 @@ async function mark(host: TableHost, tenant: string, limits: () => CallOptions):
   const select = { ...NO_FILTER, table, goal: { type: 'declaration' } } as const
   await host.indexes.requests.select(keysOfTable(table, tenant), select, 0, limits())
   const key = fromLatin1(deletionMarkOf(tenant))
-  const put = {
-    key,
-    value: utf8(DELETION_MARK_VALUE),
-    lease: 0n,
-    prevKv: false,
-    ignoreValue: false,
-    ignoreLease: false,
+  const request = {
+    compare: [hasModRevision(key, 0)],
+    success: [plainPut(key, utf8(DELETION_MARK_VALUE))],
+    failure: [],
   }
-  const request = { compare: [hasModRevision(key, 0)], success: [{ type: 'put', put }], failure: [] } as const
   // It makes room, so a full store must accept it.
   return (await host.client.txn(request, { ...limits(), ...CLAIMED })).revision
 }

@@ -2,9 +2,9 @@
  * Tables in transaction functions. A query sees the run's own writes, and guards the ranges that the server has examined:
  * the commit fails if a record there has been added, changed or removed.
  */
-import { fromLatin1, latin1, refuse } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, refuse, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../protocol/etcd/index.ts'
-import type { ExaminedRange, RowPosition, SelectGoal } from '../../protocol/wire/index.ts'
+import type { ExaminedRange, RowPosition, Select, SelectGoal } from '../../protocol/wire/index.ts'
 import {
   deletionMarkOf,
   INDEX_COMPARE,
@@ -14,37 +14,49 @@ import {
   MAX_COMPARED_ENTRIES,
   parseIndexedRecord,
   sortKeyOf,
+  tenantPrefixOf,
 } from '../../protocol/wire/index.ts'
 import { keyAfter } from '../base/bytes.ts'
-import type { SelectResult } from '../keys/indexes/index-requests.ts'
+import { NO_READ, type SelectResult } from '../keys/indexes/index-requests.ts'
 import { guardIndex } from '../keys/indexes/transact-queries.ts'
 import { compareOf } from '../keys/messages.ts'
 import { forEachConcurrently } from '../keys/ordered-merge.ts'
 import type { Pair, ReadSet } from '../keys/transact/read-set.ts'
 import type { TableSource } from '../keys/transact/table-sources.ts'
-import { writeBackOf } from '../keys/transact/write-back.ts'
 import type { Overlay } from '../keys/transact/write-buffer.ts'
 import { scopeOf } from '../watches/view-scope.ts'
+import { selectOfLagging } from './backfill.ts'
+import { indexOfTable } from './definition.ts'
+import { conditionsBeside, neededVersion, NONE_LAGGING, resultOfLagging, type Lagging } from './lagging.ts'
+import { stillMigrating } from './migrations.ts'
 import { filterOf, orderOf, positionIn, type QuerySpec } from './query-spec.ts'
-import { checkResult, inOrder, positionOf } from './reading.ts'
+import { checkResult } from './reading.ts'
 import { checkedId, withId } from './records.ts'
+import { inOrder, positionOf } from './rows.ts'
+import { STAMP_FIELD } from './stamps.ts'
 
 const NO_WRITES: Overlay = { puts: [], hides: () => false }
+/** The commit guards each, and without their index each record that the search for them has examined. */
+const MAX_LAGGING = 100
+const COUNT: SelectGoal = { type: 'count' }
 
 export function txSourceOf(spec: QuerySpec): TableSource {
   const { of, tenant, keys } = spec
   if (tenant === undefined) refuse('invalid-request', 'a transaction reads the records of a tenant, not acrossTenants')
   if (spec.includes.size > 0)
     refuse('invalid-request', 'a transaction takes no include: read those records with tx.getMany')
-  const { codec } = of
+  const { version } = of.migrations.current
+  const { codec, writeBack } = version
   const { naming } = scopeOf({ prefix: keys.key })
   const matcher = matcherOf(filterOf(spec))
-  const matches = ({ key, value }: { readonly key: Uint8Array; readonly value: Uint8Array | undefined }): boolean => {
-    const record = value && parseIndexedRecord(value)
+  const matches = ({ key, value }: Pair): boolean => {
+    const record = parseIndexedRecord(value)
     return record !== undefined && matcher({ key: latin1(key), record })
   }
+  const upgraded = (pairs: readonly Pair[], { needed }: Lagging): readonly Pair[] =>
+    needed === 0 ? pairs : version.allUpgraded(pairs)
   return {
-    parts: { space: of.host.space, codec, naming, writeBack: writeBackOf({ codec, keepsUnknownFields: true }) },
+    parts: { space: of.host.space, codec, naming, writeBack },
     checkedId,
     recordOf: withId,
     async isHidden(reads) {
@@ -57,16 +69,24 @@ export function txSourceOf(spec: QuerySpec): TableSource {
       const [order, start] = [orderOf(spec), positionIn(spec, after)]
       const isAfterStart = (put: Pair): boolean =>
         start === undefined || sortKeyOf(order, positionOf(order, put)) > sortKeyOf(order, start)
-      const stored = await storedRows(spec, reads, own, { limit, start })
-      const puts = own.puts.filter((put) => matches(put) && isAfterStart(put))
+      const lagging = await laggingIn(spec, reads, { type: 'rows', order, after: start, limit, sortedLimit: limit })
+      const stored = await storedRows(spec, reads, own, { limit, start, lagging })
+      const evaluatedHere = [
+        ...lagging.kvs.filter(({ key }) => !own.hides(latin1(key))),
+        ...upgraded(own.puts, lagging),
+      ]
+      const puts = evaluatedHere.filter((put) => matches(put) && isAfterStart(put))
       const rows = puts.length === 0 ? stored : inOrder<Pair>(order, [...stored, ...puts]).slice(0, limit)
       for (const { modRevision = 0 } of rows) reads.newestQueried = Math.max(reads.newestQueried, modRevision)
       return rows
     },
     async count(reads, own, written) {
-      const { count } = await selectGuarded(spec, reads, { type: 'count' })
-      const replaced = await Promise.all(written.map(async ({ key }) => reads.get(key, latin1(key))))
-      return count - replaced.filter(matches).length + own.puts.filter(matches).length
+      const lagging = await laggingIn(spec, reads, COUNT)
+      const { count } = await selectGuarded(spec, reads, COUNT, lagging)
+      const states = await Promise.all(written.map(async ({ key }) => reads.get(key, latin1(key))))
+      const replaced = states.flatMap(({ key, value }) => (value === undefined ? [] : { key, value }))
+      const countOf = (pairs: readonly Pair[]): number => upgraded(pairs, lagging).filter(matches).length
+      return count + countOf(lagging.kvs) - countOf(replaced) + countOf(own.puts)
     },
   }
 }
@@ -76,20 +96,19 @@ async function storedRows(
   spec: QuerySpec,
   reads: ReadSet,
   own: Overlay,
-  { limit, start }: { readonly limit: number; readonly start: RowPosition | undefined },
+  {
+    limit,
+    start,
+    lagging,
+  }: { readonly limit: number; readonly start: RowPosition | undefined; readonly lagging: Lagging },
 ): Promise<readonly Pair[]> {
   const order = orderOf(spec)
   const rows: Pair[] = []
   let hiddenCount = 0
   for (let after = start; ;) {
     const wanted = Math.min(limit - rows.length + hiddenCount, MAX_COMPARED_ENTRIES)
-    const { kvs, more } = await selectGuarded(spec, reads, {
-      type: 'rows',
-      order,
-      after,
-      limit: wanted,
-      sortedLimit: wanted,
-    })
+    const goal = { type: 'rows', order, after, limit: wanted, sortedLimit: wanted } as const
+    const { kvs, more } = await selectGuarded(spec, reads, goal, lagging)
     const visible = kvs.filter(({ key }) => !own.hides(latin1(key)))
     rows.push(...visible)
     hiddenCount += kvs.length - visible.length
@@ -99,13 +118,54 @@ async function storedRows(
   }
 }
 
-async function selectGuarded(spec: QuerySpec, reads: ReadSet, goal: SelectGoal): Promise<SelectResult> {
-  const { of, keys } = spec
-  const select = { ...filterOf(spec), table: of.table, goal, isGuarded: true }
-  const result = await reads.query(keys, async (revision, limits) => {
+/** If too many lag, it migrates them beside the transaction, and voids the run, whose revision would not show that. */
+async function laggingIn(spec: QuerySpec, reads: ReadSet, goal: SelectGoal): Promise<Lagging> {
+  const needed = neededVersion(spec, goal)
+  if (needed === 0) return NONE_LAGGING
+  const { of, tenant = '', keys } = spec
+  const { version } = of.migrations.current
+  const select = { ...selectOfLagging(of.table, needed, MAX_LAGGING), isGuarded: true }
+  const result = await send(spec, reads, select).catch((error: unknown) => {
+    // It has examined too many records, because the index of the stamps is still being built.
+    if (error instanceof SkeinError && error.code === 'invalid-request') return undefined
+    throw error
+  })
+  if (result !== undefined && !result.more && result.summary.examined <= MAX_LAGGING) {
+    await guard(spec, reads, select, result)
+    const lagging = { needed, kvs: version.allUpgraded(result.kvs) }
+    checkResult(spec, goal, resultOfLagging(spec, COUNT, lagging))
+    return lagging
+  }
+  await of.migrations.catchUp(tenant, () => reads.limits())
+  const stamps = { ...indexOfTable(of.table, [STAMP_FIELD]), partition: tenantPrefixOf(tenant), keys }
+  await of.host.indexes.requests.query(stamps, NO_READ, reads.limits())
+  reads.outage ??= stillMigrating(version.migrations[needed - 1]?.name ?? '')
+  throw reads.outage
+}
+
+async function selectGuarded(
+  spec: QuerySpec,
+  reads: ReadSet,
+  goal: SelectGoal,
+  lagging: Lagging,
+): Promise<SelectResult> {
+  const filter = { ...filterOf(spec), conditions: conditionsBeside(spec, lagging) }
+  const select = { ...filter, table: spec.of.table, goal, isGuarded: true }
+  const result = await send(spec, reads, select)
+  await guard(spec, reads, select, result)
+  checkResult(spec, goal, result)
+  return result
+}
+
+async function send({ of, keys }: QuerySpec, reads: ReadSet, select: Select): Promise<SelectResult> {
+  return reads.query(keys, async (revision, limits) => {
     const [only] = await of.host.indexes.requests.select(keys, select, revision, limits)
     return only ?? refuse('internal', 'no shard has the keys of a tenant')
   })
+}
+
+async function guard(spec: QuerySpec, reads: ReadSet, select: Select, result: SelectResult): Promise<void> {
+  const { keys } = spec
   const { revision, summary } = result
   const { ranges = [], isCounted = false } = summary.guards ?? {}
   const terms = summary.index?.[1] === select.search?.field ? select.search?.terms : undefined
@@ -117,8 +177,6 @@ async function selectGuarded(spec: QuerySpec, reads: ReadSet, goal: SelectGoal):
       : (isCounted ? INDEX_COUNT_GUARD : INDEX_COMPARE).encode(compare)
     return guardIndex(reads, keys, index, latin1(keys.key))
   })
-  checkResult(spec, goal, result)
-  return result
 }
 
 /** The revisions find an insertion or an update, and the count a deletion. */

@@ -209,6 +209,34 @@ export interface TableQuery<T, Found = T> extends TxRecords<Found> {
   follow(options?: TablePageOptions & FollowOptions & Pick<CallOptions, 'signal'>): Following<TablePage<Found>>
 }
 
+/** The options of `migrate`. It has no timeout by default. */
+export type MigrationOptions = CallOptions & {
+  /** The record's own fields that it may add, change or remove. Only queries of these wait for it. */
+  readonly fields: readonly string[]
+}
+
+/* oxlint-disable no-unnecessary-type-parameters -- It lets a migration state the old shape. */
+
+/** The call that changes the shape of a table's stored records. */
+export interface TableMigrations<T> {
+  /**
+   * Declares the table's next migration, and resolves once the stored records have passed through it. Reads and queries
+   * see its result at once, also for what an older release writes later. Every instance declares all migrations, in the
+   * same order. `change` gets a record's stored JSON, without its id, and must be pure and idempotent.
+   *
+   * ```ts
+   * await invoices.migrate('add-currency', { fields: ['currency'] }, (old) => ({ ...old, currency: old.currency ?? 'EUR' }))
+   * ```
+   */
+  migrate<Old = Partial<T> & Record<string, unknown>>(
+    name: string,
+    options: MigrationOptions,
+    change: (old: Old) => object,
+  ): Promise<void>
+}
+
+/* oxlint-enable no-unnecessary-type-parameters */
+
 /** A table's builders of operations, for `tx.do`, `txn` and the commit of a job. */
 export interface TableOperations<Input> {
   /** Adds a record, whose `id` the operation has at once. If that exists, the commit rejects with `already-exists`. */
@@ -220,7 +248,8 @@ export interface TableOperations<Input> {
 }
 
 /** The records of a table without tenants, or of one tenant. As a query, it matches them all in the order of their ids. */
-export interface Table<T, Input = Storable<T>> extends TableQuery<TableRecord<T>>, TxTable<TableRecord<T>> {
+export interface Table<T, Input = Storable<T>>
+  extends TableQuery<TableRecord<T>>, TxTable<TableRecord<T>>, TableMigrations<T> {
   /** Reads a record, or resolves with undefined. */
   get(id: string, options?: CallOptions): Promise<TableRecord<T> | undefined>
   /** Adds a record, and resolves with its id. Rejects with `already-exists` if it has an `id` that exists. */
@@ -252,7 +281,7 @@ export interface Table<T, Input = Storable<T>> extends TableQuery<TableRecord<T>
 }
 
 /** A table with `perTenant`. It has no records but its tenants', so a forgotten tenant does not compile. */
-export interface PerTenantTable<T, Input = Storable<T>> {
+export interface PerTenantTable<T, Input = Storable<T>> extends TableMigrations<T> {
   /** Returns one tenant's records. Any string that is not empty names a tenant. */
   of(tenant: string): Table<T, Input>
   /** Returns the query of all tenants' records, in which `tenant` is a field. */
@@ -282,6 +311,8 @@ export type TableDeclaration = {
   readonly unique: readonly (readonly string[])[]
   /** The fields of each text index, oldest first. */
   readonly search: readonly (readonly string[])[]
+  /** The names of its migrations, in order, if it has any. */
+  readonly migrations?: readonly string[]
 }
 
 /** The calls for tables. Experimental. */

@@ -4,6 +4,7 @@
  *   ~acme/~invoices/7    a record. A table without tenants has the empty tenant, as in ~/~plans/free
  *   ~acme/~              the mark of a tenant that is being deleted
  *   ~~/tables/invoices   a table's declaration
+ *   ~~/backfills/invoices   the claim of the client that migrates its records
  *
  * A tenant is one partition key and one permission. Names are escaped, so none contains a slash or a tilde. An id needs no
  * escape, because it ends the key. Unless noted, strings here are in Latin-1, and names are escaped.
@@ -35,6 +36,7 @@ export const tableSegmentOf = (table: string): string => `~${table}/`
 export const recordsPrefixOf = (tenant: string, table: string): string => tenantPrefixOf(tenant) + tableSegmentOf(table)
 export const deletionMarkOf = (tenant: string): string => `${tenantPrefixOf(tenant)}~`
 export const declarationKeyOf = (table: string): string => DECLARATIONS_PREFIX + table
+export const backfillKeyOf = (table: string): string => `~~/backfills/${table}`
 
 /** Undefined for a key outside every tenant's prefix. */
 export const tenantOfKey = (key: string): string | undefined => TENANT.exec(key)?.[1]

@@ -91,6 +91,7 @@ const RECEIVERS: Readonly<Record<string, string>> = {
   TableQuery: 'query',
   TableOperations: 'table.op',
   PerTenantTable: 'table',
+  TableMigrations: 'table',
   JobQueue: 'queue',
   Schedules: 'queue.schedules',
   Operations: 'view.op',

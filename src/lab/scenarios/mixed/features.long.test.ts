@@ -58,6 +58,7 @@ test('tables keep their sums while tenants are deleted, beside a restore', async
   await reach({ workloads: ['tables'], operators: ['restore-cluster'] }, [
     'tables transfers',
     'tables comparisons',
+    'tables migrations',
     'tables deletions',
     'restore-cluster checked by tables',
   ])

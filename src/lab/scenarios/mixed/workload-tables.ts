@@ -1,7 +1,8 @@
 /**
  * Tenants move money between the accounts of a table, and are deleted and opened again. A tenant has all its accounts with
  * their whole sum, or none (`table-sum`, TABLE-10 and TABLE-15). A query has the same result with an index as without one
- * (`table-index`, TABLE-9). A deleted tenant leaves no key (`table-leftover`).
+ * (`table-index`, TABLE-9). A deleted tenant leaves no key (`table-leftover`). A newer release migrates the accounts
+ * while the older one keeps writing them, and its queries see every account migrated (`table-migration`, TABLE-20).
  */
 import { gte, type Client, type PerTenantTable } from '../../../client/index.ts'
 import { text } from '../../../platform/base/index.ts'
@@ -16,7 +17,10 @@ import type { MixedWorkload } from './workload.ts'
 type Purse = { readonly balance: number; readonly mirror: number; readonly padding: string }
 type TablesState = {
   readonly stage: Stage
-  readonly tally: Record<'openings' | 'transfers' | 'reports' | 'comparisons' | 'deletions' | 'refusals', number>
+  readonly tally: Record<
+    'openings' | 'transfers' | 'reports' | 'comparisons' | 'migrations' | 'deletions' | 'refusals',
+    number
+  >
 }
 
 const TENANTS = ['t/1', 't/10', 'u'] as const
@@ -79,18 +83,32 @@ async function compare({ client, integer }: OperationContext, tenant: string, st
   state.tally.comparisons++
 }
 
+/** A new instance of the newer release starts, and queries the migrated field at once. */
+async function migrate(client: Client, { stage, tally }: TablesState, timeoutMs: number | undefined): Promise<void> {
+  const purses = client.table<Purse & { readonly debt: number }>('purses', { perTenant: true })
+  const options = { fields: ['debt'], ...(timeoutMs !== undefined && { timeoutMs }) }
+  const migrating = purses.migrate('debt', options, (old: Purse) => ({ ...old, debt: 1 - old.balance }))
+  const reporting = purses.acrossTenants().aggregate({ by: ['tenant'], sum: ['debt'] })
+  const [groups] = await Promise.all([reporting, migrating])
+  for (const { tenant, count, sum } of groups)
+    if (count !== IDS.length || sum.debt !== IDS.length * (1 - OPENING_BALANCE))
+      stage.problems.push(`table-migration: ${tenant} has ${count} accounts with a debt of ${sum.debt}`)
+  tally.migrations++
+}
+
 const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
   name: 'tables',
-  summary: 'tenants change and query a table, and are deleted',
+  summary: 'tenants change, query and migrate a table, and are deleted',
   begin: (stage) => ({
     stage,
-    tally: { openings: 0, transfers: 0, reports: 0, comparisons: 0, deletions: 0, refusals: 0 },
+    tally: { openings: 0, transfers: 0, reports: 0, comparisons: 0, migrations: 0, deletions: 0, refusals: 0 },
   }),
   async act(turn, state) {
     const [choice, tenant] = [turn.fraction(0), TENANTS[turn.integer(1, TENANTS.length)] ?? '']
     try {
       if (choice < 0.4) return await transfer(turn, tenant, state)
-      if (choice < 0.9) return await (choice < 0.7 ? report(turn.client, state) : compare(turn, tenant, state))
+      if (choice >= 0.78 && choice < 0.9) return await migrate(turn.client, state, 2_000)
+      if (choice < 0.9) return await (choice < 0.6 ? report(turn.client, state) : compare(turn, tenant, state))
       // A report follows at once, to meet the deletion in progress.
       const deleting = turn.client.tenant(tenant).delete({ timeoutMs: 2_000 })
       await Promise.all([deleting, turn.sleep(turn.integer(2, 20)).then(async () => report(turn.client, state))])
@@ -104,6 +122,8 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
   },
   async settle(client, state) {
     if (!(await reportIfUpgraded(client, state))) return
+    await migrate(client, state, undefined)
+    await report(client, state)
     const leaving = client.tenant(TENANTS[0])
     await leaving.delete()
     const { count } = await client.range({ prefix: leaving.prefix, countOnly: true })
