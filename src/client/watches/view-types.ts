@@ -124,6 +124,8 @@ export interface View<T> extends TransactCalls {
   delete(key: Bytes, options?: CallOptions): Promise<boolean>
   /** Deletes a key range (`{}` is the whole view) and resolves with the number of deleted keys. */
   deleteRange(range: ViewRange, options?: CallOptions): Promise<number>
+  /** The same in batches, between which other calls are served. It is not atomic, and `timeoutMs` applies to each batch. */
+  deleteMany(range: ViewRange, options?: CallOptions): Promise<number>
   /** Reads entries in key order or its `reverse`, at one revision, page by page. Without a range it reads the whole view. */
   scan(options?: ViewRange & ScanOptions & Pick<TxRange, 'after'>): Scan<Entry<T>>
   /** Reads one page in key order. Its `next` is its last key. */

@@ -47,6 +47,8 @@ export const LIMITS = {
   maxRequestBytes: 1_572_864,
   /** What a transaction may hold beside one value of up to that size, so that every stored value can be written again. */
   maxEnvelopeBytes: 65_536,
+  /** The index entries that a delete of ranges or of a lease may remove. Beyond it, a client's is refused, and an expiry goes in steps. */
+  maxDeletedEntries: 50_000,
   grpc: {
     /** Maximum gRPC message size. As in etcd: 1.5 MiB for the request and 512 KiB of overhead. */
     maxMessageBytes: 2_097_152,

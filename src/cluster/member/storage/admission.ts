@@ -8,6 +8,7 @@ import type { Answer, Replica, ReplicaOptions } from '../../../replication/repli
 import type { MemberState } from '../member.ts'
 import type { Write } from '../requests.ts'
 import { keptHistoryBytes, type DeletingSpace } from './deletion-gate.ts'
+import { limitDeletion, tooManyEntries } from './deletion-work.ts'
 import type { WriteClass } from './disk-budget.ts'
 import { deletionTargetsOf, forecastNetEffect, isForbidden, type NetEffectHost } from './net-effect.ts'
 import { freesOf, type Quota, type WriteTraits } from './quota.ts'
@@ -40,6 +41,18 @@ type Terms = { readonly writeClass: WriteClass; readonly costBytes: number; read
 
 /** Proposes the write, or calls back with its refusal. */
 export function admitWrite(host: AdmissionHost, write: Write, done: Done<Answer>): void {
+  if (write.kind === 'put' || host.store()?.hasIndexes() !== true) return admitBySpace(host, write, done)
+  // The size of a request bounds its single keys.
+  const targets = deletionTargetsOf(write).filter((target) => 'lease' in target || target.rangeEnd.length > 0)
+  if (targets.length === 0) return admitBySpace(host, write, done)
+  return limitDeletion(host, targets, (maxKeys) => {
+    if (maxKeys === undefined || isForbidden(host.users, write) || host.isMisplaced(write))
+      return admitBySpace(host, write, done)
+    return done(err(tooManyEntries(maxKeys)))
+  })
+}
+
+function admitBySpace(host: AdmissionHost, write: Write, done: Done<Answer>): void {
   const { costBytes = 0, caller } = write
   const isClaimed = caller.metadata.has(CLAIMED_METADATA)
   const stated: Terms = { writeClass: isClaimed ? 'claimed' : 'ordinary', costBytes, isExempt: isClaimed }
@@ -111,20 +124,26 @@ function admitDeletes(host: AdmissionHost, write: Write, isExempt: boolean, done
   )
 }
 
-/** An expiry cannot be refused, so one that does not fit deletes its keys in steps. */
+/** An expiry cannot be refused, so one that is too large or does not fit deletes its keys in steps. */
 export function admitExpiry(
   { world, options, storageGuard: { deletions } }: Pick<MemberState, 'world' | 'options' | 'storageGuard'>,
   store: () => Replica['store'] | undefined,
   lease: bigint,
   done: Parameters<NonNullable<ReplicaOptions['admitExpiry']>>[2],
 ): void {
-  if (deletions.isAmple()) return done({ release: () => undefined })
   const space: DeletingSpace = {
     clock: world.clock,
     store,
     keptHistoryBytes: () => keptHistoryBytes(store(), options.autoCompaction !== undefined),
   }
-  return deletions.admit(space, [{ lease }], (verdict) =>
-    done('release' in verdict ? verdict : { maxKeys: Number(verdict.refusal.details?.['maxKeys'] ?? 0) }),
-  )
+  return limitDeletion(space, [{ lease }], (maxKeys) => {
+    if (deletions.isAmple()) return done(maxKeys === undefined ? { release: () => undefined } : { maxKeys })
+    return deletions.admit(space, [{ lease }], (verdict) => {
+      if ('refusal' in verdict)
+        return done({ maxKeys: Math.min(Number(verdict.refusal.details?.['maxKeys'] ?? 0), maxKeys ?? Infinity) })
+      if (maxKeys === undefined) return done(verdict)
+      verdict.release()
+      return done({ maxKeys })
+    })
+  })
 }

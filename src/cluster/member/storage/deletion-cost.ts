@@ -18,7 +18,7 @@ export type DeletionCost = {
   readonly largestBytes: number
 }
 
-export type ScannedStore = Pick<Replica['store'], 'scanDeletion' | 'sizeOfEntries'>
+export type ScannedStore = Pick<Replica['store'], 'scanDeletion' | 'sizeOfEntries' | 'countOfEntries' | 'hasIndexes'>
 
 export type DeletionTarget = Parameters<ScannedStore['scanDeletion']>[0][number]
 
