@@ -38,7 +38,7 @@ test('one embedded server runs a job, grows to three, and survives a kill', { sk
   let endpoints = ''
   for (const line of blocksIn(page, 'sh').trim().split('\n')) {
     const [command = '', expected = ''] = line.split(/ +# /)
-    const [program, ...args] = command.split(' ')
+    const [program, ...args] = command.replaceAll("'", '').split(' ')
     if (program === 'node') {
       const instance = new Application(directory.path, args)
       instances.push(instance)

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -34,7 +34,13 @@ const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp,
     7,
     /^150\nAnn undefined 1\nLeaking roof\n(status,total|undefined) 1\n2027-01 150 acme 1\n0\n$/,
   ],
-  ['docs/guides/indexes.md', 6, /^7 undefined 1\n7\nemail\n0\n1\n$/],
+  ['docs/guides/modelling.md', 3, /^booked taken\nAnn\n$/],
+  ['docs/guides/schema-changes.md', 2, /^EUR 1\n$/],
+  ['docs/guides/reports.md', 2, /^2027-01 15000 7500\nacme open 1,acme paid 2\n$/],
+  ['docs/guides/testing.md', 2, /^shipped\n$/],
+  // The previous release's guide goes on with the reference's snippets.
+  ['docs/guides/indexes.md', 5, /^7 undefined 1\n7\nemail\n(0\n1\n)?$/],
+  ['docs/reference/indexes.md', 4, /^0\n1\n$/],
   ['docs/guides/search.md', 3, /^7 Refund\n1 undefined 1\n1\n$/],
   ['docs/guides/locks.md', 3, /^true \d+\nfalse\n$/],
   ['docs/guides/queues.md', 1, /^\[ 'ann', 'bob', 'eve', 'joe' \]\n$/],
@@ -51,6 +57,7 @@ const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp,
 ]
 
 for (const [page, least, prints, language = 'ts'] of PAGES) {
+  if (manual() !== repository() && !existsSync(join(manual(), page))) continue
   test(`${page}: its TypeScript runs as it stands`, async () => {
     const root = repository()
     const snippet = new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}$`, 'gm')
