@@ -45,12 +45,13 @@ clusterTest('a delete of too many index entries is refused, and deleteMany does 
   assert.notEqual(await ann.get('notes0'), undefined)
 })
 
-clusterTest('a lease with too many index entries expires in steps', async ({ clients: [ann], simulation }) => {
-  const lease = await ann.grantLease(30)
+clusterTest('a lease with too many index entries expires in steps', async ({ clients: [ann, bob], simulation }) => {
+  const lease = await bob.grantLease(30)
   await fill(ann, { lease })
   await assert.rejects(ann.revokeLease(lease.id), { code: 'request-too-large' })
   const revisionOf = async (): Promise<number> => (await ann.range({ key: 'any' })).header?.revision ?? 0
   const before = await revisionOf()
+  bob.close()
   await simulation.sleep(40_000)
   assert.deepEqual([await countOf(ann), (await revisionOf()) - before], [0, 2])
 })
