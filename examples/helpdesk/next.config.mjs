@@ -3,5 +3,4 @@ export default {
   serverExternalPackages: ['skein'],
   // Otherwise Next.js takes the checkout around this folder for a monorepo.
   outputFileTracingRoot: import.meta.dirname,
-  experimental: { serverActions: { bodySizeLimit: '10mb' } },
 }

@@ -1,7 +1,13 @@
-/** Adds sample tickets, whether or not the application is running. */
+/** Adds sample tickets, which agents see, whether or not the application is running. */
 import { skein } from './lib/store.ts'
 import { createTicket } from './lib/tickets.ts'
 
-await createTicket('The invoice shows the wrong address', 'We moved in March.', ['billing'])
-await createTicket('The export stops at 1,000 rows', 'It worked last week.', ['bug'])
+const by = { customer: 'sample', nonce: 'seed' }
+await createTicket({
+  ...by,
+  subject: 'The invoice shows the wrong address',
+  message: 'We moved in March.',
+  tags: ['billing'],
+})
+await createTicket({ ...by, subject: 'The export stops at 1,000 rows', message: 'It worked last week.', tags: ['bug'] })
 await skein.stop()

@@ -1,10 +1,15 @@
 /** Customers who submit tickets to the help desk through its form, and the check of what a restore has kept. */
 import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../src/index.ts'
+import { manual } from './pages.testkit.ts'
 import type { Application } from './recipes.testkit.ts'
 
+/** False for the help desk of 0.11.0, which `npm run test:previous-manual` runs: it has views, and no agents. */
+export const HAS_TABLES: boolean = existsSync(join(manual(), 'examples/helpdesk/agent.ts'))
 export const PASSWORD = 'correct horse battery'
 const CREDITS = 1_000_000
 const CUSTOMERS = 3
@@ -16,6 +21,13 @@ type Submitted = { readonly subject: string; readonly began: number; readonly ac
 type Ticket = { readonly subject: string; readonly status: string }
 
 const accountOf = (client: Client) => client.with<number>({ prefix: 'account/' })
+const accountsOf = (client: Client) => client.table<{ credits: number }>('accounts')
+
+async function ticketsIn(client: Client): Promise<Map<string, Ticket>> {
+  if (HAS_TABLES) return new Map((await client.table<Ticket>('tickets').scan().all()).map((one) => [one.id, one]))
+  const entries = await client.with<Ticket>({ prefix: 'tickets/' }).scan().all()
+  return new Map(entries.map(({ key, value }) => [key, value]))
+}
 
 export class Customers {
   /** Where the load balancer sends them. */
@@ -35,7 +47,9 @@ export class Customers {
   }
 
   static async start(t: TestContext, client: Client, port: number): Promise<Customers> {
-    await accountOf(client).put('credits', CREDITS)
+    await (HAS_TABLES
+      ? accountsOf(client).put('assistant', { credits: CREDITS })
+      : accountOf(client).put('credits', CREDITS))
     const origin = `http://127.0.0.1:${port}`
     const { headers } = await fetch(`${origin}/api/auth/sign-up/email`, {
       method: 'POST',
@@ -45,7 +59,8 @@ export class Customers {
     const cookie = headers.get('set-cookie')?.split(';')[0] ?? assert.fail('the sign-up has set no cookie')
     // Without JavaScript, a form names its server action in a hidden field.
     const page = await (await fetch(origin, { headers: { cookie } })).text()
-    const customers = new Customers(port, /\$ACTION_ID_\w+/.exec(page)?.[0] ?? assert.fail(page), cookie)
+    const action = HAS_TABLES ? 'nonce' : (/\$ACTION_ID_\w+/.exec(page)?.[0] ?? assert.fail(page))
+    const customers = new Customers(port, action, cookie)
     t.after(async () => customers.stop())
     return customers
   }
@@ -70,7 +85,7 @@ export class Customers {
       const origin = `http://127.0.0.1:${this.port}`
       const request = { method: 'POST', body, headers: { origin, cookie: this.cookie }, redirect: 'manual' } as const
       // Requests fail between a handover and the switch of the load balancer.
-      const response = await fetch(origin, request).catch(() => undefined)
+      const response = await fetch(HAS_TABLES ? `${origin}/tickets` : origin, request).catch(() => undefined)
       await response?.body?.cancel().catch(() => undefined)
       if (response?.status === 303) this.acknowledged.push({ subject, began, acknowledged: this.#events++ })
     }
@@ -86,12 +101,15 @@ export async function assertPrefix(
   { acknowledged, cookie }: Customers,
   safe: readonly Submitted[],
 ): Promise<number> {
-  const tickets = new Map<string, Ticket>()
+  let tickets = new Map<string, Ticket>()
   await app.until('every ticket has a draft', async () => {
-    for await (const { key, value } of client.with<Ticket>({ prefix: 'tickets/' }).scan()) tickets.set(key, value)
+    tickets = await ticketsIn(client)
     return [...tickets.values()].every(({ status }) => status === 'review')
   })
-  assert.equal((await accountOf(client).get('credits'))?.value, CREDITS - tickets.size, 'each job debits once')
+  const credits = HAS_TABLES
+    ? (await accountsOf(client).get('assistant'))?.credits
+    : (await accountOf(client).get('credits'))?.value
+  assert.equal(credits, CREDITS - tickets.size, 'each job debits once')
   for (const [id, { subject }] of tickets) {
     const attachment = await fetch(`http://127.0.0.1:${port}/tickets/${id}/attachment`, { headers: { cookie } })
     assert.ok((await attachment.text()) === attachmentOf(subject), `ticket ${id} lacks its attachment`)

@@ -13,7 +13,8 @@ import { freePortRange } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
 import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
-import { assertPrefix, Customers, PASSWORD } from './helpdesk-customers.testkit.ts'
+import { assertPrefix, Customers, HAS_TABLES, PASSWORD } from './helpdesk-customers.testkit.ts'
+import { assertFormSurvives, assertRoles } from './helpdesk-mishaps.testkit.ts'
 import { isListening, writeFiles, type Application, type Files } from './recipes.testkit.ts'
 import { manual } from './pages.testkit.ts'
 
@@ -22,6 +23,7 @@ const INSTALLED = new Set(['node_modules', 'package.json', 'package-lock.json'])
 const NEXT = 'node_modules/next/dist/bin/next'
 const STANDALONE = '.next/standalone'
 const ATTACHMENT = { name: 'screen shot.bin', mimeType: 'text/html', buffer: randomBytes(2_000_000) }
+const AGENT = 'agent@example.com'
 let installed: string | undefined
 let lastImage: string | undefined
 
@@ -63,9 +65,19 @@ async function setUp(t: TestContext) {
       return (lastImage = copyAway(standalone))
     },
     visit: async (path = '/') => {
-      storageState ??= await signUp((await openTab(browser, { baseURL })).page)
+      if (storageState === undefined) {
+        storageState = await signUp((await openTab(browser, { baseURL })).page, AGENT)
+        if (HAS_TABLES) await complete('agent.ts', AGENT)
+      }
       const { page } = await openTab(browser, { baseURL, storageState })
       await page.goto(path)
+      await page.getByText('live', { exact: true }).waitFor()
+      return page
+    },
+    visitAsCustomer: async (email: string) => {
+      const state = await signUp((await openTab(browser, { baseURL })).page, email)
+      const { page } = await openTab(browser, { baseURL, storageState: state })
+      await page.goto('/')
       await page.getByText('live', { exact: true }).waitFor()
       return page
     },
@@ -78,14 +90,14 @@ async function setUp(t: TestContext) {
 
 type StorageState = Awaited<ReturnType<BrowserContext['storageState']>>
 
-async function signUp(page: Page): Promise<StorageState> {
+async function signUp(page: Page, email: string): Promise<StorageState> {
   for (const path of ['/live', '/tickets/1', '/tickets/1/live', '/tickets/1/attachment', '/']) {
     await page.goto(path, { waitUntil: 'networkidle' })
     assert.equal(new URL(page.url()).pathname, '/log-in', path)
   }
   assert.deepEqual(await accessibilityProblems(page), [])
   const enter = async (button: string): Promise<void> => {
-    await page.getByLabel('Email').fill('agent@example.com')
+    await page.getByLabel('Email').fill(email)
     await page.getByLabel('Password').fill(PASSWORD)
     await page.getByRole('button', { name: button }).click()
   }
@@ -178,6 +190,7 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   const [list, page] = [await visit(), await visit()]
   await submit(page, 'Printer jams on page two')
   await assertTicket(page, 'Thank you for reporting “Printer jams on page two”')
+  const firstTicket = new URL(page.url()).pathname
 
   edit()
   const image = await build()
@@ -208,7 +221,7 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   await complete('node_modules/.bin/skein', 'restore', 'backup', '--whole-cluster')
   await complete('node_modules/.bin/skein', 'queue', 'resume', '--restored')
   await untilReady(restored, target)
-  const again = await visit('/tickets/1')
+  const again = await visit(firstTicket)
   await assertTicket(again, 'Thank you for reporting “Printer jams on page two”')
   // This run has waited through the deploy and the restore.
   await again.getByRole('button', { name: 'Approve' }).click()
@@ -222,6 +235,21 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   await list.setViewportSize({ width: 1_080, height: 510 })
   if (pictures) await list.screenshot({ path: join(pictures, 'helpdesk.png') })
 })
+
+test(
+  'the help desk for customers: own tickets only, and a form that survives mishaps',
+  { skip: !HAS_TABLES },
+  async (t) => {
+    const { project, port, run, build, visit, visitAsCustomer } = await setUp(t)
+    const variables = { PORT: String(port), DATA_DIRECTORY: join(project, 'data'), DRAFT_SECONDS: '0' }
+    const app = run(['server.js'], variables, lastImage ?? (await build()))
+    await untilReady(app, port)
+    const [agent, ann] = [await visit(), await visitAsCustomer('ann@example.com')]
+    await assertFormSurvives(ann, agent)
+    await assertRoles({ owner: ann, stranger: await visitAsCustomer('bob@example.com'), agent })
+    await assertStops(app)
+  },
+)
 
 /** Requests fail after a handover, and a slow restore warns that `start` still waits. */
 async function assertEnds(app: Application): Promise<void> {

@@ -1,16 +1,18 @@
 'use client'
 import { createAuthClient } from 'better-auth/react'
-import { useActionState, type ReactNode } from 'react'
+import { useActionState, useState, type ReactNode } from 'react'
 
 const { signIn, signOut, signUp } = createAuthClient()
+
+const UNREACHABLE = { error: { message: 'The server cannot be reached.', statusText: '' } }
 
 /** Resolves with the problem, if any. */
 async function enter(_problem: string, form: FormData): Promise<string> {
   const [email, password] = [form.get('email'), form.get('password')]
   if (typeof email !== 'string' || typeof password !== 'string') return 'Enter your email address and password.'
-  const { error } = await (form.has('isNew')
-    ? signUp.email({ name: email, email, password })
-    : signIn.email({ email, password }))
+  const { error } = await (
+    form.has('isNew') ? signUp.email({ name: email, email, password }) : signIn.email({ email, password })
+  ).catch(() => UNREACHABLE)
   if (error === null) location.assign('/')
   return error === null ? '' : (error.message ?? error.statusText)
 }
@@ -36,9 +38,18 @@ export function LogIn(): ReactNode {
 }
 
 export function LogOut({ name }: { name: string }): ReactNode {
+  const [isRefused, setRefused] = useState(false)
+  async function leave(): Promise<void> {
+    const { error } = await signOut().catch(() => UNREACHABLE)
+    if (error === null) location.assign('/log-in')
+    else setRefused(true)
+  }
   return (
-    <button type="button" title={name} onClick={async () => signOut().then(() => location.assign('/log-in'))}>
-      Log out
-    </button>
+    <>
+      <button type="button" title={name} onClick={() => void leave()}>
+        Log out
+      </button>
+      {isRefused && <p role="alert">You are still logged in. Try again.</p>}
+    </>
   )
 }

@@ -1,24 +1,31 @@
+import { randomUUID } from 'node:crypto'
 import Link from 'next/link'
-import { notFound } from 'next/navigation'
+import { notFound, redirect } from 'next/navigation'
 import type { ReactNode } from 'react'
 import { requireUser } from '../lib/auth.ts'
-import { listsFor, searchTickets } from '../lib/lists.ts'
-import { account, FREE_CREDITS, TAGS } from '../lib/store.ts'
+import { isBadCursor, listsFor } from '../lib/lists.ts'
+import { accounts, FREE_CREDITS, TAGS } from '../lib/store.ts'
+import { ticketsOf } from '../lib/tickets.ts'
 import { LogOut } from './account.tsx'
-import { submitTicket } from './actions.ts'
 import { Live } from './live.tsx'
+import { NewTicket } from './new-ticket.tsx'
 
-type Props = { searchParams: Promise<{ list?: string; after?: string; q?: string | string[] }> }
+type Props = { searchParams: Promise<Record<string, string | string[] | undefined>> }
 
 export default async function Tickets({ searchParams }: Props): Promise<ReactNode> {
   const user = await requireUser()
-  const { list = 'all', after = '', q = '' } = await searchParams
+  const given = await searchParams
+  const [list, after, q] = [given.list ?? 'all', given.after ?? '', given.q ?? ''].map(String)
   const pages = await Promise.all(
-    listsFor(list, after).map(async ({ name, query, options }) => ({ name, page: await query.page(options) })),
-  )
+    listsFor(user, list, after).map(async ({ name, query, options }) => ({ name, page: await query.page(options) })),
+  ).catch((error: unknown) => {
+    if (isBadCursor(error, after)) redirect(`/?${new URLSearchParams({ list })}`)
+    throw error
+  })
   const shown = pages.find(({ name }) => name === list)?.page ?? notFound()
-  const { entries, next } = q === '' ? shown : { entries: await searchTickets(String(q)), next: undefined }
-  const credits = (await account.get('credits'))?.value ?? FREE_CREDITS
+  const { records, next } =
+    q.trim() === '' ? shown : { records: await ticketsOf(user).search(q).best({ limit: 20 }), next: undefined }
+  const credits = (await accounts.get('assistant'))?.credits ?? FREE_CREDITS
   return (
     <>
       <nav>
@@ -35,38 +42,20 @@ export default async function Tickets({ searchParams }: Props): Promise<ReactNod
           <input type="search" name="q" defaultValue={q} aria-label="Search" placeholder="Search" />
         </form>
         <ul>
-          {entries.map(({ key, value }) => (
-            <li key={key}>
-              <Link href={`/tickets/${key}`}>{value.subject}</Link>
-              <small>{value.tags.map((tag) => `#${tag}`).join(' ')}</small>
-              <span className={`status ${value.status}`}>{value.status}</span>
+          {records.map(({ id, subject, tags, status }) => (
+            <li key={id}>
+              <Link href={`/tickets/${id}`}>{subject}</Link>
+              <small>{tags.map((tag) => `#${tag}`).join(' ')}</small>
+              <span className={`status ${status}`}>{status}</span>
             </li>
           ))}
         </ul>
         {next && <Link href={{ query: { list, after: next } }}>Older</Link>}
       </section>
-      <form action={submitTicket}>
-        <h2>New ticket</h2>
-        <label>
-          Subject <input name="subject" required maxLength={200} />
-        </label>
-        <label>
-          Message <textarea name="message" rows={2} maxLength={10_000} />
-        </label>
-        <fieldset aria-label="Tags">
-          {TAGS.map((tag) => (
-            <label key={tag}>
-              <input name="tags" type="checkbox" value={tag} /> {tag}
-            </label>
-          ))}
-        </fieldset>
-        <label>
-          Attachment <input name="attachment" type="file" />
-        </label>
-        <button type="submit">Submit</button>
-        <p>{credits} credits left</p>
+      <NewTicket nonce={randomUUID()} tags={TAGS}>
+        <p>{user.isAgent && `${credits} credits left`}</p>
         <LogOut name={user.name} />
-      </form>
+      </NewTicket>
     </>
   )
 }

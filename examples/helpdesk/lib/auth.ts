@@ -3,11 +3,14 @@ import { betterAuth } from 'better-auth'
 import { headers } from 'next/headers'
 import { redirect } from 'next/navigation'
 import { skeinAdapter } from 'skein/better-auth'
-import { skein } from './store.ts'
+import { agents, skein } from './store.ts'
+import type { User } from './tickets.ts'
+
+export const BASE_URL = process.env.BETTER_AUTH_URL ?? 'http://127.0.0.1:3000'
 
 const createAuth = () =>
   betterAuth({
-    baseURL: process.env.BETTER_AUTH_URL ?? 'http://127.0.0.1:3000',
+    baseURL: BASE_URL,
     database: skeinAdapter(skein.client),
     emailAndPassword: { enabled: true },
   })
@@ -17,8 +20,11 @@ const created: { auth?: ReturnType<typeof createAuth> } = {}
 /** Created on first use, because a build has no `BETTER_AUTH_SECRET`. */
 export const auth = (): ReturnType<typeof createAuth> => (created.auth ??= createAuth())
 
-/** Every page, route and action calls this first: a layout protects none of them. */
-export async function requireUser(): Promise<{ name: string }> {
+export async function currentUser(): Promise<User | undefined> {
   const request = { headers: await headers() }
-  return (await auth().api.getSession(request))?.user ?? redirect('/log-in')
+  const user = (await auth().api.getSession(request))?.user
+  return user && { id: user.id, name: user.name, isAgent: (await agents.get(user.id)) !== undefined }
 }
+
+/** Every page, route and action checks the user first: a layout protects none of them. */
+export const requireUser = async (): Promise<User> => (await currentUser()) ?? redirect('/log-in')

@@ -1,27 +1,25 @@
-/** The lists of tickets. The store maintains their indexes, so no write has to think of them. */
-import { words, type Entry, type PageOptions, type Query } from 'skein'
-import { STATUSES, TAGS, tickets, type Ticket } from './store.ts'
+/** The lists of tickets. */
+import { SkeinError, type TablePageOptions } from 'skein'
+import { STATUSES, TAGS } from './store.ts'
+import { ticketsOf, type Tickets, type User } from './tickets.ts'
 
-const byAge = tickets.index(['createdMs'])
-const byStatus = tickets.index(['status', 'createdMs'])
-const byTag = tickets.index(['tags[]', 'createdMs'])
-const byText = tickets.index([words(['subject', 'message']), 'createdMs'])
-
-const LISTS: [name: string, query: Query<Ticket>][] = [
-  ['all', byAge.where()],
-  ...STATUSES.map((status): [string, Query<Ticket>] => [status, byStatus.where({ status })]),
-  ...TAGS.map((tag): [string, Query<Ticket>] => [`#${tag}`, byTag.where({ tags: tag })]),
-]
-
-/** The most relevant tickets for whatever was typed. */
-export const searchTickets = (text: string): Promise<readonly Entry<Ticket>[]> =>
-  byText.where().search(text).best({ limit: 20 })
+type List = { name: string; query: Tickets; options: TablePageOptions }
 
 /** What the front page reads: a page of the list that it shows, and the count of every list. */
-export function listsFor(shown: string, after: string): { name: string; query: Query<Ticket>; options: PageOptions }[] {
-  return LISTS.map(([name, query]) => ({
+export function listsFor(user: User, shown: string, after: string): List[] {
+  const all = ticketsOf(user).orderBy('createdMs', 'desc')
+  const listOf = (name: string, query: Tickets): List => ({
     name,
     query,
-    options: { limit: name === shown ? 50 : 0, reverse: true, after, count: true },
-  }))
+    options: name === shown ? { limit: 50, after, count: true } : { limit: 0, count: true },
+  })
+  return [
+    listOf('all', all),
+    ...STATUSES.map((status) => listOf(status, all.where({ status }))),
+    ...TAGS.map((tag) => listOf(`#${tag}`, all.where({ 'tags[]': tag }))),
+  ]
 }
+
+/** The cursor comes from the URL, so it can be anything. */
+export const isBadCursor = (error: unknown, after: string): boolean =>
+  after !== '' && error instanceof SkeinError && error.code === 'invalid-request'

@@ -6,16 +6,19 @@ export const STATUSES = ['new', 'review', 'answered', 'escalated'] as const
 export const TAGS = ['billing', 'bug', 'hardware'] as const
 
 export type Ticket = {
+  /** The id of the user who has submitted it. */
+  customer: string
   subject: string
   message: string
   status: (typeof STATUSES)[number]
   tags: (typeof TAGS)[number][]
   createdMs: number
   attachment?: string
+  /** Only agents see it. It becomes the reply if one approves it. */
+  draft?: string
+  verdict?: 'approved' | 'rejected'
   reply?: string
 }
-
-export type Verdict = 'approved' | 'rejected'
 
 /** Each draft costs one. */
 export const FREE_CREDITS = 100
@@ -29,9 +32,13 @@ export const skein = Skein.open({
   awaitRestore: process.env.AWAIT_RESTORE === 'true',
   backup: BACKUP_TO ? { to: BACKUP_TO, key: BACKUP_KEY, handOver: true } : undefined,
 })
-export const tickets = skein.client.with<Ticket>({ prefix: 'tickets/' })
-export const verdicts = skein.client.with<Verdict>({ prefix: 'verdicts/' })
-export const account = skein.client.with<number>({ prefix: 'account/' })
+export const tickets = skein.client.table<Ticket>('tickets', {
+  indexes: [['createdMs'], ['status', 'createdMs'], ['tags[]', 'createdMs'], ['customer', 'createdMs']],
+  search: ['subject', 'message'],
+})
+/** By the user's id. All other users are customers. */
+export const agents = skein.client.table<{ email: string }>('agents')
+export const accounts = skein.client.table<{ credits: number }>('accounts')
 export const attachments = skein.client.bucket('attachments')
 export const replies = skein.client.queue<string>('replies')
 

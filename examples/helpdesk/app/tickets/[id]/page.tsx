@@ -1,14 +1,14 @@
 import { notFound } from 'next/navigation'
 import type { ReactNode } from 'react'
 import { requireUser } from '../../../lib/auth.ts'
-import { tickets } from '../../../lib/store.ts'
+import { ticketsOf } from '../../../lib/tickets.ts'
 import { submitVerdict } from '../../actions.ts'
 import { Live } from '../../live.tsx'
 
 export default async function TicketPage({ params }: { params: Promise<{ id: string }> }): Promise<ReactNode> {
-  await requireUser()
+  const user = await requireUser()
   const { id } = await params
-  const ticket = (await tickets.get(id))?.value ?? notFound()
+  const ticket = (await ticketsOf(user).where({ id }).first()) ?? notFound()
   return (
     <section>
       <Live source={`/tickets/${id}/live`} />
@@ -20,8 +20,19 @@ export default async function TicketPage({ params }: { params: Promise<{ id: str
           {ticket.attachment}
         </a>
       )}
-      {ticket.reply && <blockquote>{ticket.reply}</blockquote>}
-      {ticket.status === 'review' && (
+      {ticket.reply && (
+        <figure>
+          <figcaption>Reply</figcaption>
+          <blockquote>{ticket.reply}</blockquote>
+        </figure>
+      )}
+      {user.isAgent && ticket.draft && !ticket.reply && (
+        <figure className="draft">
+          <figcaption>{ticket.verdict === 'rejected' ? 'Rejected draft' : 'Draft'}, not sent</figcaption>
+          <blockquote>{ticket.draft}</blockquote>
+        </figure>
+      )}
+      {user.isAgent && ticket.status === 'review' && ticket.verdict === undefined && (
         <form action={submitVerdict}>
           <input type="hidden" name="ticket" value={id} />
           <button name="verdict" value="approved">

@@ -1,8 +1,9 @@
 import { eventStream } from 'skein'
 import { requireUser } from '../../../../lib/auth.ts'
-import { tickets } from '../../../../lib/store.ts'
+import { ticketsOf } from '../../../../lib/tickets.ts'
 
 export async function GET({ signal }: Request, { params }: { params: Promise<{ id: string }> }): Promise<Response> {
-  await requireUser()
-  return eventStream(tickets.follow((await params).id), { signal, map: () => 'changed' })
+  const { id } = await params
+  const ticket = ticketsOf(await requireUser()).where({ id })
+  return eventStream(ticket.follow(), { signal, map: () => 'changed' })
 }
