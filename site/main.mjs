@@ -1,7 +1,7 @@
 // `npm run site [-- --port N]`: builds the manual, and serves it on loopback. With `--build`, it only builds it, into
 // site/.vitepress/dist.
 import { spawnSync } from 'node:child_process'
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { ROOT } from './pages.mjs'
@@ -21,10 +21,26 @@ await build(SITE)
 if (values.build !== true) {
   // VitePress's own preview listens on every interface.
   const { preview } = await import('vite')
+  const outDir = join(SITE, '.vitepress', 'dist')
+  const notFound = (request, response, next) => {
+    const isPage = request.url.split('?')[0].endsWith('.html') && existsSync(join(outDir, request.url.split('?')[0]))
+    if (isPage) return next()
+    response.writeHead(404, { 'content-type': 'text/html; charset=utf-8' }).end(readFileSync(join(outDir, '404.html')))
+  }
   const { resolvedUrls } = await preview({
     configFile: false,
     appType: 'mpa',
-    build: { outDir: join(SITE, '.vitepress', 'dist') },
+    build: { outDir },
+    // It runs after the static files, and before Vite serves the page that an address without .html stands for.
+    plugins: [
+      {
+        name: 'not-found',
+        configurePreviewServer:
+          ({ middlewares }) =>
+          () =>
+            void middlewares.use(notFound),
+      },
+    ],
     preview: { host: '127.0.0.1', port: Number(values.port), strictPort: true },
   })
   console.log(`The manual is at ${resolvedUrls.local[0]}`)

@@ -19,8 +19,14 @@ function pagesIn(folder) {
     .sort()
 }
 
-/** Paths are relative to the repository. */
-export const allPages = () => [...PROJECT_PAGES, ...pagesIn('docs')]
+/** The manual, and the Markdown that it links to, such as an example's README. Paths are relative to the repository. */
+export function allPages() {
+  const pages = new Set([...PROJECT_PAGES, ...pagesIn('docs')])
+  for (const path of pages)
+    for (const [, link] of readPage(path).matchAll(/\]\((?!\w+:)([^)#\s]+\.md)[)#]/g))
+      pages.add(posix.join(posix.dirname(path), link))
+  return [...pages]
+}
 
 /** A README is its folder's index. */
 export const stagedPath = (path) => path.replace(/(^|\/)README\.md$/, '$1index.md')

@@ -7,6 +7,8 @@ import { allPages, navigation, readPage, ROOT, stagedPath } from './pages.mjs'
 const STAGE = join(ROOT, 'site', '.pages')
 const LINK = /(!?)\[([^\]]*)\]\((?!https?:|mailto:|#)([^)#\s]+)(#[^)\s]*)?\)/g
 
+const COMMENT = /^<!--[^]*?-->\n/gm
+
 function placeFor(path) {
   const place = join(STAGE, path)
   mkdirSync(dirname(place), { recursive: true })
@@ -37,9 +39,9 @@ export function stage() {
   const pages = allPages()
   for (const path of pages) {
     const markdown = readPage(path)
-    const parts = markdown.replace(/^<!--.*-->\n/, '').split(/(^```[^]*?^```$)/m)
+    const parts = markdown.split(/(^```[^]*?^```$)/m)
     const linked = parts.map((part, i) =>
-      i % 2 === 1 ? part : part.replace(LINK, (...link) => stageLink(path, pages, link)),
+      i % 2 === 1 ? part : part.replace(COMMENT, '').replace(LINK, (...link) => stageLink(path, pages, link)),
     )
     writeFileSync(placeFor(stagedPath(path)), linked.join(''))
     writeFileSync(placeFor(`public/markdown/${path}`), markdown)

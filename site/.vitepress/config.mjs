@@ -1,5 +1,7 @@
+import { basename } from 'node:path'
 import { defineConfig } from 'vitepress'
 import { navigation, routeOf } from '../pages.mjs'
+import { codeAnchors, withCodesAsSections } from './error-codes.mjs'
 import { ruleAnchors, withRulesAsSections } from './rules.mjs'
 
 const sidebarItem = ({ text, path, items }) => ({
@@ -33,13 +35,31 @@ function asPlainMarkdown(markdown) {
 /** VitePress sends these functions to the browser as text, so they can use nothing outside themselves. */
 const miniSearch = {
   options: {
-    // A rule's number is one term.
-    tokenize: (text) => text.match(/[\p{L}\p{N}]+(?:-\d+)?/gu) ?? [],
+    // A rule's number is one term. So is a code such as no-leader, with a mark that keeps "no" from being its prefix.
+    tokenize: (text) => [
+      ...(text.match(/[\p{L}\p{N}]+(?:-\d+)?/gu) ?? []),
+      ...(text.match(/[\p{L}\p{N}]+(?:-\p{L}[\p{L}\p{N}]*)+/gu) ?? []).map((code) => `=${code}`),
+    ],
     // "clocks" finds `trustClocks`.
     processTerm: (term) =>
       [...new Set([term, ...term.split(/(?<=\p{Ll})(?=\p{Lu})/u)])].map((one) => one.toLowerCase()),
   },
-  searchOptions: { combineWith: 'AND', fuzzy: (term) => !/\d/.test(term) && 0.2 },
+  searchOptions: {
+    combineWith: 'AND',
+    fuzzy: (term) => !/[\d=]/.test(term) && 0.2,
+    boostDocument: (id, term, { title, titles }) => {
+      const [, folder, page] = /([^/]*)\/([^/]*)\.html/.exec(id) ?? []
+      if (page === 'errors' && term.replace('=', '') === title) return term === title ? 12 : 100
+      const isGuide = titles.length === 0 && ['docs', 'guides', 'operations'].includes(folder)
+      return isGuide && page.split('-').includes(term) ? 10 : 1
+    },
+  },
+}
+
+/** A page is also found by the name of its file, such as "getting started". */
+function searchedHtml(source, env, markdown) {
+  const name = basename(env.relativePath, '.md').replaceAll('-', ' ')
+  return withCodesAsSections(withRulesAsSections(markdown.render(source, env))).replace('</h1>', `</h1><p>${name}</p>`)
 }
 
 export default defineConfig({
@@ -54,14 +74,14 @@ export default defineConfig({
     html: false,
     attrs: { disable: true },
     anchor: { slugify },
-    config: (markdown) => markdown.use(asPlainMarkdown).use(ruleAnchors),
+    config: (markdown) => markdown.use(asPlainMarkdown).use(ruleAnchors).use(codeAnchors),
   },
   vite: { build: { chunkSizeWarningLimit: 4_096 } },
   themeConfig: {
     logo: '/icon.svg',
     search: {
       provider: 'local',
-      options: { miniSearch, _render: (source, env, markdown) => withRulesAsSections(markdown.render(source, env)) },
+      options: { miniSearch, _render: searchedHtml },
     },
     outline: [2, 3],
     sidebar: navigation().map(({ text, items }, i) => ({ text, collapsed: i > 1, items: items.map(sidebarItem) })),

@@ -98,6 +98,44 @@ describe('the manual’s site', { skip: missing('chromium') }, () => {
     assert.deepEqual(complaints, [])
   })
 
+  test('each code of an error or a warning is its own first result, and a topic finds its guide', async () => {
+    const reference = readPages().find(({ path }) => path === 'docs/reference/errors.md')?.text ?? ''
+    const codes = Array.from(reference.matchAll(/^\| `([^`]+)` \|/gm), ([, code = '']) => code)
+    assert.ok(codes.length > 100)
+    const wanted = new Map([
+      ...codes.map((code) => [code, new RegExp(`/errors\\.html#${code}$`)] as const),
+      ['backup', /\/operations\/(?:backup-and-restore|continuous-backup)\.html/],
+      ['getting started', /\/getting-started\.html/],
+    ])
+    const { page } = await openTab(browser, {}, [host])
+    await page.goto(`http://${host}/`)
+    await page.getByRole('button', { name: 'Search' }).click()
+    const first = page.locator('.VPLocalSearchBox a.result').first()
+    const misses: string[] = []
+    for (const [query, link] of wanted) {
+      await page.getByPlaceholder('Search').fill('')
+      await first.waitFor({ state: 'detached' })
+      await page.getByPlaceholder('Search').fill(query)
+      const href = (await first.getAttribute('href')) ?? ''
+      if (!link.test(href)) misses.push(`${query}: ${href}`)
+    }
+    assert.deepEqual(misses, [])
+    await page.close()
+  })
+
+  test('no comment is shown, the help desk has a page, and so has an unknown address', async () => {
+    for (const { path } of readPages()) assert.doesNotMatch(await textAt(routeOf(path)), /<p>&lt;!--/, path)
+    const { page } = await openTab(browser, {}, [host])
+    await page.goto(`http://${host}/`)
+    await page.locator('a[href*="examples/helpdesk"]').first().click()
+    await page.getByRole('heading', { name: /^Help desk/ }).waitFor()
+    for (const path of ['/docs/none', '/docs/none.html']) {
+      assert.equal((await page.goto(`http://${host}${path}`))?.status(), 404)
+      await page.getByRole('link', { name: 'go to home' }).waitFor()
+    }
+    await page.close()
+  })
+
   test('a reader finds “fencing token” by search, and sees a diagram, without a network', async () => {
     const { page, complaints } = await openTab(browser, {}, [host])
     await page.goto(`http://${host}/`)
