@@ -120,6 +120,8 @@ export type BucketVersions = {
 export type UndeleteOptions = CallOptions & {
   /** Restores only objects whose keys have this prefix. */
   readonly prefix?: string
+  /** Restores only this object. It excludes `prefix`. */
+  readonly key?: string
   /** Only reports which objects would be restored. */
   readonly dryRun?: boolean
   /** Also restores objects that a lifecycle rule deleted. */
@@ -326,10 +328,19 @@ async function undelete(
   call: Call,
   bucket: string,
   withinMs: number,
-  { prefix = '', dryRun = false, expired = false, allowPublic = false, onExpiration, ...options }: UndeleteOptions,
+  {
+    key,
+    prefix = key ?? '',
+    dryRun = false,
+    expired = false,
+    allowPublic = false,
+    onExpiration,
+    ...options
+  }: UndeleteOptions,
 ): Promise<readonly string[]> {
   if (!(withinMs >= 0 && withinMs <= Number.MAX_SAFE_INTEGER))
     refuse('invalid-request', `the time to undelete from must be a number of milliseconds, not ${withinMs}`)
+  if (key !== undefined && prefix !== key) refuse('invalid-request', 'undelete takes either a key or a prefix')
   const keys: string[] = []
   const withheld: string[] = []
   for (let after: Uint8Array = EMPTY; ;) {
@@ -340,6 +351,7 @@ async function undelete(
       isDryRun: dryRun,
       withExpired: expired,
       keepsPrivate: !allowPublic,
+      isExact: key !== undefined,
       after,
     }
     const rpc = {
@@ -355,6 +367,8 @@ async function undelete(
     if (response.next.length === 0) break
     after = response.next
   }
+  if (key !== undefined && keys.some((other) => other !== key))
+    refuse('unimplemented', 'this server undeletes only by prefix', 'Upgrade all servers to 0.12.0.')
   if (withheld.length === 0) return keys
   const counts = `${withheld.length} of ${withheld.length + keys.length} objects`
   return refuse(
@@ -455,8 +469,10 @@ export function createBucketCalls(call: Call): BucketCalls {
           options,
         ),
       async undelete(bucket, withinMs, options = {}) {
-        // A dry pass lets a refusal come before the first change. Only a public bucket needs it.
-        if (options.dryRun !== true && options.allowPublic !== true) {
+        // A dry pass lets a refusal come before the first change. Only one key or a public bucket needs it.
+        if (options.dryRun !== true && options.key !== undefined)
+          await undelete(call, bucket, withinMs, { ...options, dryRun: true, onExpiration() {} })
+        else if (options.dryRun !== true && options.allowPublic !== true) {
           const buckets = await invoke(OBJECT_PATHS.listBuckets, false, '', options)
           if (buckets.some(({ name, publicPrefixes }) => name === bucket && publicPrefixes.length > 0))
             await undelete(call, bucket, withinMs, { ...options, dryRun: true, onExpiration() {} })

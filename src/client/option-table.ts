@@ -350,7 +350,10 @@ const BUCKETS: OptionTable<Client['buckets']> = {
   makePrivate: [1, { ...CALL, prefix: true }],
   restoring: [0, CALL, 'rejects'],
   quota: [0, CALL, 'rejects'],
-  undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, allowPublic: true, onExpiration: true }],
+  undelete: [
+    2,
+    { ...CALL, key: true, prefix: true, dryRun: true, expired: true, allowPublic: true, onExpiration: true },
+  ],
   listObjects: [1, LIST_OBJECTS],
   size: [1, { ...CALL, prefix: true, quick: true }],
   presign: [3, PRESIGN],

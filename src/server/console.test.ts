@@ -90,7 +90,10 @@ test('the page’s CSP allows only its own script and connections to members', a
     const policy = page.fields.get('content-security-policy') ?? ''
     for (const rule of ["default-src 'none'", "script-src 'self'", "frame-ancestors 'none'", "base-uri 'none'"])
       assert.ok(policy.split('; ').includes(rule), rule)
-    assert.match(policy, /connect-src 'self' ws:\/\/127\.0\.0\.1:7701;.* require-trusted-types-for 'script'$/)
+    assert.match(
+      policy,
+      /connect-src 'self' ws:\/\/127\.0\.0\.1:7701 http:\/\/127\.0\.0\.1:7701;.* require-trusted-types-for 'script'$/,
+    )
     assert.equal(page.fields.get('x-content-type-options'), 'nosniff')
     assert.equal(page.fields.get('referrer-policy'), 'no-referrer')
     assert.equal((await get('/console/main.js')).fields.get('content-type'), 'text/javascript; charset=utf-8')

@@ -87,13 +87,15 @@ function etagOf(body: Uint8Array, fields: NonNullable<HttpResponse['fields']>): 
 
 /** Security headers: own scripts only, Trusted Types, connections only to these servers, no framing. */
 function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNullable<HttpResponse['fields']> {
+  // The page sends and fetches objects through another server while its own is down.
+  const origins = servers.map((address) => `${scheme === 'wss' ? 'https' : 'http'}://${address}`)
   const policy = [
     "default-src 'none'",
     "script-src 'self'",
     "style-src 'self'",
-    "img-src 'self'",
+    `img-src ${["'self'", ...origins].join(' ')}`,
     "font-src 'self'",
-    `connect-src ${["'self'", ...servers.map((address) => `${scheme}://${address}`)].join(' ')}`,
+    `connect-src ${["'self'", ...servers.map((address) => `${scheme}://${address}`), ...origins].join(' ')}`,
     "frame-ancestors 'none'",
     "base-uri 'none'",
     "form-action 'none'",

@@ -2,6 +2,11 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { request } from 'node:http'
+import { createServer } from 'node:https'
+import { connect as dial } from 'node:net'
+import { pipeline } from 'node:stream'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
@@ -94,6 +99,39 @@ test('behind a proxy under another path', { skip: missing('chromium') || missing
   await tab.page.goto(`${address}#data/default//greeting`)
   await shows(tab.page, 'hello')
   await isSound(tab)
+})
+
+test('objects behind a proxy that ends TLS', { skip: missing('chromium') || missing('openssl') }, async (t) => {
+  const [port] = (await freePorts(1)) as [number]
+  const own = `127.0.0.1:${port}`
+  const { servers, client, browser } = await begin(t, [`--cors=https://${own}`])
+  await client.buckets.create('files')
+  const { cert, key } = createTestCa(t).issue('proxy')
+  const upstream = { host: '127.0.0.1', port: Number(servers.endpoints[0]?.split(':')[1]) }
+  const proxy = createServer({ cert: readFileSync(cert), key: readFileSync(key) }, (incoming, response) => {
+    const { method, url: path, headers } = incoming
+    const outgoing = request({ ...upstream, method, path, headers }, (answer) =>
+      pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => undefined),
+    )
+    pipeline(incoming, outgoing, () => undefined)
+  })
+  proxy.on('upgrade', ({ url, headers }, socket) => {
+    const server = dial(upstream)
+    const fields = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}\r\n`)
+    server.write(`GET ${url} HTTP/1.1\r\n${fields.join('')}\r\n`)
+    pipeline(socket, server, socket, () => undefined)
+  })
+  await once(proxy.listen(port, '127.0.0.1'), 'listening')
+  t.after(() => proxy.close().closeAllConnections())
+
+  const { page } = await openTab(browser, { ignoreHTTPSErrors: true })
+  await page.goto(`https://${own}/console/#files//files`)
+  await page.locator('[type=file]').setInputFiles({ name: 'a b.txt', mimeType: 'text/plain', buffer: Buffer.from('a') })
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Download' }).click(),
+  ])
+  assert.equal(readFileSync(await download.path(), 'utf8'), 'a')
 })
 
 /** Headless browsers report every tab as visible, so fake the page's visibility. */

@@ -31,13 +31,17 @@ describe('the console’s page of indexes', { skip: missing('chromium') }, () =>
     const directory = process.env['SKEIN_PICTURES']
     if (directory !== undefined) await page.screenshot({ path: join(directory, 'indexes.png') })
     await page.getByRole('link', { name: 'tickets/40' }).click()
+    await page.getByRole('button', { name: 'Edit' }).waitFor()
+    await page.goBack()
+    await page.getByRole('link', { name: 'tickets/20' }).waitFor()
+    assert.equal(await page.getByLabel('Conditions in JSON').inputValue(), '{"status":"open"}')
     await isSound(tab)
   })
 
   test('it searches a text index', async () => {
     const notes = stage.client.with({ prefix: 'notes/' })
-    await stage.client.writeMany(['Café', 'Tea'].map((title, n) => notes.op.put(`${n}`, { title })))
-    await notes.index(['[words]title']).build()
+    await stage.client.writeMany(['Café', 'Tea', 'Café'].map((title, n) => notes.op.put(`${n}`, { title, n })))
+    await notes.index(['[words]title;n']).build()
     const tab = await stage.opened('#indexes/default')
     const { page } = tab
     await page.getByRole('link', { name: 'notes/ by [words]title' }).click()
@@ -45,7 +49,11 @@ describe('the console’s page of indexes', { skip: missing('chromium') }, () =>
     await page.getByLabel('Words').fill('CAF')
     await page.keyboard.press('Enter')
     await page.getByRole('link', { name: 'notes/1' }).waitFor({ state: 'detached' })
-    await shows(page, 'notes/0')
+    await page.getByLabel('Filters in JSON').fill('{"n":2}')
+    await page.keyboard.press('Enter')
+    await page.waitForURL(/filters=/)
+    await page.getByRole('link', { name: 'notes/0' }).waitFor({ state: 'detached' })
+    await shows(page, 'notes/2')
     await isSound(tab)
   })
 })

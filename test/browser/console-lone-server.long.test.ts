@@ -26,7 +26,7 @@ describe('the console of a single server', { skip: missing('chromium') }, () => 
     const figure = (at: number) => tab.page.locator('.figures .card').nth(at)
     await figure(0).getByText('3 done').waitFor()
     await figure(0).getByText('1 failed').waitFor()
-    await figure(1).getByText('recorded so far').waitFor()
+    await figure(1).getByText('of the whole store').waitFor()
     assert.equal(await tab.page.getByText('Failure margin').count(), 0)
     await takePicture(tab.page, 'lone-server.png')
     await worker.stop()

@@ -82,7 +82,7 @@ describe('objects in the console', { skip: missing('chromium') }, () => {
     await page.getByLabel('Name').fill('avatars')
     await page.keyboard.press('Enter')
     await shows(page, 'This bucket is empty.')
-    await stage.client.buckets.keepVersions('avatars', { days: 1 })
+    await shows(page, 'are kept for 30 days')
     const name = '<b> #1?.svg'
     const svg = `<svg xmlns="http://www.w3.org/2000/svg" width="40" height="30">${PAGE}</svg>`
     await page.locator('[type=file]').setInputFiles({ name, mimeType: 'image/svg+xml', buffer: Buffer.from(svg) })
@@ -134,13 +134,40 @@ describe('objects in the console', { skip: missing('chromium') }, () => {
     const row = (name: string) => page.locator('tr', { has: page.getByRole('rowheader', { name, exact: true }) })
     await row('list').getByRole('button', { name: 'Restore' }).click()
     await row('list').getByRole('button', { name: 'Download' }).waitFor()
-    // Another key has this one as a prefix, so both would be restored.
+    // Another key has this one as a prefix.
     await row('notes').getByRole('button', { name: 'Restore' }).click()
-    await shows(page, 'Restore 2 objects?')
-    await page.getByRole('dialog').getByRole('button', { name: 'Restore' }).click()
-    await row('notes.txt').getByRole('button', { name: 'Download' }).waitFor()
+    await row('notes').getByRole('button', { name: 'Download' }).waitFor()
+    assert.deepEqual(await client.buckets.undelete(BUCKET, 3_600_000, { prefix: 'notes', dryRun: true }), ['notes.txt'])
     await page.getByRole('button', { name: 'Check for damaged objects' }).click()
     await shows(page, 'No server knows of a damaged object.')
     await isSound(tab)
+  })
+
+  test('a bucket without versions offers them, and no deleted objects', async () => {
+    await stage.client.buckets.create('plain')
+    const tab = await stage.opened('#files//plain')
+    const deleted = tab.page.getByRole('heading', { name: 'Deleted objects' })
+    await tab.page.getByRole('button', { name: 'Upload' }).waitFor()
+    assert.equal(await deleted.count(), 0)
+    await tab.page.getByRole('button', { name: 'Keep versions for 30 days' }).click()
+    await deleted.waitFor()
+    await isSound(tab)
+  })
+
+  test('an upload and a download go through another server while the page’s own is down', async () => {
+    await stage.client.buckets.create('outage')
+    const { page } = await stage.opened('')
+    await shows(page, '3 of 3')
+    await page.evaluate(`location.hash = '#files//outage'`)
+    await page.getByRole('button', { name: 'Upload' }).waitFor()
+    await stage.servers.stop(0)
+    await page.locator('[type=file]').setInputFiles({ name: 'a.txt', mimeType: 'text/plain', buffer: Buffer.from('a') })
+    const button = page.getByRole('button', { name: 'Download' })
+    const [download] = await Promise.all([page.waitForEvent('download'), button.click()])
+    assert.equal(readFileSync(await download.path(), 'utf8'), 'a')
+    await page.route('**/outage/a.txt?*', async (route) => route.abort())
+    await button.click()
+    await shows(page, 'The download failed')
+    await page.close()
   })
 })

@@ -14,14 +14,22 @@ import { count, utcDay } from './units.ts'
 
 type About = { readonly users: readonly BucketUser[]; readonly versions: BucketVersions }
 
+/** For how long the console's buckets keep noncurrent versions. */
+export const VERSION_DAYS = 30
 const PACE = { everyMs: 30_000 }
 /** Maximum number of damaged objects to list. */
 const MAX_DAMAGED_OBJECTS = 1_000
 
-export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Element | null {
+export function BucketDetails({
+  bucket,
+  onChange,
+}: {
+  readonly bucket: string
+  readonly onChange: () => void
+}): JSX.Element | null {
   const { cluster, logins } = usePage()
   const [checked, setChecked] = useState<BucketCheck>()
-  const { value } = usePolledRequest<About>(
+  const { value, refresh } = usePolledRequest<About>(
     async (signal) => {
       const { buckets } = cluster.client(HOME)
       const [users, versions] = await Promise.all([
@@ -35,6 +43,11 @@ export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Elem
   )
   // Only the root user may read a bucket's users and versioning settings.
   if (value === undefined) return null
+  const keepVersions = async (): Promise<void> => {
+    await cluster.client(HOME).buckets.keepVersions(bucket, { days: VERSION_DAYS })
+    refresh()
+    onChange()
+  }
   const check = async (): Promise<void> =>
     setChecked(await cluster.client(HOME).buckets.check({ bucket, limit: MAX_DAMAGED_OBJECTS }))
   return (
@@ -46,6 +59,7 @@ export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Elem
         <p key={rule.id}>{escapeText(describeRule(rule, utcDay))}</p>
       ))}
       <p class="actions">
+        {value.versions.state === 'never' && <Action run={keepVersions}>Keep versions for {VERSION_DAYS} days</Action>}
         <Action run={check}>Check for damaged objects</Action>
       </p>
       {checked !== undefined && <DamagedObjects checked={checked} />}

@@ -63,6 +63,7 @@ const ICONS = {
   data: 'M5 13.5a3 3 0 1 1 0-6 3 3 0 0 1 0 6M7.2 8.3 13 2.5M11 4.5l2 2',
   history: 'M8 14A6 6 0 1 1 8 2a6 6 0 0 1 0 12M8 5v3.2l2.2 1.3',
   queues: 'M2.5 4h11M2.5 8h11M2.5 12h6',
+  tables: 'M2.5 3h11v10h-11zM2.5 6.5h11M6.5 3v10',
   indexes: 'M2.5 4h11M2.5 8h7.5M2.5 12h4',
   locks: 'M3.5 7.5h9v6h-9zM5.5 7.5V5a2.5 2.5 0 0 1 5 0v2.5',
   values: 'M4 2v3c0 3 4 2 4 5v4M12 2v3c0 3-4 2-4 5',

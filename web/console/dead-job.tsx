@@ -1,15 +1,17 @@
 /** One dead-lettered job: its error and value, with buttons to retry it (optionally edited) or delete it. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { fromHex, text, toHex, utf8 } from '../../src/platform/base/index.ts'
+import { text, utf8 } from '../../src/platform/base/index.ts'
 import { codecs, type JobDetails, type RetryPlan, type StepStatus } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
+import { editingOf } from './edited-value.ts'
 import { editableText } from './format.ts'
 import { Formatted } from './formatted-value.tsx'
 import { escapeText } from './escape.ts'
 import { JobRow } from './job-row.tsx'
 import { useClient, usePage } from './page.tsx'
+import { isAllowed } from './permissions.ts'
 import { count, formatTimestamp } from './units.ts'
 
 /** Longest job value to include in a copyable command. */
@@ -56,7 +58,13 @@ export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): 
   )
 }
 
-type Props = { readonly queue: string; readonly job: Pick<Dead, 'id' | 'value'>; readonly onDone: () => void }
+export type JobOutcome = 'retried' | 'deleted'
+
+type Props = {
+  readonly queue: string
+  readonly job: Pick<Dead, 'id' | 'value'>
+  readonly onDone: (outcome: JobOutcome) => void
+}
 
 /** The job's value, which can be edited, and the buttons. */
 export function DeadJobActions({
@@ -65,26 +73,27 @@ export function DeadJobActions({
   steps = [],
   onDone,
 }: Props & { readonly steps?: readonly StepStatus[] }): JSX.Element {
-  const { ask } = usePage()
+  const { ask, permissions } = usePage()
   const { dead } = useClient().queue(queue, codecs.bytes)
   const [isChanged, setChanged] = useState(false)
   const [from, setFrom] = useState('')
   const { id, value } = job
   const at = utf8(`${queue}/dead/${id}`)
+  const mayRetry = isAllowed(permissions, 'retry a job', at)
   const retry = async (): Promise<void> => {
     if (from !== '' && !(await ask(planQuestion(await dead.retry(id, { from, dryRun: true }))))) return
     await dead.retry(id, from === '' ? {} : { from })
-    onDone()
+    onDone('retried')
   }
   const remove = async (): Promise<void> => {
     const detail = <JobCommand queue={queue} verb="delete" id={id} />
     if (!(await ask({ title: `Delete the job ${escapeText(id)}?`, action: 'Delete job', detail }))) return
     await dead.delete(id)
-    onDone()
+    onDone('deleted')
   }
   return (
     <>
-      {steps.length > 0 && <StepChoice steps={steps} from={from} onChange={setFrom} />}
+      {steps.length > 0 && mayRetry && <StepChoice steps={steps} from={from} onChange={setFrom} />}
       {isChanged ? (
         <Changed queue={queue} from={from} job={job} onDone={onDone} onCancel={() => setChanged(false)} />
       ) : (
@@ -101,7 +110,7 @@ export function DeadJobActions({
               Delete
             </Action>
           </div>
-          <JobCommand queue={queue} verb="retry" id={id} from={from} />
+          {mayRetry && <JobCommand queue={queue} verb="retry" id={id} from={from} />}
         </>
       )}
     </>
@@ -153,9 +162,9 @@ type ChangedProps = Props & { readonly from: string; readonly onCancel: () => vo
 function Changed({ queue, job: { id, value: old }, from, onDone, onCancel }: ChangedProps) {
   const { ask } = usePage()
   const jobs = useClient().queue(queue, codecs.bytes)
-  const written = editableText(old)
-  const [typed, setTyped] = useState(written ?? toHex(old))
-  const value = written === undefined ? fromHex(typed.replaceAll(/\s/g, '')) : utf8(typed)
+  const [{ isHex, write, read }] = useState(() => editingOf(old))
+  const [typed, setTyped] = useState(() => write(old))
+  const { value, problem } = read(typed)
   const retry = async (): Promise<void> => {
     if (value === undefined) return
     const keepsSteps = from === '' && (await jobs.get(id))?.run !== undefined
@@ -163,12 +172,12 @@ function Changed({ queue, job: { id, value: old }, from, onDone, onCancel }: Cha
     if (keepsSteps && !(await ask({ title: 'Keep the finished steps?', action: 'Keep and retry', detail }))) return
     if (from !== '' && !(await ask(planQuestion(await jobs.dead.retry(id, { value, from, dryRun: true }))))) return
     await jobs.dead.retry(id, { value, ...(from !== '' && { from }) })
-    onDone()
+    onDone('retried')
   }
   return (
     <div class="editor">
       <label>
-        {written === undefined ? 'New value in hex' : 'New value'}
+        {isHex ? 'New value in hex' : 'New value'}
         <textarea
           value={typed}
           spellcheck={false}
@@ -176,7 +185,7 @@ function Changed({ queue, job: { id, value: old }, from, onDone, onCancel }: Cha
           onInput={({ currentTarget }) => setTyped(currentTarget.value)}
         />
       </label>
-      {value === undefined && <p class="problem">This is not hex: it takes two digits for each byte.</p>}
+      {problem !== undefined && <p class="problem">{escapeText(problem)}</p>}
       <div class="actions">
         <Action does="retry a job" at={utf8(`${queue}/dead/${id}`)} isOff={value === undefined} run={retry}>
           Retry with this value

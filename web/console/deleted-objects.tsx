@@ -31,12 +31,15 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
       .buckets.undelete(bucket, span.ms, { prefix: folder, dryRun: true, allowPublic: true })
     setFound({ span, keys })
   }
-  const undelete = async (prefix: string, { span }: Found): Promise<void> => {
+  const undelete = async (
+    which: { readonly key: string } | { readonly prefix: string },
+    { span }: Found,
+  ): Promise<void> => {
     const { buckets } = cluster.client(HOME)
     const expirations: Expiration[] = []
     const onExpiration = (one: Expiration): void => void expirations.push(one)
-    const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, allowPublic: true, onExpiration })
-    const allowPublic = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true }).then(
+    const keys = await buckets.undelete(bucket, span.ms, { ...which, dryRun: true, allowPublic: true, onExpiration })
+    const allowPublic = await buckets.undelete(bucket, span.ms, { ...which, dryRun: true }).then(
       () => false,
       (error: unknown) => {
         if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
@@ -54,9 +57,8 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
         </>
       ),
     }
-    // Undelete works by prefix, so ask for confirmation if it would match other objects too.
-    if ((keys.join() !== prefix || expirations.length > 0 || allowPublic) && !(await ask(question))) return
-    await buckets.undelete(bucket, span.ms, { prefix, allowPublic })
+    if (('prefix' in which || expirations.length > 0 || allowPublic) && !(await ask(question))) return
+    await buckets.undelete(bucket, span.ms, { ...which, allowPublic })
     await find(span)
     onBack()
   }
@@ -84,7 +86,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
                         <bdi>{escapeText(key.slice(folder.length))}</bdi>
                       </th>
                       <td class="number">
-                        <Action run={() => undelete(key, found)}>Restore</Action>
+                        <Action run={() => undelete({ key }, found)}>Restore</Action>
                       </td>
                     </tr>
                   ))}
@@ -94,7 +96,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
           </Paginated>
           {found.keys.length > 1 && (
             <p class="actions">
-              <Action run={() => undelete(folder, found)}>Restore all</Action>
+              <Action run={() => undelete({ prefix: folder }, found)}>Restore all</Action>
             </p>
           )}
           <Command

@@ -1,12 +1,12 @@
 /** The value editor: shows a diff, and saves with compare-and-swap against the version that was opened. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { EMPTY, equalBytes, fromHex, toHex, utf8 } from '../../src/platform/base/index.ts'
+import { EMPTY, equalBytes } from '../../src/platform/base/index.ts'
 import type { KeyValue } from '../../src/protocol/etcd/index.ts'
 import { Action } from './action.tsx'
 import { CopyableCommand } from './command.tsx'
 import { aroundChanges, diffLines } from './diff.ts'
-import { editableText } from './format.ts'
+import { editingOf } from './edited-value.ts'
 import { escapeLines } from './escape.ts'
 import { useKeyspace } from './keyspace.ts'
 import { usePage } from './page.tsx'
@@ -26,10 +26,9 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
   const { space } = usePage().route
   const [base, setBase] = useState(now)
   const old = base?.value ?? EMPTY
-  const [isText] = useState(editableText(old) !== undefined)
-  const write = (bytes: Uint8Array): string => (isText ? (editableText(bytes) ?? toHex(bytes)) : toHex(bytes))
-  const [typed, setTyped] = useState(write(old))
-  const value = isText ? utf8(typed) : fromHex(typed.replaceAll(/\s/g, ''))
+  const [{ isHex, write, read }] = useState(() => editingOf(old))
+  const [typed, setTyped] = useState(() => write(old))
+  const { value, problem } = read(typed)
   const isChanged = value !== undefined && (base === undefined || !equalBytes(value, old))
   const isOvertaken = !isSameVersion(now, base)
   /** The write may have succeeded although its response was lost. */
@@ -42,7 +41,7 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
   return (
     <div class="editor">
       <label>
-        {isText ? 'Value' : 'Value in hex'}
+        {isHex ? 'Value in hex' : 'Value'}
         <textarea
           value={typed}
           spellcheck={false}
@@ -50,7 +49,7 @@ export function Editor({ name, now, isOff, onDone }: Props): JSX.Element {
           onInput={({ currentTarget }) => setTyped(currentTarget.value)}
         />
       </label>
-      {value === undefined && <p class="problem">This is not hex: it takes two digits for each byte.</p>}
+      {problem !== undefined && <p class="problem">{escapeLines(problem)}</p>}
       {isThere && <p role="status">The key has this value now.</p>}
       {isOvertaken && !isThere && (
         <div class="problem" role="alert">

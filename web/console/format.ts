@@ -29,11 +29,16 @@ function isJson(text: string): boolean {
   }
 }
 
+const tokensOf = (json: string): readonly string[] => json.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
+
+/** Removes the white space of valid JSON. */
+export const compactJson = (json: string): string => tokensOf(json).join('')
+
 /** Pretty-prints valid JSON. */
 export function prettyPrintJson(json: string): string {
   let depth = 0
   const line = (): string => `\n${'  '.repeat(depth)}`
-  const parts = json.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
+  const parts = tokensOf(json)
   return parts
     .map((part, i) => {
       const isEmpty = /^[}\]]$/.test(part) && /^[{[]$/.test(parts[i - 1] ?? '')

@@ -1,13 +1,15 @@
 /** Lists a space's secondary indexes with their sizes and builds, and queries one. */
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
-import { codecs, parseConditions, type IndexStatus, type ShardedSpace } from '../../src/client/index.ts'
-import { text, utf8 } from '../../src/platform/base/index.ts'
+import { codecs, parseConditions, prefixEnd, type IndexStatus, type ShardedSpace } from '../../src/client/index.ts'
+import { equalBytes, text, utf8 } from '../../src/platform/base/index.ts'
+import { parseField } from '../../src/protocol/wire/index.ts'
 import { Command } from './command.tsx'
 import { escapeBytes, escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
 import { PollResult } from './poll-result.tsx'
 import { usePoll } from './poll.ts'
+import { PageLinks, QueryForm } from './query-form.tsx'
+import { rangesUnder } from './readable-ranges.ts'
 import { hrefOf } from './route.ts'
 import { READ_MS } from './stale-reads.ts'
 import { count } from './units.ts'
@@ -25,10 +27,18 @@ function useShardedSpace(): () => ShardedSpace | undefined {
 
 export function Indexes(): JSX.Element {
   const sharded = useShardedSpace()
-  const { space, place, item } = usePage().route
+  const { route, permissions } = usePage()
+  const { space, place, item } = route
+  // Servers list indexes only under a prefix that the user may read in full.
+  const readable = rangesUnder(place, permissions).filter(({ key, rangeEnd }) => equalBytes(rangeEnd, prefixEnd(key)))
+  const prefixes = readable.length === 0 ? [place] : readable.map(({ key }) => key)
   const listing = usePoll(
-    async (client, signal) => (sharded() ?? client).indexes({ prefix: place, timeoutMs: READ_MS, signal }),
-    [place.join()],
+    async (client, signal) => {
+      const list = async (prefix: Uint8Array) => (sharded() ?? client).indexes({ prefix, timeoutMs: READ_MS, signal })
+      const indexes = (await Promise.all(prefixes.map(list))).flat()
+      return [...new Map(indexes.map((index) => [nameOf(index), index])).values()]
+    },
+    [prefixes.join(' ')],
   )
   return (
     <section>
@@ -54,7 +64,7 @@ export function Indexes(): JSX.Element {
                   ))}
                 </tbody>
               </table>
-              {chosen?.state === 'ready' && <QueryForm key={nameOf(chosen)} index={chosen} />}
+              {chosen?.state === 'ready' && <IndexQuery key={nameOf(chosen)} index={chosen} />}
             </>
           )
         }}
@@ -102,76 +112,43 @@ function Row({ index }: { readonly index: IndexStatus }): JSX.Element {
   )
 }
 
-function QueryForm({ index }: { readonly index: IndexStatus }): JSX.Element {
+function IndexQuery({ index }: { readonly index: IndexStatus }): JSX.Element {
   // The options of an index, such as [each 1]tickets/, precede its fields.
   const fields = index.fields.filter((field) => !/^\[(?:each \d|all|flat)\]/.test(field))
   const under = /^\[each \d\](.*)$/s.exec(index.fields[0] ?? '')?.[1]
-  const [typedTenant, setTypedTenant] = useState('')
-  const [tenant, setTenant] = useState('')
-  const [typedWords, setTypedWords] = useState('')
-  const [words, setWords] = useState('')
   const wordsAt = fields.findIndex((field) => field.startsWith('[words]'))
+  const filterNames = parseField(fields[wordsAt])?.words?.filters.map(({ name }) => name) ?? []
   const required = fields.slice(0, wordsAt >= 0 ? wordsAt : fields.findIndex((field) => field.endsWith('[]')) + 1)
   const template = (names: readonly string[]): string =>
     JSON.stringify(Object.fromEntries(names.map((name) => [name.replaceAll(/^\[lower\]|\[.*$/gs, ''), ''])))
-  const [typed, setTyped] = useState(required.length === 0 ? '' : template(required))
-  const [conditions, setConditions] = useState(typed)
+  const initial = required.length === 0 ? '' : template(required)
+  const { tenant = '', where = initial, search = '', filters = '' } = usePage().route.query ?? {}
+  const placeholder = template(fields.filter((_field, at) => at !== wordsAt).slice(0, 1))
+  const inputs = [
+    ...(under === undefined ? [] : [{ name: 'tenant', label: 'The tenant’s prefix', placeholder: 'acme/' }]),
+    ...(wordsAt < 0 ? [] : [{ name: 'search', label: 'Words', placeholder: 'Words' }]),
+    ...(filterNames.length === 0
+      ? []
+      : [{ name: 'filters', label: 'Filters in JSON', placeholder: template(filterNames) }]),
+    { name: 'where', label: 'Conditions in JSON', placeholder, initial },
+  ]
   return (
     <>
       <h2>
         Records by <bdi>{escapeText(fields.join(', '))}</bdi>
       </h2>
-      <form
-        class="search"
-        onSubmit={(event) => {
-          event.preventDefault()
-          setConditions(typed)
-          setTenant(typedTenant)
-          setWords(typedWords)
-        }}
-      >
-        {under !== undefined && (
-          <QueryInput label="The tenant’s prefix" placeholder="acme/" value={typedTenant} onChange={setTypedTenant} />
-        )}
-        {wordsAt >= 0 && <QueryInput label="Words" placeholder="Words" value={typedWords} onChange={setTypedWords} />}
-        <QueryInput
-          label="Conditions in JSON"
-          placeholder={template(fields.filter((_field, at) => at !== wordsAt).slice(0, 1))}
-          value={typed}
-          onChange={setTyped}
-        />
-        <button>Query</button>
-      </form>
+      <QueryForm fields={inputs} />
       {under !== undefined && tenant === '' ? (
         <p class="empty">Tenants share this index. Enter the prefix of one.</p>
       ) : (
         <Results
-          key={JSON.stringify([tenant, conditions, words])}
-          words={words}
+          words={search}
+          filters={filters}
           index={under === undefined ? index : { ...index, prefix: tenant + under }}
-          conditions={conditions}
+          conditions={where}
         />
       )}
     </>
-  )
-}
-
-type QueryInputProps = {
-  readonly label: string
-  readonly placeholder: string
-  readonly value: string
-  readonly onChange: (value: string) => void
-}
-
-function QueryInput({ label, placeholder, value, onChange }: QueryInputProps): JSX.Element {
-  return (
-    <input
-      type="search"
-      aria-label={label}
-      placeholder={placeholder}
-      value={value}
-      onInput={({ currentTarget }) => onChange(currentTarget.value)}
-    />
   )
 }
 
@@ -179,21 +156,25 @@ function Results({
   index: { prefix, fields },
   conditions,
   words,
+  filters,
 }: {
+  readonly filters: string
   readonly words: string
   readonly index: IndexStatus
   readonly conditions: string
 }): JSX.Element {
-  const { space } = usePage().route
+  const { space, query: given } = usePage().route
   const sharded = useShardedSpace()
-  const [after, setAfter] = useState('')
+  const after = given?.['after']
   const page = usePoll(
     async (client, signal) => {
       const options = { prefix, codec: codecs.json(), perPartition: false }
       const query = (sharded()?.with(options) ?? client.with(options)).index(fields).where(parseConditions(conditions))
-      return (words === '' ? query : query.search(words)).page({ limit: PAGE_SIZE, after, timeoutMs: READ_MS, signal })
+      const isSearch = words !== '' || filters !== ''
+      const matches = isSearch ? query.search(words, parseConditions(filters) as never) : query
+      return matches.page({ limit: PAGE_SIZE, after, timeoutMs: READ_MS, signal })
     },
-    [after],
+    [JSON.stringify(given)],
   )
   return (
     <PollResult of={page}>
@@ -219,16 +200,7 @@ function Results({
               ))}
             </tbody>
           </table>
-          {after !== '' && (
-            <button type="button" class="more" onClick={() => setAfter('')}>
-              First page
-            </button>
-          )}
-          {next !== undefined && (
-            <button type="button" class="more" onClick={() => setAfter(next)}>
-              Next page
-            </button>
-          )}
+          <PageLinks next={next} />
         </>
       )}
     </PollResult>

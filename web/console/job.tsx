@@ -1,10 +1,11 @@
 /** One job's page: why it has not completed, its steps, its last failure and its data. */
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import { utf8 } from '../../src/platform/base/index.ts'
 import { codecs, describeStep, findJob, isPending, type JobStatus } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
 import { Badge, Breadcrumbs, type Tone } from './controls.tsx'
-import { DeadJobActions } from './dead-job.tsx'
+import { DeadJobActions, type JobOutcome } from './dead-job.tsx'
 import { escapeText } from './escape.ts'
 import { Formatted } from './formatted-value.tsx'
 import { JobLink, LastFailure } from './job-row.tsx'
@@ -30,6 +31,12 @@ const TONES: Readonly<Record<ShownJob['state'], Tone>> = {
   done: 'good',
 }
 
+/** Why a job is gone that the operator has just acted on. */
+const GONE: Readonly<Record<JobOutcome, string>> = {
+  retried: 'The retry has succeeded, unless another client cancelled the job. This queue keeps no completed jobs.',
+  deleted: 'The job was deleted.',
+}
+
 export function JobPage({ queue, id }: { readonly queue: string; readonly id: string }): JSX.Element {
   const { space, place } = usePage().route
   const poll = usePoll(
@@ -43,10 +50,19 @@ export function JobPage({ queue, id }: { readonly queue: string; readonly id: st
       const isStuck = facts.reason === 'paused' || facts.reason === 'no-worker'
       const wait = job?.state === 'delayed' ? waitOf(job) : undefined
       const obstacle = isStuck ? ` The queue ${facts.isPaused ? 'is paused' : 'has no workers'}.` : ''
-      return { job, why: wait === undefined ? whyNotDone(found, facts) : wait + obstacle }
+      return {
+        job,
+        isGone: found.state === 'unknown',
+        why: wait === undefined ? whyNotDone(found, facts) : wait + obstacle,
+      }
     },
     [queue, id],
   )
+  const [last, setLast] = useState<JobOutcome>()
+  const onDone = (outcome: JobOutcome): void => {
+    setLast(outcome)
+    poll.refresh()
+  }
   const parents = [
     { name: 'Queues', href: hrefOf({ view: 'queues', space }) },
     { name: escapeText(queue), href: hrefOf({ view: 'queues', space, place }) },
@@ -55,11 +71,11 @@ export function JobPage({ queue, id }: { readonly queue: string; readonly id: st
     <div class="stack job">
       <Breadcrumbs parents={parents} here={escapeText(id)} />
       <PollResult of={poll}>
-        {({ job, why }) =>
+        {({ job, why, isGone }) =>
           job === undefined ? (
-            <p class="empty">{why}</p>
+            <p class="empty">{last !== undefined && isGone ? GONE[last] : why}</p>
           ) : (
-            <Details queue={queue} job={job} why={why} onDone={poll.refresh} />
+            <Details queue={queue} job={job} why={why} onDone={onDone} />
           )
         }
       </PollResult>
@@ -75,7 +91,12 @@ function waitOf({ steps = [] }: ShownJob): string | undefined {
   return first && escapeText(`The step “${first.name}” ${describeStep(first, formatTimestamp)}.${more}`)
 }
 
-type Props = { readonly queue: string; readonly job: ShownJob; readonly why: string; readonly onDone: () => void }
+type Props = {
+  readonly queue: string
+  readonly job: ShownJob
+  readonly why: string
+  readonly onDone: (outcome: JobOutcome) => void
+}
 
 function Details({ queue, job, why, onDone }: Props): JSX.Element {
   const { id, state, value, parent, pushedMs, steps = [], omittedSteps = 0 } = job

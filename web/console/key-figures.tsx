@@ -9,9 +9,10 @@ import {
   rate,
   series,
 } from '../../src/ops/health/index.ts'
+import { Age } from './age.tsx'
 import { escapeText } from './escape.ts'
 import type { HistoryRecord } from './history-reader.ts'
-import { backupFigure, type Figure, jobsFigure, type RecentJobs } from './lone-server-figures.ts'
+import { backupFigure, type Figure, jobsFigure, type RecentJobs } from './work-figures.ts'
 import type { Survey } from './survey.ts'
 import { clockTime, count, formatLatency, perSecond } from './units.ts'
 
@@ -19,11 +20,13 @@ const RECENT_MS = 60_000
 
 type Props = {
   readonly survey: Survey
+  /** When the survey was made. */
+  readonly atMs: number
   readonly record: HistoryRecord | undefined
   readonly jobs: RecentJobs | undefined
 }
 
-export function KeyMetrics({ survey, record, jobs }: Props): JSX.Element {
+export function KeyMetrics({ survey, atMs, record, jobs }: Props): JSX.Element {
   const { health, spaces, objects, large, isWhole } = survey
   const { probes } = health.cluster
   const { total, up } = countServers(health.cluster, large)
@@ -45,7 +48,8 @@ export function KeyMetrics({ survey, record, jobs }: Props): JSX.Element {
     isWhole ? marginFigure(health) : { name: 'Failure margin', value: '–', note: '' },
   ]
   const metrics: readonly Figure[] = [
-    ...(total === 1 && down === 0 ? [jobsFigure(jobs), backupFigure(survey)] : ofCluster()),
+    ...(total === 1 && down === 0 ? [jobsFigure(jobs)] : ofCluster()),
+    backupFigure(survey),
     ...trafficMetrics(record).map(({ name, value, note, tone = false }) => ({
       name,
       value,
@@ -65,7 +69,10 @@ export function KeyMetrics({ survey, record, jobs }: Props): JSX.Element {
           <dt>{name}</dt>
           <dd>
             <b>{value}</b>
-            <small>{note}</small>
+            <small>
+              {note}
+              {name === 'Servers' && <Age atMs={atMs} />}
+            </small>
           </dd>
         </div>
       ))}

@@ -27,6 +27,7 @@ import { Locks } from './locks.tsx'
 import { Overview } from './overview.tsx'
 import type { View } from './page.tsx'
 import { Queues } from './queues.tsx'
+import { Tables } from './tables.tsx'
 import { Values } from './crdt-values.tsx'
 import { openBrowserWorld } from './world.ts'
 
@@ -34,6 +35,7 @@ const VIEWS: readonly View[] = [
   { name: 'overview', title: 'Overview', Show: Overview },
   { name: 'files', title: 'Objects', Show: ObjectBrowser },
   { name: 'data', title: 'Keys', kinds: ['strong', 'sharded'], Show: Data },
+  { name: 'tables', title: 'Tables', kinds: ['strong', 'sharded'], Show: Tables },
   { name: 'indexes', title: 'Indexes', kinds: ['strong', 'sharded'], Show: Indexes },
   { name: 'history', title: 'Past revisions', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },

@@ -5,6 +5,7 @@ import { formatSize } from '../../src/ops/health/index.ts'
 import { utf8 } from '../../src/platform/base/index.ts'
 import type { ObjectVersion } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
+import { useBucketAccess } from './bucket-access.ts'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
 import { Badge } from './controls.tsx'
@@ -35,6 +36,7 @@ export function ObjectDetails({ object }: Props): JSX.Element {
     [most, logins],
     PACE,
   )
+  const access = useBucketAccess(object.bucket).value
   const isOpen = isPublic(usePublicPrefixes(object.bucket).value, object.key)
   return (
     <PollResult of={found} space={HOME}>
@@ -54,8 +56,8 @@ export function ObjectDetails({ object }: Props): JSX.Element {
                     <h2>Details {isOpen && <Badge tone="warn">public</Badge>}</h2>
                     <Facts of={current} />
                     <div class="actions">
-                      <Action run={() => download(cluster.client(HOME).buckets, object)}>Download</Action>
-                      <Delete object={object} current={current} onDone={found.refresh} />
+                      <Action run={() => download(cluster, object)}>Download</Action>
+                      {access?.mayWrite && <Delete object={object} current={current} onDone={found.refresh} />}
                     </div>
                     <Command words={['object', 'get']} keys={[pathOf(object)]} takesHex={false} rest={['FILE']} />
                   </section>
@@ -125,7 +127,7 @@ function Picture({ object }: Props): JSX.Element | null {
   const { cluster } = usePage()
   const [isBroken, setBroken] = useState(false)
   const { value: url, problem } = usePolledRequest(
-    (signal) => downloadUrl(cluster.client(HOME).buckets, object, { inline: true, signal }),
+    (signal) => downloadUrl(cluster, object, { inline: true, signal }),
     [],
     { everyMs: Infinity },
   )
@@ -181,7 +183,7 @@ function Versions({ object, versions }: Props & { readonly versions: readonly Ob
             <td class="number">{formatTimestamp(modifiedMs)}</td>
             <td class="number">
               {!isDeleteMarker && (
-                <Action class="quiet" run={() => download(cluster.client(HOME).buckets, object, version)}>
+                <Action class="quiet" run={() => download(cluster, object, version)}>
                   Download
                 </Action>
               )}

@@ -2,7 +2,6 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Action } from './action.tsx'
-import { HOME } from './cluster.ts'
 import { Segmented } from './controls.tsx'
 import { downloadUrl, type ObjectName, publicUrl } from './object-listing.ts'
 import { usePage } from './page.tsx'
@@ -29,7 +28,7 @@ export function ObjectLink({ object, isPublic }: Props): JSX.Element {
   }
   const presign = async (): Promise<void> => {
     const validSeconds = lifetime.seconds
-    const url = await downloadUrl(cluster.client(HOME).buckets, object, { validSeconds, inline: true })
+    const url = await downloadUrl(cluster, object, { validSeconds, inline: true })
     await copy(
       url,
       `Anyone who has it can read the object until ${formatTimestamp(Date.now() + validSeconds * 1_000)}.`,

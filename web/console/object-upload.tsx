@@ -6,7 +6,7 @@ import { HOME } from './cluster.ts'
 import { Names } from './deleted-objects.tsx'
 import { ErrorMessage } from './error-message.tsx'
 import { escapeText } from './escape.ts'
-import { type FolderPlace, uploadPath } from './object-listing.ts'
+import { type FolderPlace, uploadUrl } from './object-listing.ts'
 import { usePage } from './page.tsx'
 import { count } from './units.ts'
 
@@ -42,8 +42,8 @@ export function Upload({ bucket, folder, onDone }: FolderPlace & { readonly onDo
     for (const [i, file] of files.entries()) {
       const text = `Uploading ${escapeText(file.name)} (${i + 1} of ${files.length})`
       setProgress({ text, fraction: 0 })
-      const path = await uploadPath(cluster.client(HOME).buckets, bucket, folder + file.name)
-      await put(path, file, existing.has(file.name), signal, (fraction) => setProgress({ text, fraction }))
+      const url = await uploadUrl(cluster, bucket, folder + file.name)
+      await put(url, file, existing.has(file.name), signal, (fraction) => setProgress({ text, fraction }))
       onDone()
     }
     return files.length
@@ -92,7 +92,7 @@ export function Upload({ bucket, folder, onDone }: FolderPlace & { readonly onDo
 
 /** Uses XMLHttpRequest, because `fetch` reports no upload progress. */
 async function put(
-  path: string,
+  url: string,
   file: File,
   mayOverwrite: boolean,
   signal: AbortSignal,
@@ -100,8 +100,7 @@ async function put(
 ): Promise<void> {
   signal.throwIfAborted()
   const request = new XMLHttpRequest()
-  // A relative URL, because a reverse proxy may mount the server under a path prefix.
-  request.open('PUT', `..${path}`)
+  request.open('PUT', url)
   // Another client may have created the object since the check.
   if (!mayOverwrite) request.setRequestHeader('if-none-match', '*')
   request.upload.addEventListener('progress', ({ loaded, total }) => onProgress(loaded / (total || 1)))

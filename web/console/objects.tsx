@@ -7,7 +7,8 @@ import { useState } from 'preact/hooks'
 import { formatQuotaUse, formatSize } from '../../src/ops/health/index.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
 import type { BucketSize, AdminClient, ListedObject } from '../../src/client/index.ts'
-import { BucketDetails } from './bucket-details.tsx'
+import { useBucketAccess } from './bucket-access.ts'
+import { BucketDetails, VERSION_DAYS } from './bucket-details.tsx'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
@@ -117,10 +118,12 @@ function QuotaNote(): JSX.Element | null {
 function CreateBucket({ existing }: { readonly existing: readonly string[] }): JSX.Element {
   const { cluster } = usePage()
   const [name, setName] = useState('')
+  const [keepsVersions, setKeepsVersions] = useState(true)
   const create = async (): Promise<void> => {
     // The servers would report success, and the user would take the old bucket for a new one.
     if (existing.includes(name)) throw new Error('This bucket exists already.')
     await cluster.client(HOME).buckets.create(name)
+    if (keepsVersions) await cluster.client(HOME).buckets.keepVersions(name, { days: VERSION_DAYS })
     location.hash = hrefTo(name)
   }
   return (
@@ -137,7 +140,16 @@ function CreateBucket({ existing }: { readonly existing: readonly string[] }): J
         />
       </label>
       <p class="dim">3 to 63 lower-case letters, digits, dots and hyphens. A new bucket is private.</p>
+      <p>
+        <label class="choice">
+          <input type="checkbox" checked={keepsVersions} onChange={() => setKeepsVersions(!keepsVersions)} /> Keep
+          deleted and overwritten objects for {VERSION_DAYS} days
+        </label>
+      </p>
       {name !== '' && <Command words={['bucket', 'create']} keys={[utf8(name)]} takesHex={false} />}
+      {name !== '' && keepsVersions && (
+        <Command words={['bucket', 'versions']} keys={[utf8(name)]} takesHex={false} rest={[`${VERSION_DAYS}d`]} />
+      )}
     </FormButton>
   )
 }
@@ -206,6 +218,7 @@ function Bucket({ bucket, folder, prefix }: FolderPlace & { readonly prefix: str
     SIZE_PACE,
   )
   const publicPrefixes = usePublicPrefixes(bucket)
+  const access = useBucketAccess(bucket)
   const refresh = (): void => {
     files.refresh()
     total.refresh()
@@ -220,7 +233,7 @@ function Bucket({ bucket, folder, prefix }: FolderPlace & { readonly prefix: str
             {total.value && `Total: ${describeSize(total.value)}`}{' '}
             {isPublic(publicPrefixes.value, folder) && <Badge tone="warn">public</Badge>}
           </span>
-          <Upload bucket={bucket} folder={folder} onDone={refresh} />
+          {access.value?.mayWrite && <Upload bucket={bucket} folder={folder} onDone={refresh} />}
         </div>
         <PollResult of={files} space={HOME}>
           {({ entries, next }) => (
@@ -245,9 +258,9 @@ function Bucket({ bucket, folder, prefix }: FolderPlace & { readonly prefix: str
         />
       </section>
       <div class="cards">
-        <DeletedObjects bucket={bucket} folder={folder} onBack={refresh} />
+        {access.value?.mayUndelete && <DeletedObjects bucket={bucket} folder={folder} onBack={refresh} />}
         <PublicReads bucket={bucket} folder={folder} prefixes={publicPrefixes} />
-        {folder === '' && <BucketDetails bucket={bucket} />}
+        {folder === '' && <BucketDetails bucket={bucket} onChange={access.refresh} />}
       </div>
     </div>
   )
@@ -316,7 +329,7 @@ function ObjectRow({ bucket, folder, entry }: FolderPlace & { readonly entry: Li
       <td class="number">{formatSize(sizeBytes)}</td>
       <td class="number">{modifiedMs !== undefined && formatTimestamp(modifiedMs)}</td>
       <td class="number">
-        <Action class="quiet" run={() => download(cluster.client(HOME).buckets, { bucket, key })}>
+        <Action class="quiet" run={() => download(cluster, { bucket, key })}>
           Download
         </Action>
       </td>

@@ -41,7 +41,7 @@ export function Overview(): JSX.Element {
           <p class="eyebrow">{escapeText(identityOf(found))}</p>
           {hasVerdict(found) ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
           <DeadJobNotice queues={queues.value?.deadLetters ?? []} />
-          <KeyMetrics survey={found} record={lately.known?.record} jobs={queues.value?.jobs} />
+          <KeyMetrics survey={found} atMs={survey.atMs ?? 0} record={lately.known?.record} jobs={queues.value?.jobs} />
           <EventHistory {...lately} />
           <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.splits} />
           <Servers survey={found} />

@@ -4,6 +4,7 @@ import { codecs } from '../../src/client/index.ts'
 import { utf8 } from '../../src/platform/base/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
+import type { JobOutcome } from './dead-job.tsx'
 import { escapeText } from './escape.ts'
 import { useClient, usePage } from './page.tsx'
 
@@ -11,7 +12,7 @@ type Props = {
   readonly queue: string
   readonly id: string
   readonly state: 'waiting' | 'active' | 'delayed'
-  readonly onDone: () => void
+  readonly onDone: (outcome: JobOutcome) => void
 }
 
 export function PendingJobActions({ queue: name, id, state, onDone }: Props): JSX.Element {
@@ -20,7 +21,7 @@ export function PendingJobActions({ queue: name, id, state, onDone }: Props): JS
   const at = utf8(`${name}/jobs/${id}`)
   const promote = async (): Promise<void> => {
     if (!(await queue.promote(id))) throw new Error('The job is no longer delayed.')
-    onDone()
+    onDone('retried')
   }
   const cancel = async (): Promise<void> => {
     const keys = [utf8(name), utf8(id)]
@@ -46,7 +47,7 @@ export function PendingJobActions({ queue: name, id, state, onDone }: Props): JS
     if (!(await ask({ title: `Cancel the job ${escapeText(id)}?`, action: 'Delete job', detail }))) return
     if (!(await queue.cancel(id, { active })))
       throw new Error(`The job has already ${active ? 'ended' : 'started, or is gone'}.`)
-    onDone()
+    onDone('deleted')
   }
   return (
     <div class="actions">

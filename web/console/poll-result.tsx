@@ -2,6 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { formatDuration, isTimeout } from '../../src/ops/health/index.ts'
+import { Age } from './age.tsx'
 import { HOME } from './cluster.ts'
 import { usePage } from './page.tsx'
 import type { PollState } from './poll.ts'
@@ -41,7 +42,10 @@ export function PollResult<T>({ of, space, children }: Props<T>): JSX.Element {
           ) : (
             <ErrorMessage why={problem} />
           )}
-          <p>The data below is from {clockTime(atMs)}.</p>
+          <p>
+            The data below is from {clockTime(atMs)}
+            <Age atMs={atMs} />.
+          </p>
         </div>
       )}
       {pauseMs > LONG_MS && problem === undefined && (

@@ -1,9 +1,10 @@
 /** Lets an operator add a job to a queue, and empty the queue after a confirmation. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { utf8 } from '../../src/platform/base/index.ts'
+import { EMPTY, utf8 } from '../../src/platform/base/index.ts'
 import { codecs } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
+import { editingOf } from './edited-value.ts'
 import { escapeText } from './escape.ts'
 import { useClient, usePage } from './page.tsx'
 import type { QueueFacts } from './queue-state.ts'
@@ -55,6 +56,7 @@ function NewJob({ facts: { name }, onDone }: Props): JSX.Element {
       setTyped((before) => ({ ...before, [which]: value })),
   })
   const { value, group, priority } = typed
+  const { problem } = editingOf(EMPTY).read(value)
   const push = async (): Promise<void> => {
     await queue.push(value, { ...(group !== '' && { group }), ...(priority !== '' && { priority: Number(priority) }) })
     onDone()
@@ -71,8 +73,9 @@ function NewJob({ facts: { name }, onDone }: Props): JSX.Element {
       <label>
         Priority (optional) <input {...field('priority')} />
       </label>
+      {problem !== undefined && <p class="problem">{problem}</p>}
       <div class="actions">
-        <Action isOff={value === ''} run={push}>
+        <Action isOff={value === '' || problem !== undefined} run={push}>
           Add job
         </Action>
         <button type="button" onClick={onDone}>

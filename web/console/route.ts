@@ -1,6 +1,6 @@
 /**
- * Parses and builds the URL fragment: view, space, prefix and key. Links are untrusted, so a route never triggers an
- * action, fills in a form or names a server.
+ * Parses and builds the URL fragment: view, space, prefix, key and query. Links are untrusted, so a route never triggers
+ * an action, fills in a form that writes, or names a server.
  */
 import { EMPTY, equalBytes, fromHex, strictText, toHex, utf8 } from '../../src/platform/base/index.ts'
 
@@ -11,16 +11,26 @@ export type Route = {
   readonly place: Uint8Array
   /** The key that the view shows. */
   readonly item?: Uint8Array
+  /** The filters of a query, so that Back and a reload keep them. Empty ones are left out. */
+  readonly query?: Readonly<Record<string, string>>
 }
 
-export function hrefOf({ view, space = '', place, item }: Partial<Route> & Pick<Route, 'view'>): string {
+export function hrefOf({ view, space = '', place, item, query = {} }: Partial<Route> & Pick<Route, 'view'>): string {
   const parts = [view, encodeURIComponent(space), written(place), written(item)]
-  return `#${parts.join('/').replace(/\/+$/, '')}`
+  const search = String(new URLSearchParams(Object.entries(query).filter(([, value]) => value !== '')))
+  return `#${parts.join('/').replace(/\/+$/, '')}${search === '' ? '' : `?${search}`}`
 }
 
 export function readRoute(hash: string): Route {
-  const [view = '', space = '', place = '', item] = hash.replace(/^#/, '').split('/')
-  return { view, space: decoded(space), place: read(place), ...(item !== undefined && { item: read(item) }) }
+  const [, path = '', search] = /^#?([^?]*)(?:\?(.*))?$/s.exec(hash) ?? []
+  const [view = '', space = '', place = '', item] = path.split('/')
+  return {
+    view,
+    space: decoded(space),
+    place: read(place),
+    ...(item !== undefined && { item: read(item) }),
+    ...(search !== undefined && { query: Object.fromEntries(new URLSearchParams(search)) }),
+  }
 }
 
 /** Encodes a key for the URL: percent-encoded if it is UTF-8, otherwise `!` and hex. */

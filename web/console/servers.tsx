@@ -79,7 +79,7 @@ export function Servers({ survey }: { readonly survey: Survey }): JSX.Element {
 }
 
 function describeBackup(atMs: number): string {
-  if (atMs === 0) return 'none recorded'
+  if (atMs === 0) return 'none of the whole store (a file of one space does not count)'
   return `${formatTimestamp(atMs)}, ${formatDuration(Math.max(1_000, Date.now() - atMs))} ago`
 }
 

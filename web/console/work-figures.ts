@@ -1,4 +1,4 @@
-/** The first key figures of a single server, whose failure margin is always zero: its jobs and its backup. */
+/** The key figures of jobs and of the backup. */
 import { describeArchive, formatDuration } from '../../src/ops/health/index.ts'
 import type { Tone } from './controls.tsx'
 import type { Survey } from './survey.ts'
@@ -31,6 +31,6 @@ export function backupFigure({ archive, lastBackupMs, vitals }: Survey): Figure 
     return { name, value: 'Continuous', note: describeArchive(archive), tone }
   }
   if (vitals.size === 0) return { name, value: '–', note: '' }
-  if (lastBackupMs === 0) return { name, value: 'None', note: 'recorded so far', tone: 'warn' }
+  if (lastBackupMs === 0) return { name, value: 'None', note: 'of the whole store', tone: 'warn' }
   return { name, value: formatDuration(Math.max(1_000, Date.now() - lastBackupMs)), note: 'since the last one' }
 }

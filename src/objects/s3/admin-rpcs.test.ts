@@ -8,7 +8,7 @@ import { HOST, Service, versioningBody, textsIn, valueOf } from './service.testk
 const { OBJECT_PATHS } = wire
 const [READ, WRITE, READWRITE] = [1, 2, 3]
 const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
-const UNDELETE = { ...PLACE, withinMs: 1_000, isDryRun: false, withExpired: false, keepsPrivate: false }
+const UNDELETE = { ...PLACE, withinMs: 1_000, isDryRun: false, withExpired: false, keepsPrivate: false, isExact: false }
 
 /** `writer` and `reader` have grants on the bucket, and `stranger` has none. */
 function withUsers(): Service {

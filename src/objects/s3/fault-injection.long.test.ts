@@ -116,7 +116,14 @@ function callsOf(key: string): Acts {
     ),
     [
       OBJECT_PATHS.undelete,
-      wire.UNDELETE_REQUEST.encode({ ...PLACE, withinMs: 9, isDryRun: false, withExpired: false, keepsPrivate: false }),
+      wire.UNDELETE_REQUEST.encode({
+        ...PLACE,
+        withinMs: 9,
+        isDryRun: false,
+        withExpired: false,
+        keepsPrivate: false,
+        isExact: false,
+      }),
     ],
     [OBJECT_PATHS.list, wire.LIST_OBJECTS_REQUEST.encode({ ...PLACE, most: 0 })],
     [OBJECT_PATHS.measure, wire.MEASURE_REQUEST.encode(PLACE)],

@@ -88,6 +88,8 @@ export type UndeleteRequest = {
   readonly withExpired: boolean
   /** Leaves an object deleted if it would be public by a policy that is newer than its deletion. */
   readonly keepsPrivate: boolean
+  /** `prefix` is a whole key. Servers before 0.12.0 ignore this. */
+  readonly isExact: boolean
   /** The pagination token (`next`) of the previous page, or empty for the first page. */
   readonly after: Uint8Array
 }
@@ -130,6 +132,7 @@ export const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message('Undelete
   withExpired: boolField(5),
   after: bytesField(6),
   keepsPrivate: boolField(7),
+  isExact: boolField(8),
 })
 export const UNDELETE_RESPONSE: MessageCodec<UndeleteResponse> = message('UndeleteResponse', {
   keys: repeatedField(1, BYTES),

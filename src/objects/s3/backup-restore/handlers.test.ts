@@ -277,7 +277,7 @@ test('every server learns the last backup time within a minute, and sooner after
   const service = held()
   let exists = false
   const last = readLastBackup(service.world, createTasks(service.world), service.store as never, () => exists)
-  const lastAfter = (ms: number): number | undefined => (service.pass(ms), last()?.madeMs)
+  const lastAfter = (ms: number): number | undefined => (service.pass(ms), last.get()?.madeMs)
   service.call(OBJECT_BACKUP_PATHS.noteBackup, EMPTY)
   assert.equal(lastAfter(5_000), undefined)
   exists = true

@@ -26,24 +26,31 @@ export function recordBackup(
   { clock }: Clock,
   store: Store,
   { madeMs, lacksInstant, untilMs }: NoteBackupRequest & { readonly untilMs: number },
-  done: (recorded: Result<void>) => void,
+  done: (recorded: Result<NoteBackupRequest>) => void,
 ): void {
   const nowMs = Math.floor(clock.wallMs())
   const createdMs = madeMs > 0 ? Math.min(madeMs, nowMs) : nowMs
+  const backup = { madeMs: createdMs, lacksInstant }
   // Servers before 0.9.0 read only the time, and skip the other field.
-  const success = [putOp(LAST_BACKUP_KEY, NOTE_BACKUP_REQUEST.encode({ madeMs: createdMs, lacksInstant }))]
+  const success = [putOp(LAST_BACKUP_KEY, NOTE_BACKUP_REQUEST.encode(backup))]
   store.commit({ compare: [], success, failure: [] }, { untilMs }, (recorded) =>
-    done(recorded.ok ? ok() : err(failureOf(recorded.error))),
+    done(recorded.ok ? ok(backup) : err(failureOf(recorded.error))),
   )
 }
 
-/** Returns a getter for the last backup, or undefined if there was none. */
+export type LastBackup = {
+  /** Undefined if there was none. */
+  readonly get: () => NoteBackupRequest | undefined
+  /** For the server that has recorded one, so that monitoring need not wait for the next poll. */
+  readonly set: (backup: NoteBackupRequest) => void
+}
+
 export function readLastBackup(
   { clock }: Clock,
   tasks: Tasks,
   store: Pick<MetadataStore, 'read'>,
   exists: () => boolean,
-): () => NoteBackupRequest | undefined {
+): LastBackup {
   let last: NoteBackupRequest | undefined
   const step = (ended: StepDone): void => {
     if (!exists()) return ended()
@@ -56,5 +63,5 @@ export function readLastBackup(
     })
   }
   tasks.begin({ name: 'read-last-backup', everyMs: FIRST_POLL_MS, step })
-  return () => last
+  return { get: () => last, set: (backup) => void (last = backup) }
 }

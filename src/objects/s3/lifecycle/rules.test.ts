@@ -408,6 +408,7 @@ test('undelete says when a rule will expire each object again, and it does so th
     withinMs: DAY_MS,
     withExpired: true,
     keepsPrivate: false,
+    isExact: false,
   }
   for (const isDryRun of [true, false]) {
     const response = service.call(OBJECT_PATHS.undelete, UNDELETE_REQUEST.encode({ ...asked, isDryRun }))

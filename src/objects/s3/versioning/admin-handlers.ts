@@ -85,14 +85,22 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
   const undeleteHandler: UnaryHandler = (message, call) => {
     const request = UNDELETE_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const { bucket, prefix, withinMs, isDryRun, withExpired, keepsPrivate, after } = request.value
+    const { bucket, prefix, withinMs, isDryRun, withExpired, keepsPrivate, isExact, after } = request.value
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
     // A user who was never assigned a user number has never been granted access to a bucket.
     if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_PERMISSION))
     const req = internalRequest({ bucket, key: '', user, untilMs: untilOf(call) })
     const sinceMs = clock.wallMs() - withinMs
-    const undeletion = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, keepsPrivate, isDryRun }
+    const undeletion = {
+      prefix: latin1(prefix),
+      after: latin1(after),
+      sinceMs,
+      withExpired,
+      keepsPrivate,
+      isDryRun,
+      isExact,
+    }
     return undelete(context, req, undeletion, (done) => {
       if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
       const { keys, next, expirations, withheld } = done.value

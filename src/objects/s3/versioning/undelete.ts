@@ -27,6 +27,8 @@ import { deleteCurrentOps } from './version-ops.ts'
 
 export type Undeletion = {
   readonly prefix: string
+  /** The prefix is a whole key. */
+  readonly isExact?: boolean
   /** The pagination cursor: the last object key processed, or empty. */
   readonly after: string
   /** Only objects deleted since this time are restored. */
@@ -62,7 +64,11 @@ export function undelete(
   const { bucket } = req
   const { prefix, after } = undeletion
   const start = after === '' ? prefix : `${after}\0`
-  const [from, to] = [`${markerPrefix(bucket)}${start}`, latin1PrefixEnd(`${markerPrefix(bucket)}${prefix}`)]
+  const first = `${markerPrefix(bucket)}${prefix}`
+  const [from, to] = [
+    `${markerPrefix(bucket)}${start}`,
+    undeletion.isExact === true ? `${first}\0` : latin1PrefixEnd(first),
+  ]
   const markers = range(fromLatin1(from), fromLatin1(to), MARKERS_PER_PAGE)
   const ranges = [...guardRanges(req), markers, range(rulesKey(bucket)), range(policyKey(bucket))]
   store.read(ranges, req.untilMs, (responses) => {
