@@ -1,5 +1,5 @@
 /** What the user may do with a bucket. */
-import { SkeinError } from '../../src/platform/base/index.ts'
+import { PHRASE, SkeinError } from '../../src/platform/base/index.ts'
 import { HOME } from './cluster.ts'
 import { usePage } from './page.tsx'
 import { type PollState, usePolledRequest } from './poll.ts'
@@ -17,9 +17,10 @@ export function useBucketAccess(bucket: string): PollState<BucketAccess> {
         await cluster.client(HOME).buckets.undelete(bucket, 0, { key: 'any', dryRun: true, allowPublic: true, signal })
         return { mayWrite: true, mayUndelete: true }
       } catch (error) {
-        const code = error instanceof SkeinError ? error.code : undefined
-        if (code !== 'permission-denied' && code !== 'invalid-request') throw error
-        return { mayWrite: code === 'invalid-request', mayUndelete: false }
+        if (!(error instanceof SkeinError) || !['permission-denied', 'invalid-request'].includes(error.code))
+          throw error
+        const isRefused = error.code === 'permission-denied' || error.message.includes(PHRASE.noGrant)
+        return { mayWrite: !isRefused, mayUndelete: false }
       }
     },
     [bucket, logins],
