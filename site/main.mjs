@@ -23,9 +23,9 @@ if (values.build !== true) {
   const { preview } = await import('vite')
   const outDir = join(SITE, '.vitepress', 'dist')
   const notFound = (request, response, next) => {
-    const isPage = request.url.split('?')[0].endsWith('.html') && existsSync(join(outDir, request.url.split('?')[0]))
-    if (isPage) return next()
-    response.writeHead(404, { 'content-type': 'text/html; charset=utf-8' }).end(readFileSync(join(outDir, '404.html')))
+    const [path] = request.url.split('?')
+    if (path.endsWith('.html') && existsSync(join(outDir, path))) next()
+    else response.writeHead(404, { 'content-type': 'text/html' }).end(readFileSync(join(outDir, '404.html')))
   }
   const { resolvedUrls } = await preview({
     configFile: false,

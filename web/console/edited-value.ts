@@ -9,8 +9,8 @@ export type EditedValue =
 export type Editing = {
   readonly isHex: boolean
   /** The text that stands for these bytes. */
-  write(bytes: Uint8Array): string
-  read(typed: string): EditedValue
+  readonly write: (bytes: Uint8Array) => string
+  readonly read: (typed: string) => EditedValue
 }
 
 /** A lone number may be plain text, which can become any other. */
