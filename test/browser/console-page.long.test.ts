@@ -8,6 +8,7 @@ import { text } from '../../src/platform/base/index.ts'
 import { codecs, connectClient } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { consoleStage, isSound, shows } from './console.testkit.ts'
+import { untilTrue } from '../../src/cli/cli.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { pause } from '../support/processes.testkit.ts'
 
@@ -33,13 +34,11 @@ describe('the console', { skip: missing('chromium') }, () => {
     const tab = await opened('')
     await shows(tab.page, 'One more server can fail')
     await shows(tab.page, 'The cluster has 3 servers and needs no more.')
-    const [leads, follows] = [/^leader$/, /^follower$/].map((hasText) =>
-      tab.page.locator('td[data-title=State]', { hasText }),
-    )
-    assert.ok(leads && follows)
+    const states = tab.page.locator('.servers td[data-title=State]')
     // A server that responds slowly once appears in the next poll.
-    await follows.nth(1).waitFor()
-    assert.deepEqual([await leads.count(), await follows.count()], [1, 2])
+    await untilTrue('one server leads, and two follow', async () => {
+      return (await states.allTextContents()).toSorted().join() === 'follower,follower,leader'
+    })
     await isSound(tab)
   })
 
@@ -61,7 +60,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     })
     await page.goto(page.url().replace('#locks', '#overview'))
     await page.reload()
-    await shows(page, 'Last backup: none recorded')
+    await shows(page, 'Last backup: none of the whole store')
     assert.equal(await page.getByText('could not be read').count(), 0)
     const row = page.locator('.servers tbody tr', { hasText: /^S3/ })
     for (const [title, hasText] of [
