@@ -38,7 +38,7 @@ const miniSearch = {
     // A rule's number is one term. So is a code such as no-leader, with a mark that keeps "no" from being its prefix.
     tokenize: (text) => [
       ...(text.match(/[\p{L}\p{N}]+(?:-\d+)?/gu) ?? []),
-      ...(text.match(/[\p{L}\p{N}]+(?:-\p{L}[\p{L}\p{N}]*)+/gu) ?? []).map((code) => `=${code}`),
+      ...(text.match(/[\p{L}\p{N}]+(?:-\p{L}[\p{L}\p{N}]*)+|[A-Z]+(?:_[A-Z]+)+/gu) ?? []).map((code) => `=${code}`),
     ],
     // "clocks" finds `trustClocks`.
     processTerm: (term) =>
@@ -49,7 +49,7 @@ const miniSearch = {
     fuzzy: (term) => !/[\d=]/.test(term) && 0.2,
     boostDocument: (id, term, { title, titles }) => {
       const [, folder, page] = /([^/]*)\/([^/]*)\.html/.exec(id) ?? []
-      if (page === 'errors' && term.replace('=', '') === title) return term === title ? 12 : 100
+      if (page === 'errors' && term.replace('=', '') === title.toLowerCase()) return term === title ? 12 : 100
       const isGuide = titles.length === 0 && ['docs', 'guides', 'operations'].includes(folder)
       return isGuide && page.split('-').includes(term) ? 10 : 1
     },

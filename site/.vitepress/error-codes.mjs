@@ -1,6 +1,6 @@
 // Gives each row of the reference's tables of errors and warnings an anchor and a search result of its own.
 const PAGE = 'docs/reference/errors.md'
-const CODE = /^`([a-z\d-]+)`$/
+const CODE = /^`([\w-]+)`$/
 
 /** A markdown-it plugin. */
 export function codeAnchors(markdown) {
