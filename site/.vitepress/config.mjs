@@ -49,7 +49,8 @@ const miniSearch = {
     fuzzy: (term) => !/[\d=]/.test(term) && 0.2,
     boostDocument: (id, term, { title, titles }) => {
       const [, folder, page] = /([^/]*)\/([^/]*)\.html/.exec(id) ?? []
-      if (page === 'errors' && term.replace('=', '') === title.toLowerCase()) return term === title ? 12 : 100
+      const isCode = page === 'errors' && id.endsWith(`#${title}`)
+      if (isCode && term.replace('=', '') === title.toLowerCase()) return term === title ? 12 : 100
       const isGuide = titles.length === 0 && ['docs', 'guides', 'operations'].includes(folder)
       return isGuide && page.split('-').includes(term) ? 10 : 1
     },
