@@ -14,6 +14,7 @@ import { benchIndexes } from './indexes.ts'
 import { benchLab, benchScenarios } from './lab.ts'
 import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
+import { benchReads } from './reads.ts'
 import { benchSites } from './sites.ts'
 import { benchSearch } from './search/index.ts'
 import { benchShardedIndexes } from './sharded-indexes.ts'
@@ -55,6 +56,8 @@ indexes [RECORDS]
     CPU time of builds, writes, pages and counts with secondary indexes, against PostgreSQL's jsonb.
 search [RECORDS]
     CPU time, bytes and relevance of text search, against SQLite's FTS5. Needs Node.js 24 and Debian's dict-gcide.
+reads [RECORDS]
+    Gets, pages, counts, searches and transaction functions of an opened store, against SQLite. Needs Node.js 24.
 tables [RECORDS]
     CPU time of a table's loading, reports, lists and deletion, against SQLite. Needs Node.js 24.
 sharded-indexes [RECORDS]
@@ -106,6 +109,7 @@ else if (what === 'cost') await benchCost(count === undefined ? [] : [count, ...
 else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'indexes') await benchIndexes(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'search') await benchSearch(Number(count ?? (isSmoke ? 500 : 22_000)), isSmoke)
+else if (what === 'reads') await benchReads(Number(count ?? (isSmoke ? 1_000 : 20_000)), isSmoke)
 else if (what === 'tables') await benchTables(Number(count ?? (isSmoke ? 1_000 : 100_000)))
 else if (what === 'sharded-indexes') await benchShardedIndexes(Number(count ?? (isSmoke ? 1_000 : 50_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))

@@ -1,6 +1,7 @@
 /** `node:sqlite`, which Node.js 20 and its types lack. */
 type Statement = {
   run(...values: readonly unknown[]): unknown
+  get(...values: readonly unknown[]): Readonly<Record<string, unknown>> | undefined
   all(...values: readonly unknown[]): readonly Readonly<Record<string, unknown>>[]
 }
 export type Sqlite = { exec(sql: string): void; prepare(sql: string): Statement; close(): void }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../../src/client/index.ts'
 import { createSimulation, type Simulation } from '../../src/lab/index.ts'
+import { simulateLocalStores } from '../../src/lab/local-reads.ts'
 import type { Done, Result } from '../../src/platform/base/index.ts'
 import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
 import { startEmbedded, type EmbeddedServer, type Runtime, type StartOptions } from '../../src/server/embedded/index.ts'
@@ -27,6 +28,8 @@ export class Machines {
   readonly simulation: Simulation
   /** Lines such as `a1 warning: …` and `a1 removed: …`. */
   events = ''
+  /** The reads that embedded clients have answered without a server. */
+  localReads = 0
 
   constructor(simulation: Simulation) {
     this.simulation = simulation
@@ -39,6 +42,7 @@ export class Machines {
     const runtime: Runtime = {
       openWorld: () => ({ ...world, stop: () => undefined }),
       startServer,
+      localStoresOf: (server) => simulateLocalStores(world, server, () => this.localReads++),
       connect: (client) => connectClient(world, client),
       warn: () => undefined,
       guardExitHandler: (handler) => handler,

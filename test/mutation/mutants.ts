@@ -59,6 +59,7 @@ import { QUICK_MODEL_MUTANTS } from './mutants/quick-models.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
+import { LOCAL_READ_MUTANTS } from './mutants/local-reads.ts'
 import { SUCCESSION_MUTANTS } from './mutants/succession.ts'
 import { OWNER_MUTANTS } from './mutants/owner.ts'
 import { RECOVERY_MUTANTS } from './mutants/recovery.ts'
@@ -129,6 +130,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RUN_MUTANTS,
   ...OWNER_MUTANTS,
   ...SUCCESSION_MUTANTS,
+  ...LOCAL_READ_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...WORKFLOW_MUTANTS,
   ...SAFE_JOB_MUTANTS,

@@ -33,6 +33,7 @@ import { forecastQuota, type QuotaForecastHost } from './storage/quota-forecast.
 import { QuotaMonitor } from './storage/quota-monitor.ts'
 import { createReadiness } from './members/readiness.ts'
 import type { Requests } from './requests.ts'
+import { createReadGrants } from './requests/read-grants.ts'
 import { createSessionCheck } from './requests/session-check.ts'
 import { Traffic } from './requests/traffic.ts'
 import type { ServedSpace } from './served-space.ts'
@@ -105,6 +106,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     compactionReason: () => readCompactionReason(storage.engine, copy.space, replica.store.compactedRevision),
     forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),
+    grantReads: createReadGrants(member, copy, home, users),
     users,
     clusterUsers,
     watch: (by, sink) => watchAs(users, onAuth, by, sink, keys.watch(sink)),

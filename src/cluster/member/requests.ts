@@ -26,6 +26,7 @@ import type {
 } from '../../protocol/wire/index.ts'
 import type { TaskStatus } from '../../platform/tasks/index.ts'
 import type { LeaseRequests } from './requests/lease-requests.ts'
+import type { GrantReads } from './requests/read-grant-types.ts'
 import type { ReadyCondition } from './members/readiness.ts'
 import type { ServerStatus } from './types.ts'
 import type { Credentials, Users } from './users/users.ts'
@@ -139,6 +140,8 @@ export interface Requests {
   keyFingerprints(): readonly string[]
   write(write: Write, done: (result: Result<Answer>) => void): void
   read(read: Read, done: (result: Result<Answer>) => void): void
+  /** Absent without a local replica. */
+  readonly grantReads?: GrantReads
   /** Shards only: answers a query linearizably, with the encoded response. */
   readonly queryShard?: (query: ShardQuery, deadlineMs: number, done: (result: Result<Uint8Array>) => void) => void
   /** Authentication and authorization for this space. */

@@ -10,7 +10,7 @@ import type { SimNetwork } from './network.ts'
 import type { RunObserver } from './run-observer.ts'
 import { createSimCpu, type SimCpu } from './cpu.ts'
 import { fakeHmac } from './fake-hmac.ts'
-import { openSimStore } from './store.ts'
+import { simulatedStorage } from './store.ts'
 import type { Traced, TraceKind } from './trace.ts'
 
 /** A record of a process that crashed by itself, on a failed assertion or an uncaught exception. */
@@ -178,7 +178,7 @@ export function createSimProcess(
       endOfTurn,
       checksum: crc32,
       authenticate: fakeHmac,
-      openStore: (directory, done) => openSimStore(incarnation, directory, done),
+      ...simulatedStorage(() => incarnation),
       diskSpace: () => ({
         freeBytes: Math.max(0, disk.capacityBytes - disk.usedBytes),
         sizeBytes: disk.capacityBytes,

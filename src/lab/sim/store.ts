@@ -7,6 +7,7 @@
  */
 import { type Done, err, failure, invariant, ok, type Result } from '../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES, MAX_STORE_KEY_BYTES, type Store, type World } from '../../platform/world/index.ts'
+import { SIM_SHARED_MEMORY } from './shared-memory.ts'
 import { decodeStoreFile, encodeStoreFile } from './store-file.ts'
 import { changesOf, type StoreChange, StoreSlots } from './store-slots.ts'
 
@@ -33,6 +34,22 @@ type State = {
   wasRefused: boolean
   /** Completes a `close` that waits for a defragmentation. */
   onIdle: (() => void) | undefined
+}
+
+/** The parts of a process's World that the engine and its readers use. */
+export function simulatedStorage(
+  world: () => State['world'],
+): Required<Pick<World, 'openStore' | 'lastStore' | 'sharedMemory'>> {
+  let last: Store | undefined
+  return {
+    openStore: (directory, done) =>
+      openSimStore(world(), directory, (opened) => {
+        if (opened.ok) last = opened.value
+        done(opened)
+      }),
+    lastStore: () => last,
+    sharedMemory: SIM_SHARED_MEMORY,
+  }
 }
 
 const pathOf = ({ directory }: State, { number, kind }: FileName): string => `${directory}/${number}.${kind}`
@@ -92,6 +109,7 @@ function storeOf(state: State): Store {
   return {
     maxKeyBytes: MAX_STORE_KEY_BYTES,
     slots: SLOTS,
+    path: () => state.directory,
     get: (slot, key, view) => slots.get(slot, key, view),
     read: (slot, from, options, view) => slots.read(slot, from, options, view),
     pin: () => slots.pin(),

@@ -9,7 +9,7 @@ import type {
   SpaceId,
   Term,
 } from '../../platform/base/index.ts'
-import type { Engine, EngineReader, EngineSnapshot } from '../../storage/engine/index.ts'
+import type { Engine, EngineReader, EngineSnapshot, Share } from '../../storage/engine/index.ts'
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { LeaseTimes } from './leases/lease-requests.ts'
 import type {
@@ -378,6 +378,8 @@ export interface Replica {
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
+  /** Lets another thread read the store. Undefined if one does already, or if its reads need the server's checks. */
+  share(owner: ShareOwner): Share | undefined
   /** Calls back once no large write is partly applied, which can take seconds. Never calls back after `close`. */
   whenWhole(callback: (whole: WholeState) => void): void
   /** The synchronous form of `whenWhole`: undefined while a write is partly applied. */
@@ -420,4 +422,10 @@ export interface Replica {
   stats(): ReplicaStats
   /** Fails all pending requests with `stopping` and stops the replica. */
   close(): void
+}
+
+export type ShareOwner = {
+  /** Asked after every batch of any group, before that is published or answered. False ends the share. */
+  readonly isValid: () => boolean
+  readonly onEnd: () => void
 }

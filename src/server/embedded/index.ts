@@ -24,3 +24,4 @@ export type {
   SingleServerOptions,
   StartOptions,
 } from './types.ts'
+export { LocalStores } from './local-stores.ts'

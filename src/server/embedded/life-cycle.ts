@@ -1,5 +1,5 @@
 /** An embedded server from its start to its stop. One that replaces its former self is restarted behind the same handle. */
-import type { Client, WaitOptions } from '../../client/index.ts'
+import type { Client, LocalServer, WaitOptions } from '../../client/index.ts'
 import { peerTlsOf, type ServerCondition, type ServerEvent, type ServerOptions } from '../../cluster/member/index.ts'
 import {
   callback,
@@ -64,7 +64,10 @@ export async function startLifeCycle(
   return (await launchServer(runtime, options, listeners)).server
 }
 
-export type Launched = Pick<Hosted, 'clusterId' | 'condition' | 'onStarted'> & { readonly server: EmbeddedServer }
+export type Launched = Pick<Hosted, 'clusterId' | 'condition' | 'onStarted'> & {
+  readonly server: EmbeddedServer
+  readonly openLocalStore: LocalServer['open']
+}
 
 /** `signal` cancels the start. */
 export async function launchServer(
@@ -108,7 +111,9 @@ class LifeCycle {
       return this.#launchReplacement(signal)
     })
     const { address, clusterId } = this.#hosted
-    const client = (this.#client = this.#runtime.connect(clientOptionsOf(this.#options, this.#hosted)))
+    const openLocalStore: LocalServer['open'] = async (space, metadata) =>
+      this.#hosted.openLocalStore?.(space, metadata)
+    const client = (this.#client = this.#runtime.connect(clientOptionsOf(this.#options, this.#hosted, openLocalStore)))
     const readyHost = {
       runtime: this.#runtime,
       client,
@@ -129,7 +134,13 @@ class LifeCycle {
       leave: (options) => this.#leave(options),
       [Symbol.asyncDispose]: () => this.#stopNow(),
     }
-    return { server: handle, clusterId, condition: readyHost.condition, onStarted: () => this.#hosted.onStarted() }
+    return {
+      server: handle,
+      clusterId,
+      openLocalStore,
+      condition: readyHost.condition,
+      onStarted: () => this.#hosted.onStarted(),
+    }
   }
 
   #launch(given: ServerOptions, signal?: AbortSignal): Promise<Hosted> {

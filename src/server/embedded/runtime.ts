@@ -1,5 +1,5 @@
 /** What an embedded server needs from its process. `node/` provides it for `Skein.start`, and the lab for a simulated one. */
-import type { Client, ClientOptions } from '../../client/index.ts'
+import type { Client, ClientOptions, LocalServer } from '../../client/index.ts'
 import type {
   DependentSpace,
   RunningServer,
@@ -29,6 +29,8 @@ export type Runtime = {
   readonly startServer: typeof Server.startServer | undefined
   /** Without it, the option `backup` is refused. */
   readonly openArchiveTarget?: Server.OpenArchiveTarget
+  /** Lets the application read a server in its own thread as it would one in a worker. For simulations. */
+  readonly localStoresOf?: (server: RunningServer) => LocalServer['open']
   /** The console's static files. */
   readonly pageFiles?: () => ReadonlyMap<string, Uint8Array> | undefined
   readonly connect: (options: ClientOptions) => Client
@@ -41,6 +43,7 @@ export type Runtime = {
 export type Hosted = Pick<ServerHandle, 'address' | 'status'> &
   Pick<RunningServer, 'onStarted' | 'clientKey'> & {
     readonly clusterId: bigint
+    readonly openLocalStore?: LocalServer['open'] | undefined
     /** Undefined once the server is stopping, or has failed. */
     condition(): Promise<ServerCondition | undefined>
     /** Resolves with the spaces that have lost their quorum by it. */
@@ -95,6 +98,7 @@ export function startInProcess(
         address: running.address,
         clusterId: running.clusterId,
         clientKey: running.clientKey,
+        openLocalStore: runtime.localStoresOf?.(running),
         status: running.status,
         onStarted: running.onStarted,
         condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),

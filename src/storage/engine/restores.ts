@@ -22,6 +22,8 @@ export type RestoreHooks = {
   readonly hasRoom: (pendingBytes: number, totalBytes: number) => boolean
   /** Calls back once all write batches applied so far are durable. */
   readonly flush: (then: () => void) => void
+  /** Called before a restore or erase changes what a key range holds. */
+  readonly beforeSwap?: () => void
   /**
    * Called once a restore or erase of a Raft group has taken effect. `index` is its new applied index, undefined if
    * erased.
@@ -125,6 +127,7 @@ function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, d
   if (part === undefined) return
   invariant(!swapping.has(group), 'one-swap-at-a-time', () => `group ${group}`)
   swapping.add(group)
+  hooks.beforeSwap?.()
   flushChunk(staging)
   hooks.flush(() =>
     changes.push({
@@ -151,6 +154,7 @@ function erase(state: State, group: GroupId, interval: Staging['interval'], done
   const { store, committer, changes, cleaner, hooks, swapping, pendingErases } = state
   if (swapping.has(group)) return void pendingErases.set(group, () => erase(state, group, interval, done))
   swapping.add(group)
+  hooks.beforeSwap?.()
   return hooks.flush(() =>
     eraseRange({ store, committer, changes }, group, interval, () => {
       swapping.delete(group)

@@ -38,7 +38,7 @@ type Shard = {
 }
 
 export function withLockWaits(context: Pick<Shard, 'clock' | 'replica' | 'requests' | 'requestTimeoutMs'>): {
-  readonly requests: Required<Requests>
+  readonly requests: Requests & Required<Pick<Requests, 'queryShard'>>
   readonly close: () => void
 } {
   const shard: Shard = { ...context, waiters: new Set(), isClosed: false }

@@ -16,7 +16,10 @@ export type ShardSource = {
   readonly early: Pick<EarlyRequests, 'whenOpen'>
 }
 
-export function requestsOfShard(requests: Required<Requests>, source: ShardSource): Requests {
+export function requestsOfShard(
+  requests: Requests & Required<Pick<Requests, 'queryShard'>>,
+  source: ShardSource,
+): Requests {
   const addRedirect = <T>(result: Result<T>): Result<T> =>
     result.ok ? result : err(withRedirect(result.error, source))
   return {

@@ -1,8 +1,9 @@
 /** A server whose only disk is its bucket: what it acknowledges, shows and renews, and how it hands the store on. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Client } from '../../../client/index.ts'
+import { connectClient, withLocalServer, type Client } from '../../../client/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
+import { simulateLocalStores } from '../../local-reads.ts'
 import { beginStore, onSite, replaceMachine, textOf } from './site.testkit.ts'
 import type { Site, SiteMachine } from './site.ts'
 
@@ -68,6 +69,26 @@ for (const backup of [{ handOver: true }, { acknowledge: 'archive' }] as const)
       client.close()
       assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'shipped')
     }))
+
+test('a local read does not show a write that the archive lacks', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const { address, process, running } = machine
+    assert.ok(running !== undefined)
+    let localReads = 0
+    const open = simulateLocalStores(process.world, running, () => localReads++)
+    const embedded = connectClient(process.world, withLocalServer({ endpoints: [address] }, { address, open }))
+    for (let reads = 0; reads < 10; reads++) await embedded.get('order')
+    await site.simulation.sleep(1_000)
+    site.bucket.isDown = true
+    const write = client.put('order', 'packed')
+    await site.simulation.sleep(2_000)
+    localReads = 0
+    assert.deepEqual([await textOf(embedded, 'order'), localReads], ['paid', 1])
+    site.bucket.isDown = false
+    await write
+    assert.equal(await textOf(embedded, 'order'), 'packed')
+  }))
 
 test('a restart archives what the crash has left before it shows it', async () =>
   onSite(HANDS_OVER, async (site) => {

@@ -4,6 +4,7 @@ import { SkeinError, type Failure } from '../../../platform/base/index.ts'
 import { startEmbedded, type EmbeddedServer, type Readiness, type Runtime } from '../../../server/embedded/index.ts'
 import type { OnEvent, StartOptions } from '../../../server/embedded/index.ts'
 import { startServer } from '../../../server/index.ts'
+import { simulateLocalStores } from '../../local-reads.ts'
 import type { SimProcess } from '../../sim/simulation.ts'
 import { orError, startWorker } from './ledger.ts'
 
@@ -15,9 +16,10 @@ type State =
   /** `cause` is set if the server refused to start, or stopped by itself. */
   | { readonly type: 'exited'; readonly cause: Failure | undefined }
 
-const runtimeOf = ({ world }: SimProcess, disk: DiskSize): Runtime => ({
+const runtimeOf = ({ world }: SimProcess, disk: DiskSize, onLocalRead: (() => void) | undefined): Runtime => ({
   openWorld: () => ({ ...world, ...disk, stop() {} }),
   startServer,
+  ...(onLocalRead && { localStoresOf: (server) => simulateLocalStores(world, server, onLocalRead) }),
   connect: (options) => connectClient(world, options),
   warn: () => undefined,
   guardExitHandler: (handler) => handler,
@@ -35,11 +37,17 @@ export class Instance {
   /** Resolves once the application serves requests, or never will. Rejects on a bug. */
   readonly started: Promise<void>
 
-  constructor(machine: SimProcess, options: StartOptions, warn: (message: string) => void, disk: DiskSize = {}) {
+  constructor(
+    machine: SimProcess,
+    options: StartOptions,
+    warn: (message: string) => void,
+    disk: DiskSize = {},
+    onLocalRead?: () => void,
+  ) {
     this.name = options.name
     this.machine = machine
     if (!machine.running) machine.restart()
-    this.started = this.#start(runtimeOf(machine, disk), options, warn)
+    this.started = this.#start(runtimeOf(machine, disk, onLocalRead), options, warn)
   }
 
   async #start(runtime: Runtime, options: StartOptions, warn: (message: string) => void): Promise<void> {

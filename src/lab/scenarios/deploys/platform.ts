@@ -48,6 +48,8 @@ export class Platform {
   checkDurable: (() => Promise<void>) | undefined
   /** Whether the application enables authentication. */
   hasUsers = false
+  /** If set, the instances' clients read locally, and call it for each such read. */
+  onLocalRead: (() => void) | undefined
   /** The instances that have come since all were last ready. */
   readonly newcomers: Set<string> = new Set()
   /** The room for objects on the machines whose disk is limited, in bytes. */
@@ -134,7 +136,7 @@ export class Platform {
       tuning: { files: OBJECT_TUNING },
     }
     const warn = (message: string): void => void this.warnings.push(`${name}: ${message}`)
-    const instance = new Instance(machine, options, warn, this.#diskOf(machine))
+    const instance = new Instance(machine, options, warn, this.#diskOf(machine), this.onLocalRead)
     instance.started.catch(this.#onBug)
     return instance
   }

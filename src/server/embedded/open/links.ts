@@ -27,6 +27,8 @@ export type Link = {
   readonly hasPeers: () => Promise<boolean>
   /** Tells a server that this process has started as a guest that the process has called `start` since. */
   readonly onStarted?: () => void
+  /** Absent if another process runs the server. */
+  readonly openLocalStore?: Launched['openLocalStore']
   readonly address: Address
   /** Where this process's client connects. */
   readonly via: Address
@@ -74,7 +76,7 @@ export async function localLink(
     const shared = { ...options, isGuest, server: { ...options.server, ...moved, ...(sharing && { sharing }) } }
     return launchServer(runtime, shared, listeners, signal)
   }
-  const { server, clusterId, condition, onStarted } = await launch().catch(async (error: unknown) => {
+  const { server, clusterId, condition, onStarted, openLocalStore } = await launch().catch(async (error: unknown) => {
     if (!options.mayChoosePort || !(error instanceof SkeinError) || error.code !== 'address-in-use') throw error
     // With port 0, the membership would name no address that a command can reach.
     const listen = await freeAddress(runtime)
@@ -94,6 +96,7 @@ export async function localLink(
     isSingleServer: !(await hasPeers()),
     hasPeers,
     onStarted,
+    openLocalStore,
     address,
     via: sharing?.clients ?? address,
     clusterId,

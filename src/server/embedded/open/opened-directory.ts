@@ -134,12 +134,16 @@ export class OpenedDirectory {
   clientFor({ connectThrough }: OpenHost): Client {
     return clientOfCopy(this.#clients, connectThrough, () => {
       const clusterId = (): bigint => this.#clusterId
-      const options = clientOptionsOf(this.options, {
-        address: this.#address,
-        get clusterId() {
-          return clusterId()
+      const options = clientOptionsOf(
+        this.options,
+        {
+          address: this.#address,
+          get clusterId() {
+            return clusterId()
+          },
         },
-      })
+        async (space, metadata) => this.currentLink?.openLocalStore?.(space, metadata),
+      )
       const onCall = (report: CallReport): void => this.#listeners.onCall?.(report)
       const bound = boundToOpenedStore(
         typeof options.onCall === 'function' ? { ...options, onCall } : options,

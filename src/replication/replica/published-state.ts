@@ -1,0 +1,9 @@
+/** The numbers that a replica publishes for the reads of another thread, by their positions. */
+export const PUBLISHED = {
+  revision: 0,
+  compactedRevision: 1,
+  term: 2,
+  indexVersion: 3,
+  isWhole: 4,
+  isAlone: 5,
+} as const
