@@ -4,6 +4,7 @@ import { ADOPT_HINT } from './record-log.ts'
 import type { StoredRecord } from './server-archive.ts'
 import { isOwner, step, type Candidate, type Succession } from './succession.ts'
 import type { SuccessionEffect, SuccessionEvent } from './succession.ts'
+import { settle } from './waits.ts'
 import { levelOfWriter, newWriterId } from './writer-id.ts'
 import type { WriterHost } from './writer-types.ts'
 
@@ -11,6 +12,8 @@ export type OwnedArchive = {
   readonly isRestorable: () => boolean
   /** The cluster's feature level. */
   readonly level: () => number
+  /** Resolves once the chunks that the target has lost are due to be sent again. */
+  readonly checkChunks: () => Promise<unknown>
   /** A server without `handOver` has kept its archive from another. */
   readonly onDeclined: () => void
   readonly onDisplaced: (reason: Failure) => void
@@ -63,8 +66,13 @@ export class Ownership {
     }
     // The successor will not skip revisions, so this directory must not issue any before it has reached the target.
     if (this.isAwaited) await local.change({ awaitsTarget: 'handed-over' }).catch(() => undefined)
-    if (effect?.type === 'yield')
-      onYield(failure('handed-over', `a new server has asked for the archive in ${target.location}, so this one stops`))
+    if (effect?.type === 'yield') {
+      const message = `a new server has asked for the archive in ${target.location}, so this one stops`
+      // This directory may have the only copy of a chunk. The server serves during the check, which lists them all.
+      settle(world, this.#archive.checkChunks(), () => {
+        if (this.state.type === 'draining') onYield(failure('handed-over', message))
+      })
+    }
     if (effect?.type !== 'decline') return
     // With `handOver`, the requester is of this deployment, and may try again.
     if (!settings.handOver) this.#archive.onDeclined()

@@ -37,7 +37,7 @@ export async function readDeployment(files: TargetFiles): Promise<string | undef
     return String((JSON.parse(text(stored)) as { readonly name: unknown }).name)
   } catch {
     // Damage matches no deployment, and the writer's next start repairs it.
-    return text(stored)
+    return text(stored) || '(empty)'
   }
 }
 

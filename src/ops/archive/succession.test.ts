@@ -145,3 +145,30 @@ test('a standby displaces no live owner, and probes none of the previous release
   const answer = step({ ...self, id: ID(0) }, { type: 'owning' }, { type: 'record', record, nowMs: 0, mayYield: true })
   assert.deepEqual(answer, { state: { type: 'owning', isDeclining: true } })
 })
+
+function standbyAfter(records: readonly (readonly [Link['type'], number, number, boolean?])[]) {
+  const self: Candidate = { id: ID(1), role: STANDBY, isSingleWriter: false }
+  const state = records.reduce<Succession>(
+    (before, [type, writer, nowMs, isClosed = false]) => {
+      const record = { type, writer: ID(writer), state: { owner: ID(type === 'claim' ? writer : 0), isClosed } }
+      return step(self, before, { type: 'record', record, nowMs }).state
+    },
+    { type: 'following', quietSinceMs: 0 },
+  )
+  return { self, state }
+}
+
+test('a standby retires after a second handover, but not after a takeover that it reads in one batch', () => {
+  const request = ['request', 2, 0] as const
+  assert.equal(standbyAfter([request, ['leaving', 0, 0, true], ['claim', 2, 0]]).state.type, 'retired')
+  assert.equal(standbyAfter([request, ['claim', 2, 0]]).state.type, 'following')
+})
+
+test('a standby leaves the closed archive to the server that has asked, however long the drain was', () => {
+  const { self, state } = standbyAfter([
+    ['request', 2, 0],
+    ['leaving', 0, 20_000, true],
+  ])
+  const head = { owner: ID(0), isClosed: true }
+  assert.equal(step(self, state, { type: 'caught-up', head, nowMs: 20_100 }).effect, undefined)
+})

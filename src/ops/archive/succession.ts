@@ -30,8 +30,13 @@ export type Candidate = {
 }
 
 type Waiting =
-  /** `askedAtMs`: when another candidate last had the owner's word that it is next. */
-  | { readonly type: 'following'; readonly quietSinceMs: number; readonly askedAtMs?: number }
+  /** `askedAtMs`: when another candidate last had the owner's word that it is next. `isGranted`: it has closed since. */
+  | {
+      readonly type: 'following'
+      readonly quietSinceMs: number
+      readonly askedAtMs?: number
+      readonly isGranted?: boolean
+    }
   | { readonly type: 'asking'; readonly owner: string; readonly silentSinceMs: number }
 
 export type Succession =
@@ -145,12 +150,13 @@ function onRecord(self: Candidate, state: Waiting, record: Link, nowMs: number):
   }
   if (record.type === 'leaving') {
     if (state.type === 'asking') return { ...state, silentSinceMs: nowMs }
-    return state.askedAtMs === undefined ? following : { ...following, askedAtMs: nowMs }
+    if (state.askedAtMs === undefined) return following
+    return { ...following, askedAtMs: nowMs, isGranted: record.state.isClosed }
   }
   if (role.type === 'standby') {
     // The owner that has yielded is the new one's standby.
-    const hasSecondSuccessor = record.type === 'claim' && state.type === 'following' && state.askedAtMs !== undefined
-    return hasSecondSuccessor && nowMs - state.quietSinceMs < REQUEST_WAIT_MS ? { type: 'retired' } : following
+    const hasSecondSuccessor = record.type === 'claim' && state.type === 'following' && state.isGranted === true
+    return hasSecondSuccessor ? { type: 'retired' } : following
   }
   const isDeclined = state.type === 'asking' && record.writer === state.owner
   const hasLost = record.type === 'claim' || state.type === 'asking' || isSingleWriter

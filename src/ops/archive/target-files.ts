@@ -52,6 +52,7 @@ const MAX_DOUBLINGS = 3
 /** Socket buffers hide an upload's progress, so it also gets the time of a slow link. */
 const UPLOAD_BYTES_PER_MS = 100
 const TRANSIENT_FOR_MS = 30_000
+const READS_OF_DAMAGE = 8
 
 /** For a command or a start, which fail if the target stays down. */
 export const RETRY_TRANSIENT: RetryPolicy = {
@@ -128,12 +129,21 @@ export class TargetFiles {
     return this.putPlain(name, this.of.cipher?.seal(name, plain) ?? plain, only)
   }
 
+  /**
+   * An I/O error or an empty file is damage only if it stays: a soft NFS mount reports a timeout as EIO, and a file
+   * system without hard links reserves a name with an empty file.
+   */
   async getPlain(name: string): Promise<Uint8Array | undefined> {
-    return this.#request('get', 0, async (attempt) => {
-      const stored = await this.of.target.get(name, attempt)
-      // A file system without hard links reserves a name with an empty file.
-      return stored?.length === 0 ? refuse('contended', `${this.of.location}/${name} is empty`) : stored
-    })
+    for (let failures = 0; ; failures++) {
+      const isLast = failures === READS_OF_DAMAGE - 1
+      try {
+        const stored = await this.#request('get', 0, async (attempt) => this.of.target.get(name, attempt))
+        if (stored?.length !== 0 || isLast) return stored
+      } catch (error) {
+        if (!(error instanceof SkeinError) || error.code !== 'backup-damaged' || isLast) throw error
+      }
+      await sleep(this.world, jitteredBackoffMs(BACKOFF, failures, this.world.random.fraction()))
+    }
   }
 
   async putPlain(name: string, bytes: Uint8Array, only?: 'new'): Promise<boolean> {

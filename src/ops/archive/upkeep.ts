@@ -14,6 +14,7 @@ import type { WriterHost } from './writer-types.ts'
 const MAX_PRUNE_EVERY_MS = 3_600_000
 const CHECK_EVERY_MS = 60_000
 const PARALLEL_READS = 8
+const NAMES_PER_PAGE = 1_000
 const MARK = 'the mark'
 
 export type UpkeepHost = Pick<WriterHost, 'world' | 'settings' | 'target' | 'local' | 'warn'> & {
@@ -43,6 +44,7 @@ export class Upkeep {
   readonly #checks = { requested: 0, passed: 0 }
   /** What the target has lost, until `repair` has dealt with it. */
   #lost: string | undefined
+  #listedAllMs = -Infinity
 
   constructor(host: UpkeepHost) {
     this.#host = host
@@ -71,7 +73,7 @@ export class Upkeep {
     const everyMs = Math.min(MAX_PRUNE_EVERY_MS, settings.keepMs / 2)
     const { images } = uploader.counts
     try {
-      const lost = (await this.#lostFile('all')) ?? ((await this.#lostChunks()).length > 0 ? 'a chunk' : undefined)
+      const lost = (await this.#lostFile('all')) ?? (await this.#lostChunk())
       if (this.#passes(lost)) await uploader.prune()
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -90,8 +92,12 @@ export class Upkeep {
     if (!isRequested()) await chunks.retryUnreadable()
     if (!isRequested() && uploader.counts.records === records) return
     const { requested } = this.#checks
-    if (this.#passes(await this.#lostFile('oldest'))) this.#checks.passed = requested
+    if (this.#passes(await this.#lostFile(this.#affordableDepth()))) this.#checks.passed = requested
     progress.notify()
+  }
+
+  async checkChunks(): Promise<void> {
+    this.#passes(await this.#lostChunk())
   }
 
   /** The data directory may be deleted next. Listing all chunks would take longer than a stop has. */
@@ -138,6 +144,16 @@ export class Upkeep {
     return this.#lost === undefined
   }
 
+  /** A listing of one page is always affordable. A longer one gets a request a minute, since providers bill each. */
+  #affordableDepth(): 'oldest' | 'all' {
+    const { world, records, uploader } = this.#host
+    const pages = Math.ceil((records.head.number - (uploader.lastImage?.number ?? 0)) / NAMES_PER_PAGE)
+    const nowMs = world.clock.monotonicMs()
+    if (pages > 1 && nowMs - this.#listedAllMs < pages * CHECK_EVERY_MS) return 'oldest'
+    this.#listedAllMs = nowMs
+    return 'all'
+  }
+
   /** What a restore of the newest moment needs, besides chunks, and the target lacks. */
   async #lostFile(depth: 'oldest' | 'all'): Promise<string | undefined> {
     const { archive, records, sender, uploader } = this.#host
@@ -156,6 +172,10 @@ export class Upkeep {
     const lost = !manifest ? 'the newest image' : lacksRecords ? 'a record' : lacksPieces ? 'a piece' : undefined
     // A prune may have deleted it since.
     return lost !== undefined && uploader.lastImage !== image ? this.#lostFile(depth) : lost
+  }
+
+  async #lostChunk(): Promise<string | undefined> {
+    return (await this.#lostChunks()).length > 0 ? 'a chunk' : undefined
   }
 
   async #lostChunks(): Promise<readonly string[]> {

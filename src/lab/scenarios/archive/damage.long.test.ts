@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../../client/index.ts'
 import { rangesOf, soleMember, survey } from '../../../ops/archive/index.ts'
+import { refuse } from '../../../platform/base/index.ts'
 import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
 import type { SiteMachine, Site } from './site.ts'
 
@@ -207,4 +208,82 @@ test('every warning names the error of a target that answers polls, but refuses 
     )
     assert.equal(warnings.length, 4)
     for (const { message } of warnings) assert.match(message, /the request was refused/)
+  }))
+
+test('archived() waits for the repair of a lost record', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await archivePhoto(client)
+    await archiveValues(site, client, ['packed', 'shipped'])
+    site.bucket.files.delete(namesIn(site, 'log').at(-2) ?? '')
+    await client.put('order', 'delivered')
+    await assertRestores(site, machine, 'delivered')
+  }))
+
+test('an owner sends a lost chunk again before it hands over', async () =>
+  onSite({ backup: { handOver: true } }, async (site) => {
+    const { client } = await beginStore(site)
+    await archivePhoto(client)
+    await site.simulation.sleep(5_000)
+    lose(site, /\/chunks\//)
+    const next = site.addMachine()
+    await site.start(next)
+    await assertRestored(site.connect(next), 'paid')
+  }))
+
+test('a passing I/O error of the target costs a restore no object', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await archivePhoto(client)
+    site.kill(machine)
+    const open = site.bucket.open.bind(site.bucket)
+    let errors = 0
+    site.bucket.open = (...args) => {
+      const { target, ...opened } = open(...args)
+      const get: typeof target.get = async (name, attempt) =>
+        name.includes('/chunks/') && errors++ < 3 ? refuse('backup-damaged', 'EIO') : target.get(name, attempt)
+      return { ...opened, target: { ...target, get } }
+    }
+    await assertRestored(await replaceMachine(site, machine), 'paid')
+    assert.ok(errors > 3)
+  }))
+
+test('a restore that has bypassed a damaged image sends a new one', async () =>
+  onSite({}, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const older = new Set(namesIn(site, 'pieces'))
+    await client.compact((await client.put('order', 'packed')).revision, { physical: true })
+    await client.maintenance.defragment(machine.address)
+    await site.simulation.sleep(15_000)
+    site.kill(machine)
+    for (const name of namesIn(site, 'pieces')) if (!older.has(name)) site.bucket.flip(name, 20)
+    const images = namesIn(site, 'images').length
+    assert.equal(await textOf(await replaceMachine(site, machine), 'order'), 'packed')
+    await site.simulation.sleep(15_000)
+    assert.equal(namesIn(site, 'images').length, images + 1)
+  }))
+
+test('a standby does not claim with the state from before a break whose image it has listed', async () =>
+  onSite({ backup: { handOver: true } }, async (site) => {
+    const { machine: old } = await beginStore(site)
+    const next = site.addMachine()
+    await site.start(next)
+    await site.simulation.sleep(2_000)
+    await site.start(next, { backup: false })
+    await site.connect(next).put('order', 'packed')
+    // The receipt of the new image is late.
+    const images = namesIn(site, 'images').length
+    const hasImage = () => namesIn(site, 'images').length > images
+    site.bucket.intercept = (method, name, from) =>
+      from === next.process.name && method === 'put' && name.includes('/log/') && hasImage() ? 'refuse' : undefined
+    const restarted = site.start(next)
+    while (!hasImage()) await site.simulation.sleep(10)
+    const standby = site.start(old)
+    await site.simulation.sleep(1_500)
+    site.bucket.intercept = undefined
+    await restarted
+    await site.connect(next).put('order', 'shipped')
+    site.kill(next, false)
+    await standby
+    assert.equal(await textOf(site.connect(old), 'order'), 'shipped')
   }))

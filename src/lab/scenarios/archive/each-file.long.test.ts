@@ -84,7 +84,7 @@ async function checkRestore(site: Site, { confirmedMs }: History, name: string):
   return 'refused'
 }
 
-async function harmEachFile(end: 'stop' | 'kill', harm: 'deleted' | 'flipped'): Promise<void> {
+async function harmEachFile(end: 'stop' | 'kill', harm: 'deleted' | 'emptied' | 'flipped'): Promise<void> {
   await onSite({}, async (site) => {
     const history = await makeHistory(site, end)
     const { files } = site.bucket
@@ -96,6 +96,7 @@ async function harmEachFile(end: 'stop' | 'kill', harm: 'deleted' | 'flipped'): 
       files.clear()
       for (const [path, bytes] of history.files) files.set(path, bytes)
       if (harm === 'deleted') files.delete(name)
+      else if (harm === 'emptied') files.set(name, new Uint8Array())
       else site.bucket.flip(name, (files.get(name)?.length ?? 0) >> 1)
       outcomes.add(await checkRestore(site, history, name))
       await site.simulation.sleep(1_000)
@@ -107,3 +108,4 @@ async function harmEachFile(end: 'stop' | 'kill', harm: 'deleted' | 'flipped'): 
 test('after a stop, no deleted file makes a restore empty or older', async () => harmEachFile('stop', 'deleted'))
 test('after a crash, no deleted file makes a restore empty or older', async () => harmEachFile('kill', 'deleted'))
 test('no flipped bit makes a restore empty or older', async () => harmEachFile('kill', 'flipped'))
+test('no emptied file makes a restore empty or older', async () => harmEachFile('kill', 'emptied'))
