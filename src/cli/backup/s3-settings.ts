@@ -15,9 +15,7 @@ export const S3_OPTIONS: OptionSpecs = {
   ),
 }
 
-const SCHEME = 's3://'
-
-export const isBucket = (location: string): boolean => location.startsWith(SCHEME)
+export { isBucketLocation as isBucket } from '../../platform/base/index.ts'
 
 const FLAG_NAMES: SettingNames = {
   endpoint: '--endpoint-url',

@@ -1,6 +1,12 @@
 /** Checks the option `backup`, and applies its defaults. */
 import type { BackupOptions } from '../../cluster/member/index.ts'
-import { ARCHIVE_DEFAULTS, refuse, unknownOption, type OptionNames } from '../../platform/base/index.ts'
+import {
+  ARCHIVE_DEFAULTS,
+  isBucketLocation,
+  refuse,
+  unknownOption,
+  type OptionNames,
+} from '../../platform/base/index.ts'
 import type { AckMode } from './ack-gate.ts'
 
 const MIN_INTERVAL_MS = 100
@@ -83,11 +89,7 @@ function checkTarget(backup: BackupOptions): void {
   const { to, key, credentials } = backup
   if (typeof to !== 'string' || to.trim() === '')
     invalid('backup.to must be s3://BUCKET/PREFIX, or the path of a directory')
-  if (/^\w{2,}:\//.test(to) && !to.startsWith('s3://'))
-    invalid(
-      'backup.to must be s3://BUCKET/PREFIX, or the path of a directory, but it is another URL',
-      'For a provider other than AWS, also set `backup.endpoint`.',
-    )
+  isBucketLocation(to)
   // An unset environment variable must not turn encryption off.
   if ('key' in backup && typeof key !== 'string' && !ArrayBuffer.isView(key))
     invalid(

@@ -1,7 +1,7 @@
 /** Opens the target that the option `backup` names. */
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { BackupOptions } from '../../../cluster/member/index.ts'
-import { asBytes, EMPTY, refuse, utf8 } from '../../../platform/base/index.ts'
+import { asBytes, EMPTY, isBucketLocation, refuse, utf8 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { isEphemeral } from '../../../platform/world/node/index.ts'
 import type { ArchiveTarget } from '../../archive/index.ts'
@@ -22,7 +22,7 @@ export async function openArchiveTarget(
   settings: TargetSettings = {},
 ): Promise<ArchiveTarget> {
   const { to, key, singleWriter = false, endpoint, region, addressing, credentials } = backup
-  const location = to.startsWith('s3://') ? to.replace(/\/+$/, '') : directoryOutside(to, dataDirectory)
+  const location = isBucketLocation(to) ? to.replace(/\/+$/, '') : directoryOutside(to, dataDirectory)
   const keyBytes = typeof key === 'string' ? utf8(key) : key && (asBytes(key) ?? EMPTY)
   const cipher = keyBytes && createCipher(parseKeyFile('backup.key', keyBytes))
   const all = {

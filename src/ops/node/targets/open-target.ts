@@ -1,6 +1,6 @@
 /** Opens a backup target: a directory or an S3 bucket. */
 import { existsSync, statSync } from 'node:fs'
-import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { failure, isBucketLocation, SkeinError } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { variable } from '../../../platform/world/node/index.ts'
 import {
@@ -37,7 +37,7 @@ export function openTarget(world: World, location: string, settings: TargetSetti
 /** Like `openTarget`, for commands: checks the settings before there is a World, and throws `usage` for wrong flags. */
 export function prepareTarget(location: string, settings: TargetSettings): (world: World) => Target {
   const { signal, variables = process.env } = settings
-  if (!location.startsWith('s3://')) {
+  if (!isBucketLocation(location)) {
     const open = (files?: DirectoryFiles): Backend => openDirectory(location, files, settings)
     return (world) => withDeadlines(world, settings.hasOwnThreads === true ? onOwnThreads(open) : open(), signal)
   }
