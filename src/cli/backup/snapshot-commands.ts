@@ -1,6 +1,7 @@
 /**
  * `skein backup list`, `verify` and `prune`. They read the backup directory or S3 bucket, and contact no Skein server.
  */
+import { refuseIfMonths } from '../../platform/base/index.ts'
 import { count, formatSize } from '../../ops/health/index.ts'
 import {
   checkTarget,
@@ -119,6 +120,7 @@ function printContents(output: Output, name: string, { spaces, files, staleSpace
 }
 
 async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
+  refuseIfMonths('--keep', parsed.text('keep'))
   const keepMs = parsed.durationMs('keep', 0, MAX_KEEP_MS)
   const snapshot = parsed.text('at')
   if ((keepMs === undefined) === (snapshot === undefined))

@@ -74,5 +74,5 @@ export function retentionChangeOf(parsed: Parsed): RetentionChange | undefined {
 function keepTimeOf(name: string, given: string): string {
   const ms = durationMs(given) ?? 0
   if (ms === 0 || ms % 1_000 !== 0) usage(`--${name} takes whole seconds, such as 12h or 14d, or none, not ${given}`)
-  return durationText(ms)
+  return given
 }

@@ -2,7 +2,7 @@
 import type { BackupOptions } from '../../cluster/member/index.ts'
 import { ENCRYPTION_OPTION } from '../backup/encryption-key.ts'
 import { S3_OPTIONS } from '../backup/s3-settings.ts'
-import { ARCHIVE_DEFAULTS } from '../../platform/base/index.ts'
+import { ARCHIVE_DEFAULTS, refuseIfMonths } from '../../platform/base/index.ts'
 import { durationText } from '../duration.ts'
 import { usage } from '../exit.ts'
 import { readOptionBytes } from '../option-files.ts'
@@ -49,6 +49,7 @@ export function backupOf(parsed: Parsed): { readonly backup?: BackupOptions | fa
   }
   if (parsed.flag('no-backup')) usage('give either --backup-to or --no-backup, not both')
   const intervalMs = parsed.durationMs('backup-interval', 100, 3_600_000)
+  refuseIfMonths('--backup-keep', parsed.text('backup-keep'))
   const keepMs = parsed.durationMs('backup-keep', 1_000, Number.MAX_SAFE_INTEGER)
   const keyFile = parsed.text('encryption-key-file')
   const [handOver, singleWriter] = [parsed.flag('backup-hand-over'), parsed.flag('backup-single-writer')]

@@ -1,5 +1,5 @@
 /** Changes a queue's settings, and with them whether its jobs are packed. */
-import { failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, refuse, refuseIfMonths, SkeinError, text } from '../../platform/base/index.ts'
 import { flowIn, locateJob, type FlowSettings, type QueueLimits, type StartRate } from '../../protocol/wire/index.ts'
 import { inMilliseconds, inOneUnit, type Duration } from '../base/durations.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
@@ -55,6 +55,7 @@ async function prepareKeepDead(
   given: QueueConfiguration,
   options?: CallOptions,
 ): Promise<Pick<QueueConfiguration, 'keepDead'>> {
+  refuseIfMonths('keepDead', given.keepDead)
   const keepDead = inOneUnit(given.keepDead)
   if (keepDead === undefined) return 'keepDead' in given ? { keepDead } : {}
   if (secondsOf(keepDead) === undefined)

@@ -26,7 +26,7 @@ export type QueueSettings = FlowSettings & {
   readonly paused: boolean
   /** How long completed jobs are retained; undefined if they are not. */
   readonly keepDone: KeepTime | undefined
-  /** How long dead jobs are retained after their last failure. Absent if they stay until they are deleted. */
+  /** How long dead jobs are retained after their last failure, such as `'14d'` or `'30min'`. Absent if they stay until they are deleted. */
   readonly keepDead?: KeepTime | undefined
   /**
    * With true, workers hold more jobs at once, which is faster. With false, every job has keys of its own. Absent if
@@ -49,7 +49,8 @@ export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   return {
     paused: paused === true,
     keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
-    ...(keepSecondsOf(keepDead) !== undefined && { keepDead: keepDead as KeepTime }),
+    // As `configure` accepts it.
+    ...(keepSecondsOf(keepDead) !== undefined && { keepDead: String(keepDead).replace(/m$/, 'min') as KeepTime }),
     ...(typeof batched === 'boolean' && !isAutoBatched(stored) && { batched }),
     ...flowSettings,
     // Workers apply it, so it is stored outside `flow`, which servers of every version must read alike.

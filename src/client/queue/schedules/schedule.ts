@@ -61,6 +61,13 @@ export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickA
   return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs
 }
 
+/** The runtime takes BST for Bangladesh, and EST for a zone without summer time. Stored schedules keep firing. */
+export function refuseAbbreviation(schedule: Schedule): void {
+  const zone = typeof schedule === 'object' && 'zone' in schedule ? schedule.zone : undefined
+  if (zone !== undefined && /^(?!utc|gmt)[a-z]{3}$/i.test(zone))
+    reject(`the time zone ${zone} is an abbreviation, which is ambiguous: give a name such as "Europe/London", or UTC`)
+}
+
 /** Binary-searches for the last tick in (`fromMs`, `toMs`]. */
 export function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): number | undefined {
   const isAnyAfter = (ms: number): boolean => (tickAfter(ms) ?? Number.POSITIVE_INFINITY) <= toMs

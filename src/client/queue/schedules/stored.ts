@@ -21,7 +21,7 @@ import { CONFLICT, retryConflicts } from '../../keys/conflicts.ts'
 import { Deadline, type DeadlineHost } from '../../keys/deadline.ts'
 import type { Pusher } from '../producer/push.ts'
 import type { DeclaredSchedule, ScheduleOptions } from './schedule-types.ts'
-import { LATE_MS, tickOf, tickOptions, type Schedule, type TickAfter } from './schedule.ts'
+import { LATE_MS, refuseAbbreviation, tickOf, tickOptions, type Schedule, type TickAfter } from './schedule.ts'
 
 export type ScheduleHost = {
   /** Its wall clock is the cluster time. */
@@ -87,6 +87,7 @@ export function prepareSet<T>(
   const bytes = encodeValue(codec, keyIn(records.schedules, name), value)
   const wanted = definitionOf(inMilliseconds(schedule, ['every']), bytes, inMilliseconds(options))
   const tickAfter = tickOf(wanted.schedule as Schedule, world)
+  refuseAbbreviation(wanted.schedule as Schedule)
   // Never executed, but validated: what workers could not push, or this user may not, is refused now.
   const trialPush = client
     .txn()
