@@ -7,17 +7,19 @@ import {
   asBytes,
   assertNotPromise,
   describeLoss,
+  excerpt,
   failure,
   handleRejection,
+  isMistake,
   jsonLossIn,
   messageOf,
   refuse,
+  refuseMistake,
+  roundedIntegerIn,
   SkeinError,
   strictText,
   text,
   utf8,
-  isMistake,
-  refuseMistake,
 } from '../../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 import { differences, repeatedTransforms, type Validate } from './schema-round-trip.ts'
@@ -126,7 +128,13 @@ function changesOnRead(validate: Validate, bytes: Uint8Array): ReadonlySet<strin
 function decodeJson(raw: Uint8Array): unknown {
   // Strip a byte-order mark, which values written from files may have.
   const json = utf8Text.decode(raw)
-  return JSON.parse(json.startsWith('\uFEFF') ? json.slice(1) : json)
+  const value: unknown = JSON.parse(json.startsWith('\uFEFF') ? json.slice(1) : json)
+  const rounded = roundedIntegerIn(json)
+  if (rounded !== undefined)
+    throw new RangeError(
+      `JavaScript would round its integer ${excerpt(rounded)}. Store it as a string, or use a codec of your own`,
+    )
+  return value
 }
 
 function encodeJson(value: unknown): Uint8Array {

@@ -1,19 +1,29 @@
-/** What `update` and `transact` do when they write a value that they have read through a schema. */
+/** What `update` and `transact` do when they write a value that they have read as JSON. */
+import { excerpt, failure, latin1, roundedDecimalIn, SkeinError, text } from '../../../platform/base/index.ts'
 import { checkWriteBack, hasSchema, type Codec } from '../../base/codec.ts'
 import { keepUnknownFields } from '../../base/unknown-fields.ts'
 
 /** Returns the bytes to write in place of `stored`. Throws if the write would change or drop a field by itself. */
 export type WriteBack = (key: Uint8Array, stored: Uint8Array, next: Uint8Array) => Uint8Array
 
-/** Undefined for a codec without a schema, which neither strips nor transforms. */
+/** Undefined for other codecs than JSON. Only one with a schema strips or transforms. */
 export function writeBackOf<T>(view: {
   readonly codec: Codec<T>
   readonly keepsUnknownFields: boolean
 }): WriteBack | undefined {
   const { codec, keepsUnknownFields } = view
-  if (!hasSchema(codec)) return undefined
+  if (!hasSchema(codec)) return codec.name === 'json' ? withoutRounding : undefined
   return (key, stored, next) => {
     checkWriteBack(codec, key, stored, next)
-    return keepsUnknownFields ? keepUnknownFields(codec, stored, next) : next
+    return withoutRounding(key, stored, keepsUnknownFields ? keepUnknownFields(codec, stored, next) : next)
   }
+}
+
+const withoutRounding: WriteBack = (keyBytes, stored, next) => {
+  const rounded = roundedDecimalIn(latin1(stored), () => latin1(next))
+  if (rounded === undefined) return next
+  const key = text(keyBytes)
+  const message = `cannot update ${JSON.stringify(key)}: JavaScript would round its number ${excerpt(rounded)}`
+  const hint = 'Store such a number as a string, or use a codec of your own.'
+  throw new SkeinError({ ...failure('codec-failed', message, { key, codec: 'json' }), hint })
 }
