@@ -7,7 +7,11 @@ import { bucketTest, keysOf, patterned } from './buckets.testkit.ts'
 
 bucketTest('an object keeps its content, headers and metadata, and needs no access key', 1, async (scene) => {
   const { client, photos } = scene
-  const headers = { contentType: 'text/plain', cacheControl: 'no-store', metadata: { owner: 'Zoë  🐈', empty: '' } }
+  const headers = {
+    contentType: 'text/plain',
+    cacheControl: 'no-store',
+    metadata: { owner: 'Zoë  🐈', empty: '', word: '=?utf-8?Q?a?=' },
+  }
   const put = await photos.put('cat.txt', 'miaou 🐈', headers)
   const object = await photos.get('cat.txt')
   assert.ok(object)

@@ -11,7 +11,7 @@ import {
 } from '../../platform/base/index.ts'
 import { parseHttpDate, type Http1ResponseHead } from '../../protocol/http/index.ts'
 import { cancelled } from '../rpc/index.ts'
-import { describeHeaders, unquotedEtag, versionField } from './headers.ts'
+import { decodeHeader, describeHeaders, unquotedEtag, versionField } from './headers.ts'
 import type { HttpConnection } from './http-connection.ts'
 import { send, type ObjectName, type ObjectRequests } from './requests.ts'
 import { isContent, notAResult } from './responses.ts'
@@ -89,7 +89,7 @@ function infoOf({ key }: ObjectName, { fields }: Http1ResponseHead): ObjectInfo 
     modifiedMs: parseHttpDate(fields.get('last-modified') ?? '') ?? 0,
     etag: unquotedEtag(fields.get('etag')),
     ...versionField(fields.get('x-amz-version-id')),
-    ...describeHeaders(new Map(Array.from(fields, ([name, value]) => [name, text(fromLatin1(value))]))),
+    ...describeHeaders(new Map(Array.from(fields, ([name, value]) => [name, decodeHeader(name, value)]))),
   }
 }
 

@@ -1,5 +1,14 @@
 /** Converts between the options and results of `client.bucket` and an object's HTTP headers. Text is sent as UTF-8. */
-import { isWellFormedText, latin1, quote, refuse, utf8 } from '../../platform/base/index.ts'
+import {
+  encodedWord,
+  headerText,
+  isWellFormedText,
+  latin1,
+  metadataText,
+  quote,
+  refuse,
+  utf8,
+} from '../../platform/base/index.ts'
 import type { ObjectInfo, PutObjectOptions } from './types.ts'
 
 const METADATA_PREFIX = 'x-amz-meta-'
@@ -24,7 +33,9 @@ export function storedHeaders(options: PutObjectOptions): ReadonlyMap<string, st
     // HTTP would change the case of a name, so that it could not be read back.
     if (!/^[a-z0-9._-]+$/.test(name))
       refuse('invalid-request', `the metadata name ${quote(name)} may only have a to z, digits, and . _ -`)
-    headers.set(METADATA_PREFIX + name, headerValue(`the metadata ${name}`, value))
+    const bytes = headerValue(`the metadata ${name}`, value)
+    // A text that looks like an encoded word must come back as it is.
+    headers.set(METADATA_PREFIX + name, metadataText(bytes) === value ? bytes : encodedWord(value))
   }
   const sizeBytes = Array.from(headers).reduce((sum, [name, value]) => sum + name.length + value.length, 0)
   if (sizeBytes > MAX_STORED_BYTES) refuse('invalid-request', 'the headers and metadata of an object exceed 8 KiB')
@@ -53,6 +64,10 @@ export const unquotedEtag = (etag: string | undefined = ''): string => etag.repl
 /** S3 calls the version of an object that was written without versioning `null`. */
 export const versionField = (version: string | undefined): Pick<ObjectInfo, 'version'> =>
   version === undefined || version === 'null' ? {} : { version }
+
+/** `value` is the header's bytes, in Latin-1. */
+export const decodeHeader = (name: string, value: string): string =>
+  name.startsWith(METADATA_PREFIX) ? metadataText(value) : headerText(value)
 
 /** Returns what an object's decoded headers say about it. */
 export function describeHeaders(

@@ -1,5 +1,6 @@
 /** Calls on one object that need no S3 access key: its versions, deletion, and presigned URLs. */
-import { ok, refuse, text, utf8 } from '../../platform/base/index.ts'
+import { decodeHeader } from './headers.ts'
+import { latin1, ok, refuse, text, utf8 } from '../../platform/base/index.ts'
 import {
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_RESPONSE,
@@ -107,7 +108,9 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       const rpc = { path: OBJECT_PATHS.objectVersions, message, writes: false, decode: OBJECT_VERSIONS_RESPONSE.decode }
       const page = await call(rpc, options)
       const versions = page.versions.map(({ headers, ...rest }) =>
-        Object.assign(rest, { headers: Object.fromEntries(headers.map(({ name, value }) => [name, text(value)])) }),
+        Object.assign(rest, {
+          headers: Object.fromEntries(headers.map(({ name, value }) => [name, decodeHeader(name, latin1(value))])),
+        }),
       )
       return { versions, ...(page.next !== '' && { next: page.next }) }
     },

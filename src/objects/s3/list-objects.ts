@@ -1,5 +1,15 @@
 /** ListObjects and ListObjectsV2: one listing, two response formats. */
-import { excerpt, fromBase64, fromLatin1, latin1, ok, toBase64, utf8, type Result } from '../../platform/base/index.ts'
+import {
+  excerpt,
+  fromBase64,
+  fromLatin1,
+  headerText,
+  latin1,
+  ok,
+  toBase64,
+  utf8,
+  type Result,
+} from '../../platform/base/index.ts'
 import { xmlResponse } from './response.ts'
 import { MAX_KEY_BYTES, decodeKey, type S3Request } from './request.ts'
 import { CHECKSUM_PREFIX } from './checksum-headers.ts'
@@ -130,7 +140,7 @@ function metadataOf({ fields }: ObjectHead): Tree {
     const isUserMetadata = name.startsWith('x-amz-meta-')
       ? name.replaceAll(/(?<=^|-)[a-z]/g, (first) => first.toUpperCase())
       : name
-    return [[isUserMetadata, decodeKey(value)] as const]
+    return [[isUserMetadata, headerText(value)] as const]
   })
 }
 

@@ -1,5 +1,5 @@
 /** Builds S3 responses: XML bodies, errors, and the headers stored with an object. */
-import { EMPTY, FULL_METADATA, type Result } from '../../platform/base/index.ts'
+import { EMPTY, encodedWord, FULL_METADATA, metadataText, type Result } from '../../platform/base/index.ts'
 import type { BlobReader } from '../../storage/blobs/index.ts'
 import { httpDate, type HttpReply } from '../../protocol/http/index.ts'
 import type { S3Request } from './request.ts'
@@ -63,13 +63,17 @@ function withoutAwsChunked(encodings: string): string {
     .join(', ')
 }
 
+/** Clients disagree on the encoding of other bytes than ASCII, so metadata with them is an encoded word, as from AWS. */
+const asSent = (name: string, value: string): string =>
+  name.startsWith('x-amz-meta-') && /[\x80-\xff]/.test(value) ? encodedWord(metadataText(value)) : value
+
 /** Returns the object's response headers for GET and HEAD. */
 export function objectHeaders(head: ObjectHead, { fields, parameters }: S3Request): HeaderList {
   const wantsChecksums = fields.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED' && !fields.has('range')
   const standard = [
     ...head.fields.filter(({ name }) => name !== 'content-type' && !name.startsWith(CHECKSUM_PREFIX)),
     ...(wantsChecksums ? checksumHeaders(head.fields) : []),
-  ].map(({ name, value }) => [name, parameters.get(`response-${name}`) ?? value] as const)
+  ].map(({ name, value }) => [name, parameters.get(`response-${name}`) ?? asSent(name, value)] as const)
   const added = ['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'expires'].flatMap(
     (name) => {
       const value = parameters.get(`response-${name}`)
