@@ -1,5 +1,5 @@
 /** The calls that better-auth makes of a database, after its factory has renamed the fields and encoded the dates. */
-import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { IndexScalar, Tx } from '../index.ts'
 import { matcherOf, type AuthCondition, type AuthOrder, type AuthRow } from './conditions.ts'
 import { isScalar, planLookup } from './plan.ts'
@@ -54,8 +54,11 @@ export function createAdapter(host: AdapterHost): StorageAdapter {
   const find = async (call: Filtered, shape: Omit<RowSelection, 'where'>): Promise<readonly AuthRow[]> =>
     host.transact(async (tx) => selectRows(tx, tableOf(call), { where: call.where ?? [], ...shape }, host.onScan))
   const remove: RowChange = async (tx, table, row) => removeRow(host, tx, table, row)
-  const consumeOne: StorageAdapter['consumeOne'] = async (call) =>
-    changeOne(host, tableOf(call), call.where ?? [], remove)
+  const first = async (call: Filtered, change: RowChange): Promise<AuthRow | null> =>
+    (await changeRows(host, tableOf(call), { where: call.where ?? [], limit: 1 }, change))[0] ?? null
+  // As in SQL, `update` and `delete` change every match: better-auth counts the attempts of all resent codes with one.
+  const every = async (call: Filtered, change: RowChange): Promise<AuthRow | null> =>
+    (await changeRows(host, tableOf(call), { where: call.where ?? [] }, change))[0] ?? null
   return {
     create: async (call) => host.transact(async (tx) => createRow(host, tx, tableOf(call), call.data)),
     findOne: async (call) => (await find(call, { limit: 1 }))[0] ?? null,
@@ -72,34 +75,32 @@ export function createAdapter(host: AdapterHost): StorageAdapter {
       return host.transact(async (tx) => tx.count(tableOf(call).view))
     },
     update: async (call) =>
-      changeOne(
-        host,
-        tableOf(call),
-        call.where ?? [],
+      every(
+        call,
         updating(() => call.update),
       ),
     updateMany: async (call) =>
-      changeAll(
-        host,
-        tableOf(call),
-        call.where ?? [],
-        updating(() => call.update),
-      ),
+      (
+        await changeAll(
+          host,
+          tableOf(call),
+          call.where ?? [],
+          updating(() => call.update),
+        )
+      ).length,
     async incrementOne(call) {
       const sumsOf = (row: AuthRow): AuthRow =>
         Object.fromEntries(
           Object.entries(call.increment).map(([field, step]) => [field, Number(row[field] ?? 0) + step]),
         )
-      return changeOne(
-        host,
-        tableOf(call),
-        call.where ?? [],
+      return first(
+        call,
         updating((row) => ({ ...call.set, ...sumsOf(row) })),
       )
     },
-    consumeOne,
-    delete: async (call) => void (await consumeOne(call)),
-    deleteMany: async (call) => changeAll(host, tableOf(call), call.where ?? [], remove),
+    consumeOne: async (call) => first(call, remove),
+    delete: async (call) => void (await every(call, remove)),
+    deleteMany: async (call) => (await changeAll(host, tableOf(call), call.where ?? [], remove)).length,
   }
 }
 
@@ -124,7 +125,7 @@ async function insert(tx: Tx, table: AuthTable, row: AuthRow, replaced: AuthRow 
   const { name, view } = table
   const key = keyOfId(row['id'])
   if ((await tx.get(view, key)) !== undefined)
-    refuse('already-exists', `the table ${name} already has a row with this id`)
+    throw duplicate(failure('already-exists', `the table ${name} already has a row with this id`))
   await checkUnique(tx, table, row, replaced)
   tx.do(view.op.put(key, row))
   return row
@@ -138,11 +139,13 @@ async function checkUnique(tx: Tx, { name, indexes }: AuthTable, row: AuthRow, r
     const holders = open().where(Object.fromEntries(fields.map((field) => [field, row[field] as IndexScalar])))
     if ((await tx.first(holders)) === undefined) continue
     const field = fields.join(', ')
-    throw new SkeinError(
-      failure('unique-violation', `the table ${name} already has a row with this ${field}`, { field }),
-    )
+    throw duplicate(failure('unique-violation', `the table ${name} already has a row with this ${field}`, { field }))
   }
 }
+
+/** better-auth expects some duplicates, and knows them only by the codes of other databases. This is PostgreSQL's. */
+const duplicate = (why: Failure): SkeinError =>
+  new SkeinError(why, { cause: Object.assign(new Error(why.message), { code: '23505' }) })
 
 const updating =
   (changesOf: (row: AuthRow) => AuthRow): RowChange =>
@@ -177,27 +180,30 @@ async function removeRow(host: AdapterHost, tx: Tx, table: AuthTable, row: AuthR
   return row
 }
 
-/** Without a condition it changes nothing. */
-async function changeOne(
+/** Changes all matches, or with `limit` the first. Without a condition it changes nothing. */
+async function changeRows(
   host: AdapterHost,
   table: AuthTable,
-  where: readonly AuthCondition[],
+  selection: { readonly where: readonly AuthCondition[]; readonly limit?: 1 },
   change: RowChange,
-): Promise<AuthRow | null> {
-  if (where.length === 0) return null
-  const findIn = async (tx: Tx): Promise<readonly AuthRow[]> => selectRows(tx, table, { where, limit: 1 }, host.onScan)
+): Promise<readonly AuthRow[]> {
+  const { where, limit } = selection
+  if (where.length === 0) return []
+  const findIn = async (tx: Tx): Promise<readonly AuthRow[]> => selectRows(tx, table, selection, host.onScan)
   if (planLookup(table, where, undefined) !== undefined) {
     return host.transact(async (tx) => {
-      const [row] = await findIn(tx)
-      return row === undefined ? null : change(tx, table, row)
+      const changed: AuthRow[] = []
+      for (const row of await findIn(tx)) changed.push(await change(tx, table, row))
+      return changed
     })
   }
+  if (limit === undefined) return changeAll(host, table, where, change)
   // A commit cannot guard a whole table, so the scan is a transaction of its own.
   for (let found = await host.transact(findIn); found.length > 0; found = await host.transact(findIn)) {
-    const [changed] = await changeIfMatching(host, table, { where, rows: found }, change)
-    if (changed !== undefined) return changed
+    const changed = await changeIfMatching(host, table, { where, rows: found }, change)
+    if (changed.length > 0) return changed
   }
-  return null
+  return []
 }
 
 async function changeAll(
@@ -205,14 +211,14 @@ async function changeAll(
   table: AuthTable,
   where: readonly AuthCondition[],
   change: RowChange,
-): Promise<number> {
+): Promise<readonly AuthRow[]> {
   const rows = await host.transact(async (tx) => selectRows(tx, table, { where }, host.onScan))
   // A deletion also reads and writes the dependents.
   const batchSize = table.dependents.length === 0 ? ROWS_PER_BATCH : 1
-  let count = 0
+  const changed: AuthRow[] = []
   for (let at = 0; at < rows.length; at += batchSize)
-    count += (await changeIfMatching(host, table, { where, rows: rows.slice(at, at + batchSize) }, change)).length
-  return count
+    changed.push(...(await changeIfMatching(host, table, { where, rows: rows.slice(at, at + batchSize) }, change)))
+  return changed
 }
 
 /** Reads the rows again, and changes those that still match. */

@@ -3,11 +3,16 @@
  * the real types, and `test/compatibility/better-auth/` checks an application against those.
  */
 declare module 'better-auth' {
-  export type BetterAuthOptions = { readonly advanced?: { readonly database?: { readonly generateId?: unknown } } }
+  export type BetterAuthOptions = {
+    readonly advanced?: { readonly database?: { readonly generateId?: unknown } }
+    readonly secondaryStorage?: unknown
+    readonly session?: { readonly storeSessionInDatabase?: boolean }
+  }
 }
 
 declare module '@better-auth/core/context' {
-  /** Rejects outside an endpoint. It is deprecated, but 1.7.0 lacks its successor. */
+  export function getBetterAuthVersion(): string
+  /** Rejects outside an endpoint. */
   export function getCurrentAuthContext(): Promise<import('./shared-transaction.ts').AuthEndpoint>
 }
 
