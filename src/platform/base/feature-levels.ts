@@ -36,6 +36,8 @@ const FEATURES = {
   guardedQueues: 53,
   /** Queries of tables, the command `deleteTenant`, and index commands that allow 1,024 indexes. */
   tables: 53,
+  /** Indexes with the second edition of `lower` and `words`. */
+  secondEdition: 53,
 } as const
 
 /**

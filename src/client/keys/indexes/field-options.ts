@@ -4,7 +4,7 @@ import type { FieldPath } from '../../../protocol/wire/index.ts'
 import { isFieldDefault, MAX_DEFAULT_LENGTH, parseField, spellField } from '../../../protocol/wire/index.ts'
 
 /**
- * Indexes a field without regard to the case of A to Z, in records and in conditions. Other letters keep their case.
+ * Indexes a field without regard to case, or to how its accents are encoded, in records and in conditions.
  *
  * ```ts
  * const ann = await users.index([lower('name')]).where({ name: 'ANN' }).first()

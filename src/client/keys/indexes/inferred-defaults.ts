@@ -67,6 +67,7 @@ type ObjectSchema = {
   readonly shape?: Readonly<Record<string, unknown>>
   /** Valibot. */
   readonly entries?: Readonly<Record<string, unknown>>
+  readonly pipe?: readonly unknown[]
 }
 
 const fieldSchemaOf = (parent: unknown, name: string): unknown =>
@@ -81,5 +82,9 @@ function requiredField(parent: unknown, name: string): unknown {
 
 function samplerOf(parent: unknown, name: string): () => unknown {
   const validate = validatorOf(fieldSchemaOf(parent, name) as StandardSchema<unknown>)
-  return () => validate(undefined)
+  if ((parent as ObjectSchema).entries === undefined) return () => validate(undefined)
+  const { pipe = [parent] } = parent as ObjectSchema
+  // In Valibot the object decides about a missing key. It returns what it has made, even if other keys are required.
+  const object = (pipe[0] as StandardSchema<unknown>)['~standard']
+  return () => (object.validate({}) as { readonly value?: Readonly<Record<string, unknown>> }).value?.[name]
 }

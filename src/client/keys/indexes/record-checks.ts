@@ -4,7 +4,13 @@
  */
 import { failure, latin1, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { EncodedRecord, FieldPath, IndexDefinition, IndexLayout } from '../../../protocol/wire/index.ts'
+import type {
+  EncodedRecord,
+  FieldPath,
+  IndexDefinition,
+  IndexLayout,
+  TextSources,
+} from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
   encodeRecord,
@@ -13,7 +19,8 @@ import {
   parseIndexedRecord,
   parseScope,
   scopedKeyOf,
-  wordElementsOf,
+  valuesAlong,
+  visitRecordWords,
   wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
 import { hasSchema, type Codec } from '../../base/codec.ts'
@@ -79,12 +86,14 @@ export class DeclaredIndexes {
     const key = latin1(keyBytes)
     const isChecked = hasSchema(codec)
     const covering = [...this.#byName.values()].filter(
-      ({ layout, mayFail }) => (isChecked || mayFail) && scopedKeyOf(layout, key) !== undefined,
+      ({ layout, mayFail }) =>
+        (isChecked || mayFail || hasNestedPath(layout)) && scopedKeyOf(layout, key) !== undefined,
     )
     const stored = covering.length === 0 ? undefined : parseIndexedRecord(value)
     if (stored === undefined) return
     const output = outputOf(codec, value)
     for (const { definition, layout, mayFail } of covering) {
+      checkReachable({ definition, layout }, keyBytes, stored)
       const oddity = mayFail ? encodeRecord(layout, key, stored).oddity : undefined
       if (oddity !== undefined) {
         const problem = `${quoted(keyBytes)} does not fit ${describeIndex(definition)}: ${oddity}`
@@ -96,6 +105,26 @@ export class DeclaredIndexes {
       throw misleading(keyBytes, message, 'Write the schema’s output, such as schema.parse(value).')
     }
   }
+}
+
+export const hasNestedPath = ({ paths }: IndexLayout): boolean =>
+  paths.some(
+    ({ steps, words }) => steps.length > 1 || words?.filters.some((filter) => filter.steps.length > 1) === true,
+  )
+
+/** In MongoDB, `lines.sku` reaches into each element of `lines`. Here such a field would count as missing. */
+export function checkReachable({ definition, layout }: Declared, key: Uint8Array, record: object | undefined): void {
+  const hidden = layout.paths
+    .flatMap((path) => path.words?.filters ?? path)
+    .find(
+      (path) => path.steps.length > 1 && fieldOf(record, path) === undefined && valuesAlong(record, path).length > 0,
+    )
+  if (hidden !== undefined)
+    refuse(
+      'invalid-request',
+      `${describeIndex(definition)} cannot reach ${hidden.name} in ${quoted(key)}: it is inside an array, or its key has a dot`,
+      'Copy such values into an array of their own, and index that, as in skus[].',
+    )
 }
 
 /** Undefined if the index sees the record as the schema reads it. */
@@ -118,7 +147,10 @@ export function asMisleading<T>(
   const relocate = (one: FieldPath): FieldPath =>
     one.words === undefined
       ? { ...one, steps: [`${sources.indexOf(one)}`] }
-      : { ...one, words: { texts: one.words.texts.map(relocate), filters: one.words.filters.map(relocate) } }
+      : {
+          ...one,
+          words: { ...one.words, texts: one.words.texts.map(relocate), filters: one.words.filters.map(relocate) },
+        }
   const byPosition = { ...layout, paths: layout.paths.map(relocate) }
   return {
     key: key.slice(),
@@ -155,16 +187,26 @@ const sourcesOf = ({ paths }: IndexLayout): readonly FieldPath[] =>
   paths.flatMap((path) => (path.words === undefined ? path : [...path.words.texts, ...path.words.filters]))
 
 function changedPaths(layout: IndexLayout, stored: object, output: unknown): readonly FieldPath[] {
-  const texts = wordsOfIndex(layout)?.texts ?? []
-  return sourcesOf(layout).filter((path) => (texts.includes(path) ? hasOtherWords : isChanged)(path, stored, output))
+  const words = wordsOfIndex(layout)
+  return sourcesOf(layout).filter((path) =>
+    words?.texts.includes(path) === true
+      ? hasOtherWords({ ...words, texts: [path] }, stored, output)
+      : isChanged(path, stored, output),
+  )
 }
 
 /** A schema that trims a text or changes its case, or defaults it to an empty one, leaves its words as they are. */
-function hasOtherWords(path: FieldPath, stored: unknown, output: unknown): boolean {
+function hasOtherWords(sources: TextSources, stored: unknown, output: unknown): boolean {
+  const [path] = sources.texts as [FieldPath]
   const after = fieldOf(output, path)
   if (after === undefined || after === fieldOf(stored, path)) return false
-  const storedWords = new Set(wordElementsOf(stored, [path]))
-  return wordElementsOf(output, [path]).some((word) => !storedWords.has(word))
+  const wordsOf = (record: unknown): ReadonlySet<string> => {
+    const words = new Set<string>()
+    visitRecordWords(record, sources, (word) => words.add(word).size > 0)
+    return words
+  }
+  const storedWords = wordsOf(stored)
+  return [...wordsOf(output)].some((word) => !storedWords.has(word))
 }
 
 /** A schema that strips the field, as that of another view may, says nothing about it. */

@@ -13,6 +13,7 @@ import {
   nameOfIndex,
   parseScope,
   scopedKeyOf,
+  storedField,
 } from '../../../protocol/wire/index.ts'
 import type { IndexOptions } from './types.ts'
 
@@ -35,11 +36,14 @@ export const nameOfView = (definition: ViewDefinition): string => nameOfIndex(de
 /** Throws `invalid-request` for malformed fields or options. `call` begins the message. */
 export function defineIndex(
   prefix: Uint8Array,
-  fields: readonly string[],
+  given: readonly string[],
   options: IndexOptions,
   call: string = '',
 ): ViewDefinition {
   checkIndexOptions(options)
+  const fields = Array.isArray(given)
+    ? given.map((field) => (typeof field === 'string' ? storedField(field) : field))
+    : given
   const { scope } = parseScope(Array.isArray(fields) ? fields : [])
   const problem = checkIndexDefinition({ prefix: scope?.isPerPartition === true ? EMPTY : prefix, fields })
   if (problem !== undefined) refuse('invalid-request', call + problem)

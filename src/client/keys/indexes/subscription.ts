@@ -5,7 +5,7 @@ import { withHeartbeatClock, withSharedJson } from '../../base/event-stream.ts'
 import { Lifetime, type FollowedSource, type Freshness } from '../../base/following-lifetime.ts'
 import type { Following, FollowOptions } from '../../base/following.ts'
 import type { LiveQueries } from './live-queries.ts'
-import { isSamePage, type LiveSpec } from './shared-query.ts'
+import { isSamePage, type SpecSource } from './shared-query.ts'
 import type { Page } from './types.ts'
 
 type SubscriptionOptions = FollowOptions & Pick<CallOptions, 'signal'>
@@ -20,7 +20,7 @@ const DONE = { done: true, value: undefined } as const
 
 const wakeAll = (waiters: (() => void)[]): void => waiters.splice(0).forEach((wake) => wake())
 
-export function subscribe<T>(live: LiveQueries, spec: LiveSpec<T>, options: SubscriptionOptions): Following<Page<T>> {
+export function subscribe<T>(live: LiveQueries, spec: SpecSource<T>, options: SubscriptionOptions): Following<Page<T>> {
   return subscribeAs(live, spec, options, (page) =>
     withSharedJson<Page<T>>({ ...page, entries: [...page.entries] }, page),
   )
@@ -29,7 +29,7 @@ export function subscribe<T>(live: LiveQueries, spec: LiveSpec<T>, options: Subs
 /** `present` makes the subscriber's own value of a shared page. */
 export function subscribeAs<T, Shown>(
   live: LiveQueries,
-  spec: LiveSpec<T>,
+  spec: SpecSource<T>,
   options: SubscriptionOptions,
   present: (page: Page<T>) => Shown,
 ): Following<Shown> {
@@ -40,7 +40,7 @@ class Subscription<T, Shown> implements FollowedSource<Shown> {
   readonly lifetime: Lifetime<Shown>
   readonly pausesWithLoops = true
   readonly #live: LiveQueries
-  readonly #spec: LiveSpec<T>
+  readonly #spec: SpecSource<T>
   readonly #present: (page: Page<T>) => Shown
   readonly #signal: AbortSignal | undefined
   readonly #report: ((error: unknown) => void) | undefined
@@ -56,7 +56,7 @@ class Subscription<T, Shown> implements FollowedSource<Shown> {
 
   constructor(
     live: LiveQueries,
-    spec: LiveSpec<T>,
+    spec: SpecSource<T>,
     { onError, signal }: SubscriptionOptions,
     present: (page: Page<T>) => Shown,
   ) {

@@ -1,5 +1,10 @@
 /** Okapi BM25, summed over a record's text fields. Average lengths are those of the candidates. */
-import { parseIndexedRecord, visitRecordWords, type FieldPath, type SearchWord } from '../../../protocol/wire/index.ts'
+import {
+  parseIndexedRecord,
+  visitRecordWords,
+  type SearchWord,
+  type TextSources,
+} from '../../../protocol/wire/index.ts'
 
 export type WeightedWord = SearchWord & { readonly weight: number }
 
@@ -13,6 +18,8 @@ export const LENGTH_NORMALIZATION = { fullMatches: 1, partialMatches: 0.75 } as 
 const FIRST_FIELD_WEIGHT = 5
 /** A word that only begins with the last searched one counts less than that word itself. */
 const COMPLETION_FREQUENCY = 0.25
+/** So does another form of a word, such as the `c` of `c++`. */
+const FORM_FREQUENCY = 0.5
 
 /** The weight of a word that `count` of `total` records have. */
 export const inverseFrequency = (count: number, total: number): number =>
@@ -21,13 +28,13 @@ export const inverseFrequency = (count: number, total: number): number =>
 /** Best first. Equal scores keep their order. */
 export function rankByBm25<Record extends { readonly value: Uint8Array }>(
   records: readonly Record[],
-  texts: readonly FieldPath[],
+  sources: TextSources,
   words: readonly WeightedWord[],
   b: number,
 ): readonly Record[] {
   if (records.length < 2 || words.length === 0) return records
-  const counted = records.map((record) => ({ record, fields: countWords(record.value, texts, words) }))
-  const averages = texts.map(
+  const counted = records.map((record) => ({ record, fields: countWords(record.value, sources, words) }))
+  const averages = sources.texts.map(
     (_path, at) => counted.reduce((sum, { fields }) => sum + (fields[at] as FieldCounts).length, 0) / records.length,
   )
   const scoreOf = ({ length, frequencies }: FieldCounts, at: number): number => {
@@ -45,15 +52,15 @@ export function rankByBm25<Record extends { readonly value: Uint8Array }>(
     .map(({ record }) => record)
 }
 
-function countWords(value: Uint8Array, texts: readonly FieldPath[], words: readonly SearchWord[]): FieldCounts[] {
-  const fields = texts.map(() => ({ length: 0, frequencies: words.map(() => 0) }))
-  visitRecordWords(parseIndexedRecord(value), texts, (found, position) => {
+function countWords(value: Uint8Array, sources: TextSources, words: readonly SearchWord[]): FieldCounts[] {
+  const fields = sources.texts.map(() => ({ length: 0, frequencies: words.map(() => 0) }))
+  visitRecordWords(parseIndexedRecord(value), sources, (found, position, isForm) => {
     const field = fields[position] as FieldCounts
-    field.length++
+    if (!isForm) field.length++
     for (let at = 0; at < words.length; at++) {
       const { word, isPrefix } = words[at] as SearchWord
       const frequency = found === word ? 1 : isPrefix && found.startsWith(word) ? COMPLETION_FREQUENCY : 0
-      field.frequencies[at] = (field.frequencies[at] as number) + frequency
+      field.frequencies[at] = (field.frequencies[at] as number) + (isForm ? FORM_FREQUENCY : 1) * frequency
     }
     return true
   })

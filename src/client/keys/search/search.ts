@@ -32,15 +32,18 @@ export function createSearch<T>(query: SearchedQuery<T>, text: unknown, given: u
   if (typeof text !== 'string')
     refuse('invalid-request', `search takes a string, not ${text === null ? 'null' : typeof text}`)
   const { combinations, mayOverlap } = filterTermsOf(sources, given, plans.length)
+  const noBranch = (plan: QueryPlan): QueryBranch => branchOf({ ...plan, interval: { from: plan.head, to: plan.head } })
   const withTerms = (terms: readonly string[]): readonly QueryBranch[] =>
     plans.flatMap((plan) =>
       combinations.length === 0
-        ? branchOf({ ...plan, interval: { from: plan.head, to: plan.head } })
+        ? noBranch(plan)
         : combinations.map((filters) => branchOf({ ...plan, terms: [...terms, ...filters] })),
     )
-  const words = parseSearch(text)
-  const searching = { ...selection, branches: withTerms(words.map(termOf)), mayOverlap }
-  return searchOf(query, { selection: searching, words, texts: sources.texts, withTerms })
+  const readings = parseSearch(text, sources.edition)
+  const branches =
+    readings.length === 0 ? plans.map(noBranch) : readings.flatMap((words) => withTerms(words.map(termOf)))
+  const searching = { ...selection, branches, mayOverlap: mayOverlap || readings.length > 1 }
+  return searchOf(query, { selection: searching, text, readings, sources, withTerms })
 }
 
 function searchOf<T>(query: SearchedQuery<T>, search: RankedSearch): Search<T> {

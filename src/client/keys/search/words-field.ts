@@ -35,13 +35,14 @@ export function words<const Text extends string, const Filter extends string = n
   if (texts.length === 0) refuse('invalid-request', "words needs a field with text, such as words(['title'])")
   if (texts.some(({ isLower, fallback }) => isLower || fallback !== undefined))
     refuse('invalid-request', 'the text fields of words take neither lower nor withDefault: words have no case')
-  const field = spellWords({ texts, filters: pathsOf('filters', options.filters ?? []) })
+  // Without a tag, which `defineIndex` takes for the newest edition.
+  const field = spellWords({ texts, filters: pathsOf('filters', options.filters ?? []), edition: 1 })
   if (parseField(field) === undefined)
     refuse('invalid-request', 'the paths and defaults of words are too long together')
   return field as WordsField<Text, Filter>
 }
 
-/** Text is a string or an array of strings, and has one spelling for both. */
+/** Text may be in an array, and has one spelling either way. */
 const withoutBrackets = (path: FieldPath): FieldPath => ({ ...path, isArray: false })
 
 function pathsOf(what: string, fields: unknown): readonly FieldPath[] {

@@ -222,7 +222,8 @@ export class Run {
   }
 
   async #range<T>(source: TxView<T> | Query<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
-    const query = queryPartsOf(source)
+    const given = queryPartsOf(source)
+    const query = given?.chosen === undefined ? given : await given.chosen(this.reads.limits())
     const parts = this.#partsOf((query?.view ?? source) as TxView<T>)
     checkRange(range)
     if (query !== undefined) checkOptionNames('tx.range of a query', range, ['limit', 'reverse', 'after'])
@@ -299,7 +300,8 @@ export class Run {
   }
 
   async #count(source: object, range: ViewRange): Promise<number> {
-    const query = queryPartsOf(source)
+    const given = queryPartsOf(source)
+    const query = given?.chosen === undefined ? given : await given.chosen(this.reads.limits())
     const { naming } = this.#partsOf((query?.view ?? source) as TxView<unknown>)
     checkOptionNames('tx.count', range, query === undefined ? ['prefix', 'from', 'to'] : [])
     const keys = naming.intervalOf(range)

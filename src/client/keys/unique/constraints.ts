@@ -11,6 +11,7 @@ import {
   indexedValue,
   layoutOfIndex,
   parseIndexedRecord,
+  predecessorOf,
   scopedKeyOf,
   uniqueViolation,
   wordsOfIndex,
@@ -27,6 +28,8 @@ export type Constraint = {
   readonly layout: IndexLayout
   /** That of the writing view's schema. */
   readonly audit?: SchemaAudit | undefined
+  /** The same with the first edition of `lower`, which holds until this one's index is built. */
+  readonly predecessor?: Constraint | undefined
 }
 
 /** Registered, so that a second copy of this package enforces it too. */
@@ -60,9 +63,15 @@ export function parseConstraints<T>(
     if (wordsOfIndex(layoutOfIndex(declared)) !== undefined) refuse('invalid-request', 'unique takes fields, not words')
     // An older release may still write records without the field, which the schema reads with its default.
     const definition = withSchemaDefaults(declared, codec, new WeakMap())
-    return { name: nameOfView(definition), definition, layout: layoutOfIndex(definition) }
+    return constraintOf(definition)
   })
   return [...new Map([...inherited, ...own].map((constraint) => [constraint.name, constraint])).values()]
+}
+
+function constraintOf(definition: ViewDefinition): Constraint {
+  const older = predecessorOf(definition)
+  const predecessor = older && constraintOf(older)
+  return { name: nameOfView(definition), definition, layout: layoutOfIndex(definition), predecessor }
 }
 
 /**

@@ -17,6 +17,7 @@ import { MAX_PAGE_RECORDS, type EntryInterval } from '../../../protocol/wire/ind
 import type { CallOptions } from '../../rpc/index.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
+import type { EditionChoices } from '../indexes/editions.ts'
 import { NO_READ, type IndexRequests, type IndexResult } from '../indexes/index-requests.ts'
 import { forEachConcurrently } from '../ordered-merge.ts'
 import type { TxnCall } from '../transaction.ts'
@@ -28,7 +29,10 @@ import { branchOf, writesOf, type TxnWrites } from './txn-writes.ts'
 /** The key calls of a snapshot or a backup may have neither. */
 export type UniqueHost = {
   readonly transactions?: DeadlineHost
-  readonly indexes?: { readonly requests: Pick<IndexRequests, 'query' | 'constrain'> }
+  readonly indexes?: {
+    readonly requests: Pick<IndexRequests, 'query' | 'constrain'>
+    readonly editions: EditionChoices
+  }
 }
 
 /** Without a read, each claim takes two compares, and a guard has room for about a hundred. */
@@ -79,9 +83,9 @@ async function commitGuarded(
   if (transactions === undefined || indexes === undefined)
     refuse('space-kind', 'this client cannot commit the put of a view with unique')
   const writes = writesOf(request)
-  const txn = new GuardedTxn(request, writes)
-  if (txn.claims.length === 0) return send(request, options)
   const deadline = new Deadline(transactions, options)
+  const txn = await inAnsweringEditions(indexes.editions, request, writes, deadline)
+  if (txn.claims.length === 0) return send(request, options)
   const known = new Map<ClaimedValue, Holders>()
   const limit = holdersToRead(writes)
   const readHolders = async (claim: ClaimedValue): Promise<void> => {
@@ -125,6 +129,22 @@ async function commitGuarded(
     }
     return isRepeated ? CONFLICT : RETRY_NOW
   })
+}
+
+async function inAnsweringEditions(
+  editions: EditionChoices,
+  request: TxnRequest,
+  writes: TxnWrites,
+  deadline: Deadline,
+): Promise<GuardedTxn> {
+  const txn = new GuardedTxn(request, writes)
+  const deferred = new Set<string>()
+  for (const { name, definition: current, predecessor } of new Set(txn.claims.map(({ constraint }) => constraint))) {
+    if (predecessor === undefined) continue
+    if (await editions.usesPredecessor({ current, predecessor: predecessor.definition }, deadline.limits()))
+      deferred.add(name)
+  }
+  return deferred.size === 0 ? txn : new GuardedTxn(request, writes, deferred)
 }
 
 /** One more than the transaction can release. */

@@ -68,11 +68,13 @@ export class GuardedTxn {
   /** What each abort of the last request means. */
   #duplicates: { readonly claim: ClaimedValue; readonly otherKey: Uint8Array }[] = []
 
-  constructor(request: TxnRequest, writes: TxnWrites) {
+  /** The `deferred` constraints, by name, give way to their predecessors. */
+  constructor(request: TxnRequest, writes: TxnWrites, deferred?: ReadonlySet<string>) {
     this.#request = request
     this.#writes = writes
     for (const by of writes.puts) {
-      const claims = (constraintsOf(by.put) ?? []).flatMap((constraint) => {
+      const claims = (constraintsOf(by.put) ?? []).flatMap((own) => {
+        const constraint = (deferred?.has(own.name) === true && own.predecessor) || own
         if (!isConstrainedKey(constraint, by.put.key)) return []
         checkClaimable(constraint, by.put, this.#recordOf(by))
         return headsOf(constraint, this.#recordOf(by)).map((head) => ({ constraint, head, by }))
