@@ -1,6 +1,6 @@
 /** The options of `skein queue configure` for a queue's limits, default options and retention. */
 import type { FlowSettings, QueueSettings, StartRate } from '../../client/index.ts'
-import { durationMs, durationText } from '../duration.ts'
+import { durationMs } from '../duration.ts'
 import { usage } from '../exit.ts'
 import { duration, option, type OptionSpecs, type Parsed } from '../options.ts'
 

@@ -1,14 +1,5 @@
 /** `bucket.get`. After a connection fails, the download resumes at the next byte, if the object still has its ETag. */
-import {
-  concatBytes,
-  documentText,
-  failure,
-  fromLatin1,
-  refuse,
-  SkeinError,
-  text,
-  toHex,
-} from '../../platform/base/index.ts'
+import { concatBytes, documentText, failure, refuse, SkeinError, toHex } from '../../platform/base/index.ts'
 import { parseHttpDate, type Http1ResponseHead } from '../../protocol/http/index.ts'
 import { cancelled } from '../rpc/index.ts'
 import { decodeHeader, describeHeaders, unquotedEtag, versionField } from './headers.ts'

@@ -7,6 +7,7 @@ import {
   indexedKeys,
   parseField,
   recordsPrefixOf,
+  storedField,
   TABLES_PREFIX,
   tableSegmentOf,
 } from '../../protocol/wire/index.ts'
@@ -94,7 +95,7 @@ function checkedFields(option: string, fields: readonly string[], perTenant: boo
 /** One index serves all tenants, as with `perPartition`. */
 export const indexOfTable = (table: string, fields: readonly string[]): IndexDefinition => ({
   prefix: EMPTY,
-  fields: [`[each 1]${text(fromLatin1(tableSegmentOf(table)))}`, ...fields],
+  fields: [`[each 1]${text(fromLatin1(tableSegmentOf(table)))}`, ...fields.map(storedField)],
 })
 
 /** The keys of a tenant's records, or without a tenant a range that has those of all. */

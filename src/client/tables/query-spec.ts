@@ -9,6 +9,7 @@ import {
   parseSearch,
   ROW_POSITION,
   SELECT_LIMITS,
+  storedField,
   TENANT_FIELD,
   termOf,
 } from '../../protocol/wire/index.ts'
@@ -40,6 +41,7 @@ export type QuerySpec = TableScope & {
 
 /** A cursor has its record's whole values. */
 const MAX_CURSOR_LENGTH = 4 * 1_048_576
+const NO_RECORD: SelectCondition = { type: 'values', field: ID_FIELD, values: [] }
 const NO_INCLUDES: ReadonlyMap<string, TableScope> = new Map()
 
 export const allOf = ({ of, tenant }: TableScope): QuerySpec => ({
@@ -57,7 +59,7 @@ export function fieldIn({ of, tenant }: TableScope, call: string, given: unknown
   const path = parseField(given)
   if (typeof given !== 'string' || path === undefined || path.words !== undefined || (path.isArray && !mayBeArray))
     refuse('invalid-request', `${call} takes paths such as status or total.cents, not ${JSON.stringify(String(given))}`)
-  if (path.name !== 'id' && (path.name !== 'tenant' || tenant !== undefined)) return of.withDefault(given)
+  if (path.name !== 'id' && (path.name !== 'tenant' || tenant !== undefined)) return storedField(of.withDefault(given))
   if (given !== path.name) refuse('invalid-request', `${call} takes ${path.name} only as it is, not as ${given}`)
   return given === 'id' ? ID_FIELD : TENANT_FIELD
 }
@@ -75,7 +77,7 @@ export function withConditions(spec: QuerySpec, given: unknown): QuerySpec {
 
 function conditionOf(spec: QuerySpec, name: string, condition: unknown): SelectCondition {
   const field = fieldIn(spec, 'where', name, true)
-  const path = parseField(name) ?? refuse('internal', 'a checked field is malformed')
+  const path = parseField(storedField(name)) ?? refuse('internal', 'a checked field is malformed')
   if (isOneOf(condition) || !isPlain(condition)) {
     const given = isOneOf(condition) ? condition.values : [condition]
     if (given.length > SELECT_LIMITS.values)
@@ -108,10 +110,15 @@ export function withText(spec: QuerySpec, text: unknown): QuerySpec {
 }
 
 export function filterOf({ of: { wordsField }, conditions, text }: QuerySpec): SelectFilter {
-  const terms = text === undefined ? [] : parseSearch(text).slice(0, MAX_SEARCH_WORDS).map(termOf)
+  if (wordsField === undefined || text === undefined) return { conditions, search: undefined }
+  const readings = parseSearch(text, 2).map((words) => words.slice(0, MAX_SEARCH_WORDS).map(termOf))
+  const [first, second] = readings
+  if (first === undefined) return { conditions: [NO_RECORD], search: undefined }
+  const terms = first.filter((term) => second?.includes(term) !== false)
+  const rest = second === undefined ? [] : readings.map((own) => own.filter((term) => !terms.includes(term)))
   return {
     conditions,
-    search: wordsField === undefined || terms.length === 0 ? undefined : { field: wordsField, terms },
+    search: first.length === 0 ? undefined : { field: storedField(wordsField), terms, readings: rest },
   }
 }
 

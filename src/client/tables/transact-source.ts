@@ -172,7 +172,7 @@ async function guard(spec: QuerySpec, reads: ReadSet, select: Select, result: Se
   await forEachConcurrently(ranges, async (range) => {
     if (summary.index === undefined) return guardKeys(spec, reads, range, revision)
     const compare = { ...range, definition: { prefix: new Uint8Array(0), fields: summary.index }, revision }
-    const index = terms
+    const index = terms?.length
       ? INDEX_SEARCH_COMPARE.encode({ ...compare, terms, isCount: isCounted })
       : (isCounted ? INDEX_COUNT_GUARD : INDEX_COMPARE).encode(compare)
     return guardIndex(reads, keys, index, latin1(keys.key))

@@ -1,4 +1,4 @@
-/** The tokenizer, whose output is frozen. */
+/** The first edition of the tokenizer, whose output is frozen. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
@@ -14,7 +14,8 @@ function wordsIn(text: string): string {
 }
 
 const searchOf = (text: string): string =>
-  parseSearch(text)
+  parseSearch(text, 1)
+    .flat()
     .map(({ word, isPrefix }) => (isPrefix ? `${word}*` : word))
     .join(' ')
 
@@ -68,7 +69,7 @@ test('the last word of a search is a prefix, and it has at most 32', () => {
 })
 
 test('a record has a bounded number of words, from a bounded length of text', () => {
-  const texts = parseField('[words]a,b')?.words?.texts ?? assert.fail()
+  const texts = parseField('[words]a,b')?.words ?? assert.fail()
   assert.deepEqual(wordElementsOf({ a: ['É', 7, ['no']], b: 'e я' }, texts), ['\x07\0', '\x07e\0', '\x07\xd1\x8f\0'])
   const many = Array.from({ length: 3_000 }, (_, at) => `w${at}`).join(' ')
   assert.equal(wordElementsOf({ a: many, b: 'more' }, texts).length, 1 + MAX_INDEXED_TEXT.words)

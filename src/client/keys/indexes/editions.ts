@@ -36,7 +36,8 @@ export class EditionChoices {
     const name = nameOfIndex(editions.current)
     const known = this.#decisions.get(name)
     if (known !== undefined && this.#clock.monotonicMs() < known.untilMs) return known.usesPredecessor
-    const limits = options && { timeoutMs: options.timeoutMs, signal: options.signal }
+    const { timeoutMs, signal } = options ?? {}
+    const limits = { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) }
     const decision = await this.#decide(editions, known?.isCreated === true, limits)
     if (this.#decisions.size >= MAX_DECISIONS) this.#decisions.clear()
     if (this.#decisions.get(name) !== FINAL) this.#decisions.set(name, decision)

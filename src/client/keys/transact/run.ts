@@ -222,8 +222,7 @@ export class Run {
   }
 
   async #range<T>(source: TxView<T> | Query<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
-    const given = queryPartsOf(source)
-    const query = given?.chosen === undefined ? given : await given.chosen(this.reads.limits())
+    const query = queryPartsOf(source)
     const parts = this.#partsOf((query?.view ?? source) as TxView<T>)
     checkRange(range)
     if (query !== undefined) checkOptionNames('tx.range of a query', range, ['limit', 'reverse', 'after'])
@@ -292,8 +291,9 @@ export class Run {
     // An empty end would mean a single key.
     if (limit === 0 || keys.rangeEnd.length === 0) return []
     if (query !== undefined) {
-      const after = positionIn(plansOf(query), range.after)
-      return readQuery(this.reads, query, this.writes.overlay(keys), { after, limit, reverse })
+      const own = this.writes.overlay(keys)
+      const chosen = query.chosen === undefined ? query : await query.chosen(this.reads.limits())
+      return readQuery(this.reads, chosen, own, { after: positionIn(plansOf(chosen), range.after), limit, reverse })
     }
     const interval = keysAfter(naming, keys, range.after, reverse)
     return this.reads.range(interval, this.writes.overlay(interval), limit, reverse)
@@ -301,13 +301,13 @@ export class Run {
 
   async #count(source: object, range: ViewRange): Promise<number> {
     const given = queryPartsOf(source)
-    const query = given?.chosen === undefined ? given : await given.chosen(this.reads.limits())
-    const { naming } = this.#partsOf((query?.view ?? source) as TxView<unknown>)
-    checkOptionNames('tx.count', range, query === undefined ? ['prefix', 'from', 'to'] : [])
+    const { naming } = this.#partsOf((given?.view ?? source) as TxView<unknown>)
+    checkOptionNames('tx.count', range, given === undefined ? ['prefix', 'from', 'to'] : [])
     const keys = naming.intervalOf(range)
     const [written, own] = [this.writes.keysIn(keys), this.writes.overlay(keys)]
-    const needsRecords = written === undefined || (query !== undefined && !isCountedByServers(query))
-    if (needsRecords || keys.rangeEnd.length === 0) return (await this.#pairs(naming, query, range)).length
+    const needsRecords = written === undefined || (given !== undefined && !isCountedByServers(given))
+    if (needsRecords || keys.rangeEnd.length === 0) return (await this.#pairs(naming, given, range)).length
+    const query = given?.chosen === undefined ? given : await given.chosen(this.reads.limits())
     const stored = await (query === undefined ? this.reads.count(keys) : countQuery(this.reads, query))
     if (stored === undefined) return (await this.reads.range(keys, own, Infinity, false)).length
     const isCounted = ({ key, value }: Pick<KeyState, 'key' | 'value'>): boolean =>

@@ -1,0 +1,112 @@
+/** The second edition of `words` and `lower`, whose output is frozen. */
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { test } from 'node:test'
+import { foldCase } from './case-folding.ts'
+import { firstEditionOf, parseField, shownField, storedField } from './index-fields.ts'
+import { tokensOf } from './tokens.ts'
+import { hasTerms, parseSearch, termOf, wordElementsOf } from './words-elements.ts'
+
+function finds(text: unknown, typed: string, path = 'text'): boolean {
+  const elements = wordElementsOf({ text }, parseField(`[words][v2]${path}`)?.words ?? assert.fail())
+  return parseSearch(typed, 2).some((words) => hasTerms(elements, words.map(termOf)))
+}
+
+test('every character has the same words and the same fold in every runtime', () => {
+  const hash = createHash('sha256')
+  for (let start = 0; start < 0x20000; start += 64) {
+    const characters = Array.from({ length: 64 }, (_, at) => String.fromCodePoint(start + at))
+    for (const text of [characters.join('\u0301\u0323 '), characters.join('')])
+      hash.update(JSON.stringify([foldCase(text), tokensOf(text)]))
+  }
+  assert.equal(hash.digest('hex'), 'HASH')
+})
+
+test('the elements of a record are frozen', () => {
+  const record = { title: "O'Neil's RE-2026 c++", body: [{ n: 7 }, 'iPhone 15 🔥 030 1234 5678'] }
+  const elements = wordElementsOf(record, parseField('[words][v2]title,body')?.words ?? assert.fail())
+  assert.equal(createHash('sha256').update(elements.join()).digest('hex'), 'ELEMENTS')
+})
+
+test('a code, a number or a name is found however it is typed', () => {
+  const alike = [
+    ['RE20260123', 'RE-20260123', 're 20260123'],
+    ['INV-2026-00123', 'INV202600123', 'inv 2026 00123', 'INV‑2026‑00123'],
+    ['iPhone15', 'iphone 15', 'IPHONE-15'],
+    ['030 1234 5678', '03012345678', '030/12345678', '(030) 1234-5678', '٠٣٠١٢٣٤٥٦٧٨', '۰۳۰ ۱۲۳۴ ۵۶۷۸'],
+    ['GB29 NWBK 6016 1331 9268 19', 'GB29NWBK60161331926819'],
+    ["O'Brien", 'O’Brien', 'OʼBrien', 'O´Brien', 'OBrien'],
+    ['e-mail', 'email'],
+    ['علي', 'علی'],
+    ['한국', '한국'.normalize('NFD')],
+    ['👍', '👍🏽'],
+    ['❤', '❤️'],
+  ]
+  for (const texts of alike)
+    for (const text of texts)
+      for (const typed of texts) assert.ok(finds(`see ${text} now`, typed), `${typed} in ${text}`)
+  for (const [text, typed] of [
+    [100234, '100234'],
+    ['RE20260123', '20260123'],
+    ['ann.miller84@example.com', 'miller example.com'],
+    ['+49 30 1234 5678', '3012345678'],
+    ["O'Brien's house", 'obrien house'],
+    ['C++ developer', 'c developer'],
+    ['order 7', 'order# 7'],
+    ['2×3 手机壳', '手机'],
+  ] as const)
+    assert.ok(finds(text, typed), `${typed} in ${text}`)
+})
+
+test('what is not there is not found', () => {
+  for (const [text, typed] of [
+    ['Cook', 'C++'],
+    ['C# developer', 'C++'],
+    ['C developer', 'c#'],
+    ['Deals', '🔥'],
+    ['Deals', '€'],
+    ['Deals', '?!'],
+    ['🇩🇪🇸🇪', '🇪🇸'],
+    ['a room for 7', 'A7'],
+    ['12.50', '1250'],
+    ['b1a2', 'a1b2'],
+    ['x\x01ab', '\x01x\x04b'],
+  ] as const)
+    assert.ok(!finds(text, typed), `${typed} in ${text}`)
+  assert.ok(finds('Deals', ' '))
+})
+
+test('words are found through arrays and objects, at any depth and length', () => {
+  assert.ok(finds([{ body: 'Hello' }, { body: 'A refund' }], 'refund', 'text.body'))
+  assert.ok(!finds([{ author: 'refund' }], 'refund', 'text.body'))
+  assert.ok(finds({ en: 'Refund' }, 'refund'))
+  assert.ok(finds(JSON.parse(`${'['.repeat(20_000)}"deep"${']'.repeat(20_000)}`), 'deep'))
+  assert.ok(finds(`${Array.from({ length: 30_000 }, (_, n) => `word${n}`).join(' ')} last`, 'last'))
+})
+
+test('lower ignores case and the encoding of accents, but no accent', () => {
+  const equal = [
+    ['Özlem', 'özlem'],
+    ['ИВАН', 'иван'],
+    ['José', 'JOSÉ'.normalize('NFD')],
+    ['ΟΔΟΣ', 'οδος'],
+    ['İpek', 'ipek'],
+    ['ǅ', 'ǆ'],
+    ['𐐀', '𐐨'],
+  ]
+  for (const [one = '', other = ''] of equal) assert.equal(foldCase(one), foldCase(other))
+  for (const [one, other] of [
+    ['José', 'Jose'],
+    ['Maße', 'Masse'],
+    ['ı', 'i'],
+  ] as const)
+    assert.notEqual(foldCase(one), foldCase(other))
+})
+
+test('applications see the second edition without a tag', () => {
+  const shown = '[words]title;[lower]a[default="[lower]"],[lower][v1]b'
+  const stored = '[words][v2]title;[lower][v2]a[default="[lower]"],[lower]b'
+  assert.deepEqual([storedField(shown), shownField(stored)], [stored, shown])
+  assert.equal(firstEditionOf(stored), '[words]title;[lower]a[default="[lower]"],[lower]b')
+  for (const field of ['[lower][v1]a', '[v2]a', '[words][v3]a']) assert.equal(parseField(field), undefined)
+})
