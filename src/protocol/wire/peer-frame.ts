@@ -129,7 +129,10 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   mark: [36, { mark: lineageMark }],
   markRequest: [37, {}],
   addresses: [38, { servers: list(record<ServerAddress>({ server: member, address: text() })) }],
-  upgradeNotice: [43, { handsOverUnlisted: flag, mayFinish: flag, anonymousCallers: list(text()) }],
+  upgradeNotice: [
+    43,
+    { handsOverUnlisted: flag, mayFinish: flag, mayFinishEarly: flag, anonymousCallers: list(text()) },
+  ],
   backfill: [41, { isRunning: flag }],
   clocks: [40, { clocks: list(record<VoterClock>({ server: member, wallMs: count })) }],
 })

@@ -261,6 +261,8 @@ export type UpgradeNotice = {
   readonly handsOverUnlisted: boolean
   /** The sender consents to finishing the upgrade without an operator. */
   readonly mayFinish: boolean
+  /** The sender is embedded, and has no caller that a finish would lock out. So the use of a table may finish. */
+  readonly mayFinishEarly: boolean
   /** The hosts of clients that the sender serves only until the upgrade is finished. */
   readonly anonymousCallers: readonly string[]
 }

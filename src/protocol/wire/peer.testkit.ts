@@ -304,6 +304,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
     type: fc.constant('upgradeNotice' as const),
     handsOverUnlisted: fc.boolean(),
     mayFinish: fc.boolean(),
+    mayFinishEarly: fc.boolean(),
     anonymousCallers: fc.array(fc.string(), { maxLength: 3 }),
   }),
   backfill: fc.record({ type: fc.constant('backfill' as const), isRunning: fc.boolean() }),

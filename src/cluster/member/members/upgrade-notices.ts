@@ -14,7 +14,12 @@ type NoticesContext = {
   readonly identity: Pick<IdentityStore, 'current'>
 }
 
-const NO_NOTICE: UpgradeNotice = { handsOverUnlisted: false, mayFinish: false, anonymousCallers: [] }
+const NO_NOTICE: UpgradeNotice = {
+  handsOverUnlisted: false,
+  mayFinish: false,
+  mayFinishEarly: false,
+  anonymousCallers: [],
+}
 
 export class UpgradeNotices {
   readonly #context: NoticesContext
@@ -25,6 +30,10 @@ export class UpgradeNotices {
     this.#context = context
     this.#received = context.directory.perMember(new Map())
     this.#own = { ...NO_NOTICE, handsOverUnlisted: context.identity.current.handsOverUnlisted === true }
+  }
+
+  get own(): UpgradeNotice {
+    return this.#own
   }
 
   of(peer: MemberId): UpgradeNotice {
@@ -49,8 +58,8 @@ export class UpgradeNotices {
   /** Call after the handshake of the control lane. The peer may have been rolled back, and then sends no notice. */
   onUp(peer: MemberId): void {
     this.#received.delete(peer)
-    const { handsOverUnlisted, mayFinish, anonymousCallers } = this.#own
-    if (handsOverUnlisted || mayFinish || anonymousCallers.length > 0) this.#send(peer)
+    const { handsOverUnlisted, mayFinish, mayFinishEarly, anonymousCallers } = this.#own
+    if (handsOverUnlisted || mayFinish || mayFinishEarly || anonymousCallers.length > 0) this.#send(peer)
   }
 
   #send(peer: MemberId): void {

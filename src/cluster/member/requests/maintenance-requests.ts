@@ -2,6 +2,7 @@
 import { err, failure, LEVELS, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
 import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
+import { confirmTables } from '../members/automatic-finish.ts'
 import type { MemberState } from '../member.ts'
 import { identify } from '../members/cluster-identity.ts'
 import type { Readiness } from '../members/readiness.ts'
@@ -33,6 +34,7 @@ type ServerMaintenance = Pick<
   | 'isDiskFull'
   | 'defragment'
   | 'confirmFeature'
+  | 'confirmTables'
   | 'usesFeature'
   | 'finishUpgrade'
   | 'identify'
@@ -51,6 +53,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
     confirmFeature: levels.confirm,
+    confirmTables: (deadlineMs, done) => confirmTables(member, deadlineMs, done),
     finishUpgrade: (deadlineMs, done) => finishUpgrade(member, deadlineMs, done),
     usesFeature: (name) => levels.current >= LEVELS[name],
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
