@@ -19,13 +19,16 @@ test('every character has the same words and the same fold in every runtime', ()
     for (const text of [characters.join('\u0301\u0323 '), characters.join('')])
       hash.update(JSON.stringify([foldCase(text), tokensOf(text)]))
   }
-  assert.equal(hash.digest('hex'), 'HASH')
+  assert.equal(hash.digest('hex'), 'e2cdfc5aee82d42780ccc30e84d639def115d8b8b5d0145048bc012b3462b5cb')
 })
 
 test('the elements of a record are frozen', () => {
   const record = { title: "O'Neil's RE-2026 c++", body: [{ n: 7 }, 'iPhone 15 🔥 030 1234 5678'] }
   const elements = wordElementsOf(record, parseField('[words][v2]title,body')?.words ?? assert.fail())
-  assert.equal(createHash('sha256').update(elements.join()).digest('hex'), 'ELEMENTS')
+  assert.equal(
+    createHash('sha256').update(elements.join()).digest('hex'),
+    '621ef2adeecd8bf68d3919789d2d936823fb78e632853929bd16e906870abc39',
+  )
 })
 
 test('a code, a number or a name is found however it is typed', () => {
