@@ -1,6 +1,7 @@
 /** `skein/better-auth` with the real package, which is installed from npm beside the packed Skein. */
 import assert from 'node:assert/strict'
 import { appendFileSync, cpSync, readFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { freePorts } from '../../../src/platform/world/node/index.ts'
@@ -33,6 +34,12 @@ test('better-auth’s published adapter tests pass', async (t) => {
 
 test('no ordinary flow of better-auth scans a table', async (t) => {
   assert.match(await runSpec(t, 'flows.spec.mjs'), /Tests +\d+ passed/)
+})
+
+const lacksSqlite = !isBuiltin('node:sqlite') && 'node:sqlite needs Node.js 22'
+
+test('concurrent flows end as they do on SQLite', { skip: lacksSqlite }, async (t) => {
+  assert.match(await runSpec(t, 'sqlite.spec.mjs'), /Tests +6 passed/)
 })
 
 /** Follows the guide's server, and calls it as a browser would. */

@@ -61,10 +61,10 @@ test('only constant scalar defaults are inferred', () => {
   for (const field of others) assert.equal(inferred(field), field)
   // Valibot keeps an object's fields in `entries`.
   const standard = (value: unknown) => ({ '~standard': { version: 1, validate: () => ({ value }) } }) as const
-  assert.equal(
-    inferred('n', { ...standard({}), entries: { n: standard(3) } } as StandardSchema<unknown>),
-    'n[default=3]',
-  )
+  // There the object decides about a missing key: it skips a pipe, and applies the default of `exactOptional`.
+  const valibot = (ofObject: object, ofField: unknown) =>
+    inferred('n', { ...standard(ofObject), entries: { n: standard(ofField) } } as StandardSchema<unknown>)
+  assert.deepEqual([valibot({ n: 3 }, undefined), valibot({}, 3)], ['n[default=3]', 'n'])
 })
 
 clusterTest(
