@@ -46,6 +46,7 @@ import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
 import { SEARCH_MUTANTS } from './mutants/search.ts'
 import { TABLE_MIGRATION_MUTANTS } from './mutants/table-migrations.ts'
+import { EDITION_MUTANTS } from './mutants/editions.ts'
 import { TABLE_MUTANTS } from './mutants/tables.ts'
 import { TOTAL_INDEX_MUTANTS } from './mutants/total-indexes.ts'
 import { SHARDED_INDEX_MUTANTS } from './mutants/sharded-indexes.ts'
@@ -101,6 +102,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TABLE_MIGRATION_MUTANTS,
   ...SHARDED_INDEX_MUTANTS,
   ...SEARCH_MUTANTS,
+  ...EDITION_MUTANTS,
   ...QUERY_MUTANTS,
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,

@@ -21,6 +21,7 @@ async function checkConditions(host: string, serve: (world: World) => S3Bucket['
   const play = async (): Promise<void> => {
     assert.equal(await target.hasConditionalWrites?.(), true)
     assert.equal(await target.put('log/1', utf8('first'), 'new'), true)
+    await target.get('outage').catch(() => undefined)
     await simulation.sleep(1_000)
     assert.equal(await target.put('log/1', utf8('second'), 'new'), false)
     assert.deepEqual(await target.list(''), [{ name: 'log/1', sizeBytes: 5 }])
@@ -43,6 +44,8 @@ function hasGoogleSignature({ method, path, fields }: S3Request): boolean {
 function googleCloudStorage(): S3Bucket['send'] {
   const server = new MemoryS3()
   return async (request, signal) => {
+    // A front end's error has no header of the service.
+    if (request.path.endsWith('/outage')) return errorOf(503, 'SlowDown')
     const fields = new Map(request.fields)
     const has = (prefix: string): boolean => [...fields.keys()].some((name) => name.startsWith(prefix))
     if (has('x-amz-') && has('x-goog-')) return errorOf(400, 'ExcessHeaderValues')

@@ -72,4 +72,54 @@ export const ARCHIVE_DAMAGE_MUTANTS: readonly Mutant[] = [
     edits: edit('backup/s3-backend', 'isTranslated ? {', 'isTranslated && !isGoogle ? {'),
     test: { file: 'src/ops/backup/s3-providers.test.ts', name: 'Google Cloud Storage gets its own precondition' },
   },
+  {
+    name: 'fallback-restore-sends-no-image',
+    bug: 'the writer keeps a damaged image as its newest',
+    edits: [
+      {
+        file: 'src/ops/archive/restore.ts',
+        text: 'needsImage: damaged.length > 0',
+        replacement: 'needsImage: damaged.length > 1',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/damage.long.test.ts',
+      name: 'a restore that has bypassed a damaged image sends a new one',
+    },
+  },
+  {
+    name: 'handover-ignores-lost-chunk',
+    bug: 'an owner hands over without a chunk that only it has',
+    edits: [
+      {
+        file: 'src/ops/archive/upkeep.ts',
+        text: 'this.#passes(await this.#lostChunk())',
+        replacement: 'await this.#lostChunk()',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/damage.long.test.ts',
+      name: 'an owner sends a lost chunk again before it hands over',
+    },
+  },
+  {
+    name: 'io-error-is-damage-at-once',
+    bug: 'one failed read of the target loses an object',
+    edits: [
+      { file: 'src/ops/archive/target-files.ts', text: 'READS_OF_DAMAGE = 8', replacement: 'READS_OF_DAMAGE = 2' },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/damage.long.test.ts',
+      name: 'a passing I/O error of the target costs a restore no object',
+    },
+  },
+  {
+    name: 'archived-ignores-lost-record',
+    bug: 'archived() confirms writes behind a record that is gone',
+    edits: [{ file: 'src/ops/archive/upkeep.ts', text: 'pages > 1 &&', replacement: 'pages > 0 &&' }],
+    test: {
+      file: 'src/lab/scenarios/archive/damage.long.test.ts',
+      name: 'archived() waits for the repair of a lost record',
+    },
+  },
 ]

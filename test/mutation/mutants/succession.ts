@@ -63,4 +63,69 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/objects/s3/write-object.ts', text: 'content !== undefined && ', replacement: 'false && ' }],
     test: directed('an upload that its client has given up does not commit once its chunks are archived'),
   },
+  {
+    name: 'standby-forgets-rival-during-drain',
+    bug: 'after a long drain, a standby claims ahead of the server that has asked',
+    edits: [
+      {
+        file: 'src/ops/archive/succession.ts',
+        text: 'askedAtMs: nowMs, isGranted',
+        replacement: 'askedAtMs: state.askedAtMs, isGranted',
+      },
+    ],
+    test: {
+      file: 'src/ops/archive/succession.test.ts',
+      name: 'a standby leaves the closed archive to the server that has asked, however long the drain was',
+    },
+  },
+  {
+    name: 'successor-asks-while-behind',
+    bug: 'a successor asks before it has caught up',
+    edits: [
+      { file: 'src/ops/archive/takeover.ts', text: 'roundMs < lastRoundMs', replacement: 'roundMs > lastRoundMs' },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/acknowledge.long.test.ts',
+      name: 'a successor asks only once it has caught up',
+    },
+  },
+  {
+    name: 'partly-written-directory-is-replaced',
+    bug: 'a directory with newer writes in only some groups is overwritten',
+    edits: [{ file: 'src/ops/archive/standby.ts', text: 'logs.some(', replacement: 'logs.every(' }],
+    test: {
+      file: 'src/lab/scenarios/archive/acknowledge.long.test.ts',
+      name: 'a directory that has written without its backup is not replaced',
+    },
+  },
+  {
+    name: 'acknowledges-before-image-of-break',
+    bug: 'a write behind a break is acknowledged before a restore can reach it',
+    edits: [
+      {
+        file: 'src/ops/archive/writer.ts',
+        text: 'restorableSerial: () => (this.isRestorable ?',
+        replacement: 'restorableSerial: () => (this.isConnected ?',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/acknowledge.long.test.ts',
+      name: 'no write behind a break is acknowledged before its image is complete',
+    },
+  },
+  {
+    name: 'standby-claims-before-break',
+    bug: 'a standby ignores the image of a break, and claims with older data',
+    edits: [
+      {
+        file: 'src/ops/archive/restore.ts',
+        text: '(await archive.images()).some(({ number }) => number > replay.last.number)',
+        replacement: '(await archive.images()).some(({ number }) => number > head.number)',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/damage.long.test.ts',
+      name: 'a standby does not claim with the state from before a break whose image it has listed',
+    },
+  },
 ]

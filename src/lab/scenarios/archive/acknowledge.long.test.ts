@@ -217,7 +217,8 @@ test('a standby gives up on a successor that stays, and never displaces it', asy
 
 test('a directory that has written without its backup is not replaced', async () =>
   onSite(HANDS_OVER, async (site) => {
-    const { machine: old } = await beginStore(site)
+    const { machine: old, client } = await beginStore(site)
+    await client.spaces.create('untouched', { kind: 'available' })
     await site.stop(old)
     await site.start(old, { backup: false })
     await site.connect(old).put('order', 'only here')
@@ -226,4 +227,33 @@ test('a directory that has written without its backup is not replaced', async ()
     await assert.rejects(site.start(old), { code: 'wrong-instance' })
     await site.start(old, { backup: false })
     assert.equal(await textOf(site.connect(old), 'order'), 'only here')
+  }))
+
+test('no write behind a break is acknowledged before its image is complete', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { client } = await beginStore(site)
+    for (const name of site.bucket.files.keys()) if (name.includes('/images/')) site.bucket.files.delete(name)
+    site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/images/') ? 'refuse' : undefined)
+    await assert.rejects(client.maintenance.archived({ timeoutMs: 3_000 }))
+    assert.equal(await codeOf(client.put('order', 'packed', { timeoutMs: 3_000 })), 'outcome-unknown')
+  }))
+
+test('a successor asks only once it has caught up', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { client } = await beginStore(site)
+    await client.buckets.create('photos')
+    const store = async (name: string) => client.bucket('photos').put(name, new Uint8Array(100_000))
+    await store('first')
+    const next = site.addMachine()
+    const requests: string[] = []
+    site.bucket.intercept = (method, name, from) => {
+      if (from !== next.process.name) return undefined
+      if (method === 'put' && name.includes('/log/')) requests.push('ask')
+      if (method !== 'get' || !name.includes('/chunks/')) return undefined
+      // The owner stores another object during each of the first two downloads.
+      if (requests.push('download') <= 2) void store(`during ${requests.length}`)
+      return 1_800 - 200 * requests.length
+    }
+    await site.start(next)
+    assert.deepEqual(requests.slice(0, 4), ['download', 'download', 'download', 'ask'])
   }))
