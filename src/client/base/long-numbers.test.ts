@@ -19,6 +19,7 @@ clusterTest('no number of another writer is rounded in silence', async ({ client
         '1234567890123456789',
         '-9007199254740993',
         '9223372036854775808',
+        '9999999999999999.9',
         '1234567.123456789012345678',
       ]) {
         await raw.put('order', `{"n":[${number}],"paid":false}`)

@@ -15,7 +15,17 @@ test('a location is a bucket, plainly a path, or refused', () => {
     'shop-2026-03-01T14:30:00+01:00.skein',
   ]
   for (const path of paths) assert.equal(isBucketLocation(path), false, path)
-  const urls = ['S3://b', 'gs://b', 'https://b/x', 's3:/b', 's3:b', 's3//b', 'arn:aws:s3:::b', 'b.s3.amazonaws.com/x']
+  const urls = [
+    'S3://b',
+    'gs://b',
+    'https://b/x',
+    's3:/b',
+    's3:b',
+    's3//b',
+    'arn:aws:s3:::b',
+    'b.s3.amazonaws.com/x',
+    'storage.googleapis.com/b',
+  ]
   const remotes = ['ann@host:/srv', 'minio:9000/b', '10.0.0.15:9000/b', 'remote:b']
   const unexpanded = [
     '"s3://b"',
@@ -33,7 +43,7 @@ test('a location is a bucket, plainly a path, or refused', () => {
 
 test('the refusal of a URL has no password', () => {
   assert.throws(
-    () => isBucketLocation('https://ann:secret@host/b'),
+    () => isBucketLocation('https://ann:a/secret@host/b'),
     ({ message }: Error) => !message.includes('secret'),
   )
 })

@@ -6,11 +6,14 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g
 /** Programs print a double with up to 17 digits, of which the last mean nothing. */
 const MAX_PRINTED_DIGITS = 17
 
+const LONG_INTEGER = /\d{16}/
+
 const digitsOf = (decimal: string): string =>
-  decimal
-    .replace(/e.*/i, '')
-    .replaceAll(/\D/g, '')
-    .replaceAll(/^0+|0+$/g, '')
+  /[1-9](?:\d*[1-9])?/.exec(decimal.replace(/e.*/i, '').replaceAll(/\D/g, ''))?.[0] ?? ''
+
+/** The numbers of a valid JSON text, as they are written. */
+export const numbersIn = (json: string): readonly string[] =>
+  (json.match(STRING_OR_NUMBER) ?? []).filter((token) => !token.startsWith('"'))
 
 export function isExact(decimal: string): boolean {
   if (!MAY_ROUND.test(decimal)) return true
@@ -20,7 +23,11 @@ export function isExact(decimal: string): boolean {
 }
 
 /** Returns the first number of a valid JSON text that parsing would change. */
-export function roundedNumberIn(json: string): string | undefined {
-  if (!MAY_ROUND.test(json)) return undefined
-  return json.match(STRING_OR_NUMBER)?.find((token) => !token.startsWith('"') && !isExact(token))
+export function roundedNumberIn(json: string, matters: (number: string) => boolean = () => true): string | undefined {
+  return MAY_ROUND.test(json) ? numbersIn(json).find((number) => !isExact(number) && matters(number)) : undefined
+}
+
+/** The same for integers. Every read asks, so its first test is cheaper, and no UUID passes it. */
+export function roundedIntegerIn(json: string): string | undefined {
+  return LONG_INTEGER.test(json) ? roundedNumberIn(json, (number) => /^-?\d+$/.test(number)) : undefined
 }

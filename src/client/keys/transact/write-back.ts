@@ -1,5 +1,5 @@
 /** What `update` and `transact` do when they write a value that they have read as JSON. */
-import { excerpt, failure, latin1, roundedDecimalIn, SkeinError, text } from '../../../platform/base/index.ts'
+import { excerpt, failure, latin1, numbersIn, roundedNumberIn, SkeinError, text } from '../../../platform/base/index.ts'
 import { checkWriteBack, hasSchema, type Codec } from '../../base/codec.ts'
 import { keepUnknownFields } from '../../base/unknown-fields.ts'
 
@@ -20,7 +20,9 @@ export function writeBackOf<T>(view: {
 }
 
 const withoutRounding: WriteBack = (keyBytes, stored, next) => {
-  const rounded = roundedDecimalIn(latin1(stored), () => latin1(next))
+  let written: ReadonlySet<string> | undefined
+  const isKept = (number: string): boolean => (written ??= new Set(numbersIn(latin1(next)))).has(String(Number(number)))
+  const rounded = roundedNumberIn(latin1(stored), isKept)
   if (rounded === undefined) return next
   const key = text(keyBytes)
   const message = `cannot update ${JSON.stringify(key)}: JavaScript would round its number ${excerpt(rounded)}`
