@@ -7,6 +7,30 @@ const UNICODE = '17.0'
 if (process.versions.unicode !== UNICODE)
   throw new Error(`the table is of Unicode ${UNICODE}, but this runtime has ${process.versions.unicode}`)
 
+/** Latin, Greek, Cyrillic, Hebrew, Arabic, India's scripts, Tibetan, Myanmar, Hangul, kana, and compatibility forms. */
+const BLOCKS =
+  /[\xa0-\u052f\u0591-\u06ff\u0900-\u0dff\u0f00-\u11ff\u1e00-\u1fff\u2126-\u212b\u3041-\u30ff\uac00-\ud7a3\uf900-\ufad9]/
+/** Only these matter to normalization, and Unicode never changes that for an assigned character. */
+const partners = new Set()
+for (let code = 0xa0; code <= 0xffff; code++) {
+  const character = String.fromCodePoint(code)
+  const parts = character.normalize('NFD')
+  if (!BLOCKS.test(character)) continue
+  if (parts !== character) for (const part of character + parts) partners.add(part.codePointAt(0))
+  else if (/\p{M}/u.test(character)) partners.add(code)
+}
+const composable = []
+for (let code = 0xa0; code <= 0xffff; code++) {
+  const character = String.fromCodePoint(code)
+  const last = composable.at(-1)
+  // A range may span other assigned characters.
+  if (!BLOCKS.test(character) || /\p{Cn}/u.test(character)) Object.assign(last ?? {}, { isClosed: true })
+  else if (!partners.has(code)) continue
+  else if (last === undefined || last.isClosed) composable.push({ start: code, end: code })
+  else last.end = code
+}
+const escaped = (code) => `\\u${code.toString(16).padStart(4, '0')}`
+
 const isOne = (text) => [...text].length === 1
 
 /** Unicode's simple case folding, in lower case. İ joins i, as Turkish has it, and the dotless ı stays apart. */
@@ -44,6 +68,9 @@ export const CASE_STARTS: readonly number[] = ${list(folds.map(({ start }) => st
 export const CASE_LENGTHS: readonly number[] = ${list(folds.map(({ start, end }) => end - start + 1))}
 export const CASE_STEPS: string = '${folds.map(({ step = 1 }) => step).join('')}'
 export const CASE_SHIFTS: readonly number[] = ${list(folds.map(({ shift }) => shift))}
+
+/** The ranges of a character class: what \`lower\` and \`words\` compose, besides ASCII. */
+export const COMPOSABLE: string = '${composable.map(({ start, end }) => escaped(start) + (end > start ? `-${escaped(end)}` : '')).join('')}'
 
 /** The zero of each script's ten digits. */
 export const DIGIT_ZEROS: readonly number[] = ${list([0x30, ...zeros])}

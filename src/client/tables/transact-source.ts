@@ -168,13 +168,13 @@ async function guard(spec: QuerySpec, reads: ReadSet, select: Select, result: Se
   const { keys } = spec
   const { revision, summary } = result
   const { ranges = [], isCounted = false } = summary.guards ?? {}
-  const terms = summary.index?.[1] === select.search?.field ? select.search?.terms : undefined
-  await forEachConcurrently(ranges, async (range) => {
+  await forEachConcurrently(ranges, async ({ terms, ...range }) => {
     if (summary.index === undefined) return guardKeys(spec, reads, range, revision)
     const compare = { ...range, definition: { prefix: new Uint8Array(0), fields: summary.index }, revision }
-    const index = terms?.length
-      ? INDEX_SEARCH_COMPARE.encode({ ...compare, terms, isCount: isCounted })
-      : (isCounted ? INDEX_COUNT_GUARD : INDEX_COMPARE).encode(compare)
+    const index =
+      terms.length > 0
+        ? INDEX_SEARCH_COMPARE.encode({ ...compare, terms, isCount: isCounted })
+        : (isCounted ? INDEX_COUNT_GUARD : INDEX_COMPARE).encode(compare)
     return guardIndex(reads, keys, index, latin1(keys.key))
   })
 }

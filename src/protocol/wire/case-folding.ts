@@ -1,20 +1,19 @@
 /** The second edition of `lower`: case folding and composition, which must be the same in every runtime and for ever. */
 import { invariant } from '../../platform/base/index.ts'
-import { CASE_LENGTHS, CASE_SHIFTS, CASE_STARTS, CASE_STEPS } from './fold-table.ts'
+import { CASE_LENGTHS, CASE_SHIFTS, CASE_STARTS, CASE_STEPS, COMPOSABLE } from './fold-table.ts'
 import { lastAtMost } from './words.ts'
 
 const ASCII = /^[^\x80-\uffff]*$/
 const CAPITAL_OR_OTHER = /[A-Z\x80-\u{10ffff}]/gu
-/**
- * Unicode never changes the normal form of an assigned character, and every runtime knows those of these blocks: Latin,
- * Greek, Cyrillic, Hebrew, Arabic, the scripts of India, Tibetan, Myanmar, Hangul, kana, and letterlike symbols.
- */
-const COMPOSABLE =
-  /[ -\u052f\u0591-\u06ff\u0900-\u0dff\u0f00-\u11ff\u1e00-\u1fff\u2126-\u212b\u3041-\u30ff\uac00-\ud7a3\uf900-\ufad9]+/g
+/** Ordering a run of marks takes quadratic time, so a long run is split: before an ASCII character, if it has one. */
+const COMPOSABLE_RUN = /* @__PURE__ */ new RegExp(
+  `[ -~${COMPOSABLE}]{1,256}(?![${COMPOSABLE}])|[ -~${COMPOSABLE}]{1,256}`,
+  'g',
+)
 
 export function compose(text: string): string {
   invariant('e\u0301'.normalize() === '\xe9', 'runtime-normalizes-text')
-  return text.replace(COMPOSABLE, (run) => run.normalize())
+  return text.replace(COMPOSABLE_RUN, (run) => run.normalize())
 }
 
 /** Equal for texts that differ only in case, or in how their accents are encoded. */

@@ -19,7 +19,7 @@ test('every character has the same words and the same fold in every runtime', ()
     for (const text of [characters.join('\u0301\u0323 '), characters.join('')])
       hash.update(JSON.stringify([foldCase(text), tokensOf(text)]))
   }
-  assert.equal(hash.digest('hex'), 'e2cdfc5aee82d42780ccc30e84d639def115d8b8b5d0145048bc012b3462b5cb')
+  assert.equal(hash.digest('hex'), '2296c3480e577987e9b833fb937a11f0521aaa049551da22299f7c39df55f183')
 })
 
 test('the elements of a record are frozen', () => {
@@ -27,7 +27,7 @@ test('the elements of a record are frozen', () => {
   const elements = wordElementsOf(record, parseField('[words][v2]title,body')?.words ?? assert.fail())
   assert.equal(
     createHash('sha256').update(elements.join()).digest('hex'),
-    '621ef2adeecd8bf68d3919789d2d936823fb78e632853929bd16e906870abc39',
+    '91d60849963a5388e315dc28d074de1f2fb0306f5083441ab16ed80fdd19aa1f',
   )
 })
 
@@ -40,6 +40,14 @@ test('a code, a number or a name is found however it is typed', () => {
     ['GB29 NWBK 6016 1331 9268 19', 'GB29NWBK60161331926819'],
     ["O'Brien", 'O’Brien', 'OʼBrien', 'O´Brien', 'OBrien'],
     ['e-mail', 'email'],
+    ['Node.js', 'nodejs'],
+    ['AT&T', 'att'],
+    ['ABC_123', 'abc123', 'ABC/123'],
+    ['1,000', '1000'],
+    ['16 GB', '16GB'],
+    ['Acme® rocket', 'Acme™ rocket', 'Acme rocket'],
+    ['مدرسة', 'مدرسه'],
+    ['Disney+', 'Disney'],
     ['علي', 'علی'],
     ['한국', '한국'.normalize('NFD')],
     ['👍', '👍🏽'],
@@ -56,6 +64,11 @@ test('a code, a number or a name is found however it is typed', () => {
     ["O'Brien's house", 'obrien house'],
     ['C++ developer', 'c developer'],
     ['order 7', 'order# 7'],
+    ['C++17', 'c++'],
+    ['john+tag@example.com', 'john+'],
+    ['+15551234567', '555 123 4567'],
+    ['+49 30 12345678', '030 12345678'],
+    ['RE00123', '123'],
     ['2×3 手机壳', '手机'],
   ] as const)
     assert.ok(finds(text, typed), `${typed} in ${text}`)
@@ -79,12 +92,24 @@ test('what is not there is not found', () => {
   assert.ok(finds('Deals', ' '))
 })
 
-test('words are found through arrays and objects, at any depth and length', () => {
+test('words are found through arrays and objects, at any depth', () => {
   assert.ok(finds([{ body: 'Hello' }, { body: 'A refund' }], 'refund', 'text.body'))
   assert.ok(!finds([{ author: 'refund' }], 'refund', 'text.body'))
   assert.ok(finds({ en: 'Refund' }, 'refund'))
   assert.ok(finds(JSON.parse(`${'['.repeat(20_000)}"deep"${']'.repeat(20_000)}`), 'deep'))
-  assert.ok(finds(`${Array.from({ length: 30_000 }, (_, n) => `word${n}`).join(' ')} last`, 'last'))
+})
+
+test('other forms displace no word, and the words of a record are bounded', () => {
+  const codes = (count: number) => Array.from({ length: count }, (_, n) => `code${n}`).join('; ')
+  assert.ok(finds(`${codes(5_999)} last`, 'last'))
+  assert.ok(!finds(`${codes(6_000)} last`, 'last'))
+  assert.ok(!finds(['a '.repeat(100_000), 'last'], 'last'))
+})
+
+test('a long run of marks is composed in pieces', () => {
+  const marks = '\u0301'.repeat(1_000) + '\u0323'.repeat(1_000)
+  assert.notEqual(foldCase(marks), marks.normalize())
+  assert.equal(foldCase('e\u0301'.repeat(1_000)), 'é'.repeat(1_000))
 })
 
 test('lower ignores case and the encoding of accents, but no accent', () => {

@@ -72,8 +72,8 @@ test('a record has a bounded number of words, from a bounded length of text', ()
   const texts = parseField('[words]a,b')?.words ?? assert.fail()
   assert.deepEqual(wordElementsOf({ a: ['É', 7, ['no']], b: 'e я' }, texts), ['\x07\0', '\x07e\0', '\x07\xd1\x8f\0'])
   const many = Array.from({ length: 3_000 }, (_, at) => `w${at}`).join(' ')
-  assert.equal(wordElementsOf({ a: many, b: 'more' }, texts).length, 1 + MAX_INDEXED_TEXT.words)
-  const long = { a: ' '.repeat(MAX_INDEXED_TEXT.characters - 3), b: 'in out' }
+  assert.equal(wordElementsOf({ a: many, b: 'more' }, texts).length, 1 + MAX_INDEXED_TEXT[1].words)
+  const long = { a: ' '.repeat(MAX_INDEXED_TEXT[1].characters - 3), b: 'in out' }
   assert.deepEqual(wordElementsOf(long, texts), ['\x07\0', '\x07in\0'])
 })
 

@@ -57,21 +57,31 @@ clusterTest(
   { beginsAsOlder: true },
 )
 
-clusterTest('a record that has both readings of a search comes once, also in a table', async ({ clients: [ann] }) => {
-  const notes = ['INV-2026-00123', 'INV202600123', '00123 of 2026, INV', 'INV-2026-00124']
-  const view = ann.with<{ note: string }>({ prefix: 'n/' })
-  const table = ann.table<{ note: string }>('notes', { search: ['note'] })
-  await ann.writeMany(notes.map((note, n) => view.op.put(`${n}`, { note })))
-  await table.insertMany(notes.map((note, n) => ({ id: `${n}`, note })))
-  const byNote = view.index([words(['note'])]).where()
-  const [query, ofTable] = [byNote.search('inv-2026-00123'), table.search('inv-2026-00123')]
-  assert.equal(keysOf((await query.page()).entries), '0,1,2')
-  assert.equal((await ofTable.page()).records.map(({ id }) => id).join(), '0,1,2')
-  const inTransaction = await ann.transact(async (tx) => [await tx.count(query), await tx.count(ofTable)])
-  assert.deepEqual([await query.count(), await ofTable.count(), ...inTransaction], [3, 3, 3, 3])
-  assert.equal((await ofTable.explain()).examined, 4)
-  assert.deepEqual([await byNote.search('€').count(), await table.search('€').count()], [0, 0])
-})
+clusterTest(
+  'a record that has both readings of a search comes once, also in a table',
+  async ({ clients: [ann, bob] }) => {
+    const notes = ['INV-2026-00123', 'INV202600123', '00123 of 2026, INV', 'INV-2026-00124']
+    const view = ann.with<{ note: string }>({ prefix: 'n/' })
+    const table = ann.table<{ note: string }>('notes', { search: ['note'] })
+    await ann.writeMany(notes.map((note, n) => view.op.put(`${n}`, { note })))
+    await table.insertMany(notes.map((note, n) => ({ id: `${n}`, note })))
+    const byNote = view.index([words(['note'])]).where()
+    const [query, ofTable] = [byNote.search('inv-2026-00123'), table.search('inv-2026-00123')]
+    assert.equal(keysOf((await query.page()).entries), '0,1,2')
+    assert.equal((await ofTable.page()).records.map(({ id }) => id).join(), '0,1,2')
+    const inTransaction = await ann.transact(async (tx) => [await tx.count(query), await tx.count(ofTable)])
+    assert.deepEqual([await query.count(), await ofTable.count(), ...inTransaction], [3, 3, 3, 3])
+    assert.equal((await ofTable.explain()).examined, 4)
+    const counts: number[] = []
+    await ann.transact(async (tx) => {
+      const run = counts.push(await tx.count(ofTable))
+      await bob.table<{ note: string }>('notes').insert({ note: run === 1 ? 'inv202600123 again' : 'no conflict' })
+      tx.do(view.op.put('out', { note: '' }))
+    })
+    assert.deepEqual(counts, [3, 4])
+    assert.deepEqual([await byNote.search('€').count(), await table.search('€').count()], [0, 0])
+  },
+)
 
 clusterTest('best finds an exact title behind any number of newer matches', async ({ clients: [ann] }) => {
   const pages = ann.with<{ title: string; body: string; n: number }>({ prefix: 'pages/' })
@@ -113,4 +123,7 @@ clusterTest('a field inside an array is refused, and does not count as missing',
   assert.equal(await bySku.count(), 0)
   await bob.put('orders/1', '{"lines":[{"sku":"A7"}]}')
   await assert.rejects(bySku.count(), /cannot reach lines.sku in "orders\/1"/)
+  const table = ann.table<Record<string, unknown>>('orders')
+  await table.insert({ lines: [{ sku: 'A7' }] })
+  await assert.rejects(table.where({ 'lines.sku': 'A7' } as never).count(), /cannot reach lines.sku/)
 })

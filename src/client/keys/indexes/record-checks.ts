@@ -93,7 +93,7 @@ export class DeclaredIndexes {
     if (stored === undefined) return
     const output = outputOf(codec, value)
     for (const { definition, layout, mayFail } of covering) {
-      checkReachable({ definition, layout }, keyBytes, stored)
+      checkReachable(layout.paths, keyBytes, stored)
       const oddity = mayFail ? encodeRecord(layout, key, stored).oddity : undefined
       if (oddity !== undefined) {
         const problem = `${quoted(keyBytes)} does not fit ${describeIndex(definition)}: ${oddity}`
@@ -113,8 +113,8 @@ export const hasNestedPath = ({ paths }: IndexLayout): boolean =>
   )
 
 /** In MongoDB, `lines.sku` reaches into each element of `lines`. Here such a field would count as missing. */
-export function checkReachable({ definition, layout }: Declared, key: Uint8Array, record: object | undefined): void {
-  const hidden = layout.paths
+export function checkReachable(paths: readonly FieldPath[], key: Uint8Array, record: object | undefined): void {
+  const hidden = paths
     .flatMap((path) => path.words?.filters ?? path)
     .find(
       (path) => path.steps.length > 1 && fieldOf(record, path) === undefined && valuesAlong(record, path).length > 0,
@@ -122,8 +122,8 @@ export function checkReachable({ definition, layout }: Declared, key: Uint8Array
   if (hidden !== undefined)
     refuse(
       'invalid-request',
-      `${describeIndex(definition)} cannot reach ${hidden.name} in ${quoted(key)}: it is inside an array, or its key has a dot`,
-      'Copy such values into an array of their own, and index that, as in skus[].',
+      `an index or a query cannot reach ${hidden.name} in ${quoted(key)}: it is inside an array, or its key has a dot`,
+      'Copy such values into an array of their own, and use that, as in skus[].',
     )
 }
 
