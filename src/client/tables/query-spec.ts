@@ -106,14 +106,14 @@ export function withText(spec: QuerySpec, text: unknown): QuerySpec {
   if (typeof text !== 'string')
     refuse('invalid-request', `search takes a string, not ${text === null ? 'null' : typeof text}`)
   if (spec.text !== undefined) refuse('invalid-request', 'a query takes one search: join the texts')
-  return { ...spec, text }
+  const hasReading = parseSearch(text, 2).length > 0
+  return { ...spec, text, conditions: hasReading ? spec.conditions : [...spec.conditions, NO_RECORD] }
 }
 
 export function filterOf({ of: { wordsField }, conditions, text }: QuerySpec): SelectFilter {
   if (wordsField === undefined || text === undefined) return { conditions, search: undefined }
   const readings = parseSearch(text, 2).map((words) => words.slice(0, MAX_SEARCH_WORDS).map(termOf))
-  const [first, second] = readings
-  if (first === undefined) return { conditions: [NO_RECORD], search: undefined }
+  const [first = [], second] = readings
   const terms = first.filter((term) => second?.includes(term) !== false)
   const rest = second === undefined ? [] : readings.map((own) => own.filter((term) => !terms.includes(term)))
   return {
