@@ -1,8 +1,16 @@
 /** `bucket.get`. After a connection fails, the download resumes at the next byte, if the object still has its ETag. */
-import { concatBytes, documentText, failure, refuse, SkeinError, toHex } from '../../platform/base/index.ts'
+import {
+  concatBytes,
+  decodeHeader,
+  documentText,
+  failure,
+  refuse,
+  SkeinError,
+  toHex,
+} from '../../platform/base/index.ts'
 import { parseHttpDate, type Http1ResponseHead } from '../../protocol/http/index.ts'
 import { cancelled } from '../rpc/index.ts'
-import { decodeHeader, describeHeaders, unquotedEtag, versionField } from './headers.ts'
+import { describeHeaders, unquotedEtag, versionField } from './headers.ts'
 import type { HttpConnection } from './http-connection.ts'
 import { send, type ObjectName, type ObjectRequests } from './requests.ts'
 import { isContent, notAResult } from './responses.ts'

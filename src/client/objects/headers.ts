@@ -1,14 +1,5 @@
 /** Converts between the options and results of `client.bucket` and an object's HTTP headers. Text is sent as UTF-8. */
-import {
-  encodedWord,
-  headerText,
-  isWellFormedText,
-  latin1,
-  metadataText,
-  quote,
-  refuse,
-  utf8,
-} from '../../platform/base/index.ts'
+import { encodedWord, isWellFormedText, latin1, metadataText, quote, refuse, utf8 } from '../../platform/base/index.ts'
 import type { ObjectInfo, PutObjectOptions } from './types.ts'
 
 const METADATA_PREFIX = 'x-amz-meta-'
@@ -64,10 +55,6 @@ export const unquotedEtag = (etag: string | undefined = ''): string => etag.repl
 /** S3 calls the version of an object that was written without versioning `null`. */
 export const versionField = (version: string | undefined): Pick<ObjectInfo, 'version'> =>
   version === undefined || version === 'null' ? {} : { version }
-
-/** `value` is the header's bytes, in Latin-1. */
-export const decodeHeader = (name: string, value: string): string =>
-  name.startsWith(METADATA_PREFIX) ? metadataText(value) : headerText(value)
 
 /** Returns what an object's decoded headers say about it. */
 export function describeHeaders(

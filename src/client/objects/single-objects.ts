@@ -1,6 +1,5 @@
 /** Calls on one object that need no S3 access key: its versions, deletion, and presigned URLs. */
-import { decodeHeader } from './headers.ts'
-import { latin1, ok, refuse, utf8 } from '../../platform/base/index.ts'
+import { decodeHeader, latin1, ok, refuse, utf8 } from '../../platform/base/index.ts'
 import {
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_RESPONSE,

@@ -20,3 +20,6 @@ const fromQ = (content: string): string =>
   content.replaceAll('_', ' ').replaceAll(/=([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
 
 export const encodedWord = (text: string): string => `=?UTF-8?B?${toBase64(utf8(text))}?=`
+
+export const decodeHeader = (name: string, value: string): string =>
+  name.startsWith('x-amz-meta-') ? metadataText(value) : headerText(value)

@@ -125,7 +125,7 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
   {
     name: 'finish-locks-out-older-process',
     bug: 'the upgrade finishes while a process of the previous release shares the directory',
-    edits: [{ file: FINISH, text: 'olderCallers === 0', replacement: 'olderCallers >= 0' }],
+    edits: [{ file: FINISH, text: '&& olderCallers === 0', replacement: '&& olderCallers >= 0' }],
     test: { file: FINISH_TEST, name: 'the count restarts when the last process of the previous release has left' },
   },
   {

@@ -11,10 +11,10 @@ import type { ViewDefinition } from './scopes.ts'
 
 export type IndexEditions = { readonly current: ViewDefinition; readonly predecessor: ViewDefinition }
 
-type Decision = { readonly usesPredecessor: boolean; readonly isCreated: boolean; readonly untilMs: number }
+type EditionChoice = { readonly usesPredecessor: boolean; readonly isCreated: boolean; readonly untilMs: number }
 
 const ASK_AGAIN_MS = 1_000
-const FINAL: Decision = { usesPredecessor: false, isCreated: true, untilMs: Infinity }
+const FINAL: EditionChoice = { usesPredecessor: false, isCreated: true, untilMs: Infinity }
 /** More than a space has indexes. */
 const MAX_DECISIONS = 2_048
 
@@ -25,7 +25,7 @@ export const lacksEdition = (error: unknown): boolean =>
 export class EditionChoices {
   readonly #requests: Pick<IndexSource, 'isReady' | 'create'>
   readonly #clock: Clock
-  readonly #decisions = new Map<string, Decision>()
+  readonly #decisions = new Map<string, EditionChoice>()
 
   constructor(requests: Pick<IndexSource, 'isReady' | 'create'>, clock: Clock) {
     this.#requests = requests
@@ -48,7 +48,7 @@ export class EditionChoices {
     { current, predecessor }: IndexEditions,
     wasCreated: boolean,
     options: CallOptions | undefined,
-  ): Promise<Decision> {
+  ): Promise<EditionChoice> {
     if (await this.#requests.isReady(current, options)) return FINAL
     const creation = wasCreated ? 'created' : await this.#create(current, options)
     const usesPredecessor = creation === 'unsupported' || (await this.#requests.isReady(predecessor, options))

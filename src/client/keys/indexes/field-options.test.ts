@@ -40,7 +40,7 @@ clusterTest('servers apply lower and defaults, and conditions are folded', async
   const byEmail = users.index([lower('email')])
   assert.equal(keysOf(await byEmail.where().page()), '2,1,3')
   assert.equal(keysOf(await byEmail.where({ email: 'zOE@example.COM' }).page()), '1')
-  assert.equal(keysOf(await byEmail.where({ email: 'émile@example.com' }).page()), '')
+  assert.equal(keysOf(await byEmail.where({ email: 'émile@example.com' }).page()), '3')
   assert.equal(keysOf(await byEmail.where({ email: startsWith('AN') }).page()), '2')
   assert.equal(
     await users

@@ -58,7 +58,7 @@ test('a form stores its file with the headers of its fields', () => {
   const stored = service.must(`GET ${path}`)
   assert.deepEqual(
     [stored.text, ...['content-type', 'x-amz-meta-by', 'etag', 'x-amz-version-id'].map((name) => stored.fields[name])],
-    [CONTENT, 'text/plain', '\u00c3\u00a0', fields['etag'], fields['x-amz-version-id']],
+    [CONTENT, 'text/plain', '=?UTF-8?B?w6A=?=', fields['etag'], fields['x-amz-version-id']],
   )
   // No condition covers the content type of the file's part, or the headers of the POST.
   const sent = form(service)
