@@ -96,7 +96,8 @@ export async function runImport(parsed: Parsed, output: Output): Promise<number>
     usage('this format has its own types: --type FIELD=json only allows values unlike the stored ones')
   const isDryRun = parsed.flag('dry-run')
   return withTables(parsed, async (declared) => {
-    const target = targetOf(declared, name, parsed)
+    const replacesRecords = ifExisting === 'replace'
+    const target = { ...targetOf(declared, name, parsed), tenant: parsed.text('tenant'), replacesRecords }
     const readers = {
       jsonl: () => withStoredTypes(readJsonLines(bytesOf(path), options.encoding), target, typed),
       csv: () => readCsv(bytesOf(path), target, options),
@@ -105,7 +106,6 @@ export async function runImport(parsed: Parsed, output: Output): Promise<number>
     const report = await importTable({
       ...target,
       rows: readers[format](),
-      tenant: parsed.text('tenant'),
       ifExisting,
       isDryRun,
       freeBytes: async () => freeBytesOf(declared, parsed),

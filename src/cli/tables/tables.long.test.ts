@@ -168,3 +168,16 @@ test('the tables of an export have one revision, also in a sharded space', async
   await skein('import copy @orders.csv --space wide --create --per-tenant --type n=number')
   assert.match(await skein('table query copy --space wide --sum n'), / 2 +3\n/)
 })
+
+test('an import neither writes a reserved field nor erases a skipped one', async () => {
+  const notes = client.table('notes')
+  await notes.put('1', { title: 'a', body: 'kept' })
+  writeFileSync(pathOf('stamped.jsonl'), '{"title":"b"}\n{"title":"c","~v":1}\n')
+  assert.match(await skein('import notes @stamped.jsonl', 1), /line 2.*reserved/)
+  writeFileSync(pathOf('titles.csv'), 'id,title\n1,b\n')
+  assert.match(
+    await skein('import notes @titles.csv --existing replace --type body=skip', 1),
+    /would erase the stored body/,
+  )
+  assert.deepEqual(await notes.scan().all(), [{ id: '1', title: 'a', body: 'kept' }])
+})

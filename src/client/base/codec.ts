@@ -240,10 +240,13 @@ function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Ar
   }
 }
 
+/** A table's, whose records have fields in their keys. */
+export type KeyedCodec<T> = Codec<T> & { readonly decodeAt?: (raw: Uint8Array, key: Uint8Array) => T }
+
 /** Decodes a value. Throws `codec-failed`, with the value's key and `revision`, if the codec throws. */
 export function decodeValue<T>(codec: Codec<T>, key: Uint8Array, revision: number, raw: Uint8Array): T {
   try {
-    return codec.decode(raw)
+    return (codec as KeyedCodec<T>).decodeAt?.(raw, key) ?? codec.decode(raw)
   } catch (cause) {
     throw codecFailed('decode', codec as Codec<never>, key, revision, cause)
   }

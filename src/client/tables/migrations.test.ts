@@ -175,3 +175,19 @@ clusterTest('releases declare the same migrations in the same order', async ({ c
   const refused = { code: 'invalid-request', message: /has the migration b where this client declares c/ }
   await Promise.all([branch.migrated, branch.table.put('2', {})].map(async (call) => assert.rejects(call, refused)))
 })
+
+clusterTest(
+  'a record that a migration makes a duplicate holds up no other',
+  async ({ clients: [ann, bob], warnings }) => {
+    const mails = ['a', 'b', 'b', 'c'].map((mail, n) => ({ id: `${n}`, mail }))
+    await ann.table<{ mail: string }>('people').insertMany(mails)
+    const people = bob.table<{ mail: string; email: string }>('people', { unique: [['email']] })
+    await people.migrate('email', { fields: ['email'] }, (old) => ({ ...old, email: old.mail }))
+    assert.deepEqual(
+      (await storedOf(ann, '~/')).map((json) => json.includes('email')),
+      [true, true, false, true],
+    )
+    assert.equal(await people.where({ email: 'b' }).count(), 2)
+    assert.match(warnings.join(), /^migration-duplicate: .*people\/2/)
+  },
+)

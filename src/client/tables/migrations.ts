@@ -104,6 +104,8 @@ export class Migrations {
   }
 }
 
+const MAX_NAMED_DUPLICATES = 5
+
 type MigrationCall = Pick<Backfill, 'host' | 'limits'> & {
   readonly name: string
   readonly deadline: Deadline | undefined
@@ -119,7 +121,11 @@ async function runClaimed(backfill: Backfill, wait: MigrationCall): Promise<void
       const { kvs, next } = await readLagging(backfill, after)
       if (kvs.length === 0) return 'done'
       if ((await claim?.hold()) === false) return 'blocked'
-      await storeUpgraded(backfill, kvs)
+      for (const { message } of (await storeUpgraded(backfill, kvs)).slice(0, MAX_NAMED_DUPLICATES))
+        backfill.host.transactions.world.warn(
+          'migration-duplicate',
+          `the migration ${wait.name} skips a record: ${message}`,
+        )
       after = next
       return next === undefined ? 'done' : 'progressed'
     })

@@ -2,9 +2,9 @@
 import { failure, handleRejection, messageOf, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isJsonObject, parseField } from '../../protocol/wire/index.ts'
-import { codecs, type Codec } from '../base/codec.ts'
+import { codecs, hasSchema, type Codec, type KeyedCodec } from '../base/codec.ts'
 import { writeBackOf, type WriteBack } from '../keys/transact/write-back.ts'
-import { checkedRecord, writingCodecOf, type AnyRecord } from './records.ts'
+import { checkedRecord, withKeyFields, writingCodecOf, type AnyRecord } from './records.ts'
 import { STAMP, stamped, unstamped } from './stamps.ts'
 
 export type Migration = {
@@ -18,7 +18,7 @@ const PLAIN = codecs.json<AnyRecord>()
 export class TableVersion {
   readonly migrations: readonly Migration[]
   /** Decodes a stored record of any version. */
-  readonly codec: Codec<object>
+  readonly codec: KeyedCodec<object>
   readonly writingCodec: Codec<AnyRecord>
   readonly writeBack: WriteBack
   readonly #schema: Codec<object>
@@ -27,7 +27,8 @@ export class TableVersion {
     const [writing, writeBack] = [writingCodecOf(schema), writeBackOf({ codec: schema, keepsUnknownFields: true })]
     this.#schema = schema
     this.migrations = migrations
-    this.codec = { ...schema, decode: (stored) => this.#read(stored).output }
+    const decodeAt = (stored: Uint8Array, key?: Uint8Array): object => this.#read(stored, key).output
+    this.codec = { ...schema, decode: (stored) => decodeAt(stored), decodeAt }
     this.writingCodec = {
       ...writing,
       encode(record) {
@@ -37,7 +38,8 @@ export class TableVersion {
     }
     this.writeBack = (key, stored, next) => {
       const { version, json } = unstamped(next)
-      const read = (): Uint8Array => (this.number === 0 ? unstamped(stored) : this.#read(stored)).json
+      const read = (): Uint8Array =>
+        (this.number === 0 && !hasSchema(schema) ? unstamped(stored) : this.#read(stored, key)).json
       // A migration that was declared after the read has not seen this record.
       return stamped(writeBack?.(key, read(), json) ?? json, Math.min(version, this.number))
     }
@@ -73,9 +75,17 @@ export class TableVersion {
   }
 
   /** The schema's output, and the JSON that it has read. */
-  #read(stored: Uint8Array): { readonly json: Uint8Array; readonly output: object } {
+  #read(stored: Uint8Array, key: Uint8Array | undefined): { readonly json: Uint8Array; readonly output: object } {
     const { version, json: own } = unstamped(stored)
-    const decoded = (json: Uint8Array) => ({ json, output: this.#schema.decode(json) })
+    const asStored = (json: Uint8Array) => ({ json, output: this.#schema.decode(json) })
+    const decoded = (json: Uint8Array): ReturnType<typeof asStored> => {
+      try {
+        return asStored(json)
+      } catch (error) {
+        if (key === undefined) throw error
+        return asStored(withKeyFields(json, key, error))
+      }
+    }
     try {
       return decoded(version < this.number ? this.#migrated(own, version) : own)
     } catch (error) {

@@ -162,3 +162,23 @@ clusterTest('a space has up to 1,024 indexes', async ({ clients: [ann] }) => {
   await ann.table('wide', { indexes, unique: [[lower('name')]] }).insert({ f69: 1, name: 'a' })
   assert.equal((await ann.indexes()).length, 71)
 })
+
+clusterTest(
+  'a schema that has id and tenant reads a record that was stored without them',
+  async ({ clients: [ann] }) => {
+    await ann.table('orders', { perTenant: true }).of('t/1').put('7', { total: 1, unknown: true })
+    const schema = z.object({ id: z.string(), tenant: z.string(), total: z.number() })
+    const orders = ann.table('orders', { schema, perTenant: true }).of('t/1')
+    const order = { id: '7', tenant: 't/1', total: 1 }
+    assert.deepEqual([await orders.get('7'), await orders.first()], [order, order])
+    assert.deepEqual(await orders.patch('7', { total: 2 }), { ...order, total: 2 })
+    assert.equal(
+      await ann
+        .table('orders', { perTenant: true })
+        .of('t/1')
+        .where({ unknown: true } as never)
+        .count(),
+      1,
+    )
+  },
+)

@@ -97,6 +97,11 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
       'A transaction function has read a key several times in a row and then written it several times, so only its last write counts.',
     hint: 'If each change should count, read the key again after each.',
   },
+  'migration-duplicate': {
+    meaning:
+      'A migration would give two records one unique value. Reads migrate the second, but it is stored as it was.',
+    hint: 'Change or delete one of them.',
+  },
   'no-thread': {
     meaning: 'An embedded server runs in the application’s thread, because its own cannot start.',
     hint: 'Leave the package out of the bundle, or set `thread: false`.',

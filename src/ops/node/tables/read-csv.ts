@@ -98,6 +98,12 @@ async function headerOf({ line, cells }: CsvRow, target: TargetTable, { types }:
         .join(', ')}. For others, add --type FIELD=TYPE, with string, date, number, boolean, json or skip.`,
     )
   for (const [name, type] of types) {
+    if (type === 'skip' && target.replacesRecords === true && stored.some((column) => column.name === name))
+      refuseLine(
+        line,
+        `--existing replace would erase the stored ${name}, which --type skips`,
+        'Import that column too.',
+      )
     if (keyFields.includes(name) && type !== 'skip' && type.kind !== 'string')
       refuseLine(line, `${name} is always a string`, `Leave out --type for ${name}.`)
     if (name !== '*' && !names.includes(name) && !stored.some((column) => column.name === name))

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { checkedId, checkedName, type AnyRecord, type TableDeclaration } from '../../../client/index.ts'
+import { checkedId, checkedName, STAMP, type AnyRecord, type TableDeclaration } from '../../../client/index.ts'
 import { atLine, quoted, refuseLine, type SourceRow } from './rows.ts'
 import { linesOf } from './text-lines.ts'
 
@@ -72,6 +72,7 @@ export async function spoolRows(
 
 function entryOf({ line, record }: SourceRow, { declaration, tenant }: SpoolTarget): SpoolEntry {
   const { id: givenId, ...withTenant } = record
+  if (Object.hasOwn(record, STAMP)) refuseLine(line, `the field ${STAMP} is reserved for migrations`)
   const id = givenId === undefined ? null : atLine(line, () => checkedId(givenId))
   if (!declaration.perTenant) return [line, null, id, withTenant]
   const { tenant: named = tenant, ...fields } = withTenant

@@ -5,7 +5,13 @@ import { surveyColumns, type Column } from './columns.ts'
 import { refuseLine, type SourceRow } from './rows.ts'
 
 /** `isStored` is false for a table that the import is about to create. */
-export type TargetTable = { readonly table: StoredTable; readonly isStored: boolean }
+export type TargetTable = {
+  readonly table: StoredTable
+  readonly isStored: boolean
+  /** That of all rows. */
+  readonly tenant?: string | undefined
+  readonly replacesRecords?: boolean
+}
 
 export const keyFieldsOf = ({ table }: TargetTable): readonly string[] =>
   table.declaration.perTenant ? ['id', 'tenant'] : ['id']
@@ -13,12 +19,13 @@ export const keyFieldsOf = ({ table }: TargetTable): readonly string[] =>
 export async function storedColumns(target: TargetTable): Promise<readonly Column[]> {
   async function* pages(): AsyncGenerator<readonly AnyRecord[]> {
     if (!target.isStored) return
-    let after: string | undefined
-    do {
-      const page = await target.table.query(undefined).page({ limit: MAX_PAGE_RECORDS, after })
-      yield page.records
-      after = page.next
-    } while (after !== undefined)
+    const { table, tenant } = target
+    const hasOwnRecords = tenant !== undefined && (await table.query(tenant).first()) !== undefined
+    const records: AnyRecord[] = []
+    // One scan: in a sharded space each page would open a snapshot, which pauses writes.
+    for await (const record of table.query(hasOwnRecords ? tenant : undefined).scan())
+      if (records.push(record) === MAX_PAGE_RECORDS) yield records.splice(0)
+    yield records
   }
   return surveyColumns(pages(), keyFieldsOf(target))
 }
