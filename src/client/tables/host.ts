@@ -1,4 +1,5 @@
 /** What tables need of a space, strong or sharded. */
+import type { Warn } from '../../platform/base/index.ts'
 import type { KeyInterval, Select } from '../../protocol/wire/index.ts'
 import type { IndexHost } from '../keys/indexes/declare-index.ts'
 import type { SelectResult } from '../keys/indexes/index-requests.ts'
@@ -20,6 +21,7 @@ export type TableHost = {
   readonly client: Pick<KeyCalls, 'range' | 'txn'>
   readonly transactions: TransactHost
   readonly indexes: IndexHost
+  readonly warn: Warn
   /** Only in a sharded space, where a revision holds for one partition key. */
   readonly snapshot?: (limits: CallOptions | undefined) => Promise<TableSnapshot>
 }

@@ -122,10 +122,7 @@ async function runClaimed(backfill: Backfill, wait: MigrationCall): Promise<void
       if (kvs.length === 0) return 'done'
       if ((await claim?.hold()) === false) return 'blocked'
       for (const { message } of (await storeUpgraded(backfill, kvs)).slice(0, MAX_NAMED_DUPLICATES))
-        backfill.host.transactions.world.warn(
-          'migration-duplicate',
-          `the migration ${wait.name} skips a record: ${message}`,
-        )
+        backfill.host.warn('migration-duplicate', `the migration ${wait.name} skips a record: ${message}`)
       after = next
       return next === undefined ? 'done' : 'progressed'
     })

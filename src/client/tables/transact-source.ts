@@ -4,7 +4,7 @@
  */
 import { fromLatin1, latin1, refuse, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../protocol/etcd/index.ts'
-import type { ExaminedRange, RowPosition, Select, SelectGoal } from '../../protocol/wire/index.ts'
+import type { EntryInterval, RowPosition, Select, SelectGoal } from '../../protocol/wire/index.ts'
 import {
   deletionMarkOf,
   INDEX_COMPARE,
@@ -131,7 +131,7 @@ async function laggingIn(spec: QuerySpec, reads: ReadSet, goal: SelectGoal): Pro
     throw error
   })
   if (result !== undefined && !result.more && result.summary.examined <= MAX_LAGGING) {
-    await guard(spec, reads, select, result)
+    await guard(spec, reads, result)
     const lagging = { needed, kvs: version.allUpgraded(result.kvs) }
     checkResult(spec, goal, resultOfLagging(spec, COUNT, lagging))
     return lagging
@@ -152,7 +152,7 @@ async function selectGuarded(
   const filter = { ...filterOf(spec), conditions: conditionsBeside(spec, lagging) }
   const select = { ...filter, table: spec.of.table, goal, isGuarded: true }
   const result = await send(spec, reads, select)
-  await guard(spec, reads, select, result)
+  await guard(spec, reads, result)
   checkResult(spec, goal, result)
   return result
 }
@@ -164,7 +164,7 @@ async function send({ of, keys }: QuerySpec, reads: ReadSet, select: Select): Pr
   })
 }
 
-async function guard(spec: QuerySpec, reads: ReadSet, select: Select, result: SelectResult): Promise<void> {
+async function guard(spec: QuerySpec, reads: ReadSet, result: SelectResult): Promise<void> {
   const { keys } = spec
   const { revision, summary } = result
   const { ranges = [], isCounted = false } = summary.guards ?? {}
@@ -183,7 +183,7 @@ async function guard(spec: QuerySpec, reads: ReadSet, select: Select, result: Se
 async function guardKeys(
   { keys }: QuerySpec,
   reads: ReadSet,
-  { from, to }: ExaminedRange,
+  { from, to }: EntryInterval,
   revision: number,
 ): Promise<void> {
   const key = fromLatin1(from)

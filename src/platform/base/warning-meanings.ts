@@ -19,6 +19,7 @@ export type WarningCode =
   | 'history-shortened'
   | 'limit-near'
   | 'lost-update'
+  | 'migration-duplicate'
   | 'no-thread'
   | 'not-reloaded'
   | 'index-per-tenant'

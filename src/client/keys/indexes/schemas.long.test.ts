@@ -164,13 +164,13 @@ clusterTest(
   },
 )
 
-clusterTest('lower covers a schema’s lower case, but for other letters than A to Z', async ({ clients: [ann] }) => {
+clusterTest('lower covers a schema’s lower case', async ({ clients: [ann] }) => {
   await rawOf(ann).put('1', { team: 'a', email: 'Zoe' })
   await rawOf(ann).put('2', { team: 'a', email: 'Émile' })
   const byEmail = usersOf(ann).index([lower('email')])
   await usersOf(ann).put('3', { team: 'a', email: 'ZOE' })
   assert.equal(await byEmail.where({ email: 'zoe' }).count(), 2)
-  await assert.rejects(byEmail.where({ email: 'émile' }).count(), /"u\/2"/)
+  assert.equal(await byEmail.where({ email: 'émile' }).count(), 1)
 })
 
 clusterTest('a default that is not inferred cannot hide a later record', async ({ clients: [ann, bob] }) => {

@@ -29,7 +29,7 @@ clusterTest(
     ])
     assert.equal(keysOf(await all.search('refund').best()), '0,1,2,4,3')
     assert.equal(keysOf(await all.search('refund').best({ limit: 2 })), '0,1')
-    assert.equal(keysOf(await all.search('?').best({ limit: 2 })), '5,4')
+    assert.equal(keysOf(await all.search(' ').best({ limit: 2 })), '5,4')
   },
 )
 
@@ -61,14 +61,14 @@ clusterTest('no text fails a write or the index', async ({ clients: [ann] }) => 
   ])
   await articles.put('k'.repeat(1_800), { title: 'key', body: many, n: 4 })
   const counts = {
-    w1998: 2,
-    'w1999 many': 0,
+    w5998: 2,
+    'w5999 many': 0,
     ['x'.repeat(1_000_000)]: 1,
-    text: 0,
+    text: 1,
     '机 last': 1,
     手机壳: 1,
     手壳: 0,
-    '"*(': 5,
+    '"*(': 0,
   }
   for (const [text, count] of Object.entries(counts))
     assert.equal(await all.search(text).count(), count, text.slice(0, 20))
