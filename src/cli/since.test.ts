@@ -11,6 +11,7 @@ test('a time with an offset is exact, and any other zone is refused', () => {
     '2026-03-01 14:30+08:00',
     '2026-03-01 12:00:00 +0530',
     '2026-03-01 03:30-03',
+    '2026-03-01 03:00-03:30',
     '2026-03-01 06:30 UTC',
   ])
     assert.equal(isoOf(text), '2026-03-01T06:30:00.000Z', text)

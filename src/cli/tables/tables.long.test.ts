@@ -181,3 +181,11 @@ test('an import neither writes a reserved field nor erases a skipped one', async
   )
   assert.deepEqual(await notes.scan().all(), [{ id: '1', title: 'a', body: 'kept' }])
 })
+
+test('an import sees unique values by tenant, and a field that its row lacks', async () => {
+  const people = client.table('people', { perTenant: true, unique: [['email']] })
+  await people.of('a').put('1', { email: 'ann@x', note: 'old' })
+  const rows = ['a', 'b', 'c'].map((tenant) => JSON.stringify({ tenant, id: '1', email: 'ann@x' }))
+  writeFileSync(pathOf('people.jsonl'), rows.join('\n'))
+  assert.equal(await skein('import people @people.jsonl --existing replace'), '2 inserted, 1 replaced\n')
+})

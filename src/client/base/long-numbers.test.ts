@@ -6,6 +6,8 @@ import { clusterTest } from '../simulated.testkit.ts'
 clusterTest('no number of another writer is rounded in silence', async ({ clients: [ann] }) => {
   const raw = ann.with({ codec: codecs.text })
   const views = [ann.with<object>({}), ann.with({ codec: codecs.json<object>(z.object({ paid: z.boolean() })) })]
+  await raw.put('id', '-9007199254740993')
+  await assert.rejects(async () => (await views[0]?.get('id'))?.value, { code: 'codec-failed' })
   for (const orders of views) {
     const changes = [
       async () => orders.update('order', (order) => ({ ...order, paid: true })),

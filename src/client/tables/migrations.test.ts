@@ -191,3 +191,23 @@ clusterTest(
     assert.match(warnings.join(), /^migration-duplicate: .*people\/2/)
   },
 )
+
+clusterTest(
+  'records that stay behind join pages, aggregates, searches and transactions',
+  async ({ clients: [ann, bob] }) => {
+    const old = ann.table<{ mail: string; n: number }>('people')
+    await old.insertMany([0, 1, 2, 3].map((n) => ({ id: `${n}`, mail: n < 3 ? 'twin' : 'other', n })))
+    type Person = { mail: string; email: string; n: number }
+    const people = bob.table<Person>('people', { unique: [['email']], search: ['email'] })
+    await people.migrate('email', { fields: ['email'] }, (person) => ({ ...person, email: person.mail }))
+    const twins = people.where({ email: 'twin' })
+    const { next } = await twins.page({ limit: 2 })
+    assert.equal(idsOf((await twins.page({ after: next })).records), '2')
+    const [{ min, max } = assert.fail()] = await twins.aggregate({ min: ['n'], max: ['n'] })
+    assert.deepEqual([min.n, max.n, await people.search('twin').count()], [0, 2, 3])
+    await bob.transact(async (tx) => {
+      tx.do(people.op.delete('1'))
+      assert.equal(idsOf(await tx.range(twins)), '0,2')
+    })
+  },
+)

@@ -218,3 +218,10 @@ clusterTest('a live query follows any filter, also across tenants', async ({ cli
   assert.deepEqual(await shown(), ['', 0, 'globex'])
   for (const following of [live, all]) following.close()
 })
+
+clusterTest('a record with two wanted elements comes once through their index', async ({ clients: [ann] }) => {
+  const notes = ann.table<{ tags: string[] }>('notes', { indexes: [['tags[]']] })
+  await notes.insert({ tags: ['a', 'b'] })
+  while ((await notes.where({ 'tags[]': 'a' }).explain()).index === undefined);
+  assert.equal(await notes.where({ 'tags[]': oneOf('a', 'b') }).count(), 1)
+})

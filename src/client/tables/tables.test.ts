@@ -182,3 +182,19 @@ clusterTest(
     )
   },
 )
+
+clusterTest(
+  'while a tenant is being deleted, no query shows it and no insert succeeds',
+  async ({ clients: [ann, bob] }) => {
+    const notes = ann.table<{ n: number }>('notes', { perTenant: true })
+    await notes.of('gone').insertMany(Array.from({ length: 2_500 }, (_, n) => ({ id: `${n}`, n })))
+    await notes.of('stays').insert({ n: 1 })
+    const marks = ann.watch({ key: '~gone/~' })
+    await marks.started
+    const deleting = bob.tenant('gone').delete()
+    await marks[Symbol.asyncIterator]().next()
+    const inserting = assert.rejects(notes.of('gone').insert({ id: '!', n: 0 }), { code: 'precondition-failed' })
+    assert.equal(await notes.acrossTenants().count(), 1)
+    await Promise.all([inserting, deleting])
+  },
+)

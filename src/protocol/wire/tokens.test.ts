@@ -120,6 +120,7 @@ test('lower ignores case and the encoding of accents, but no accent', () => {
     ['ΟΔΟΣ', 'οδος'],
     ['İpek', 'ipek'],
     ['ǅ', 'ǆ'],
+    ['J\u030c', 'ǰ'],
     ['𐐀', '𐐨'],
   ]
   for (const [one = '', other = ''] of equal) assert.equal(foldCase(one), foldCase(other))

@@ -128,6 +128,7 @@ clusterTest(
     await run(it, other, 3_000)
     for (const server of [other, one]) {
       const leave = server.running?.onOlderCaller()
+      server.running?.onOlderCaller()()
       await it.simulation.sleep(100)
       await assert.rejects(insert(), { message: server === other ? message : /an older process/ })
       leave?.()
