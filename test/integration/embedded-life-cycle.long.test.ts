@@ -46,12 +46,11 @@ async function untilReady({ world }: Pick<Instances, 'world'>, server: EmbeddedS
   while (!(await server.readiness()).isReady) await world.sleep(100)
 }
 
-simulated('ready can wait for the feature level, and says for whom', 3, async ({ start, startAll }) => {
-  for (const server of await startAll(2)) await server.stop()
-  const [first] = await startAll(2)
+simulated('ready can wait for the feature level, and says for whom', 3, async ({ start }) => {
+  const [first] = await Promise.all([start(1), start(2)])
   await assert.rejects(first.ready({ featureLevel: true, timeoutMs: 3_000 }), {
     code: 'timed-out',
-    message: /start of S3/,
+    message: /S3/,
   })
   await start(3)
   await first.ready({ featureLevel: true })
@@ -180,17 +179,15 @@ simulated('empty founders start no cluster beside the members that joined', 3, a
 })
 
 simulated('a directory with data stays usable after an empty one has run in its place', 3, async (it) => {
-  const servers = await it.startAll(2)
+  const servers = await it.startAll()
   await servers[0].client.put('a', 'b')
   for (const server of servers) await server.stop()
-  const [unmounted, third] = await Promise.all([it.start(2, { dataDirectory: 'unmounted' }), it.start(3)])
-  await unmounted.ready()
-  await it.world.sleep(1_500)
-  await unmounted.stop()
-  const remounted = await it.start(2)
-  await assert.rejects(remounted.ready(), { code: 'wrong-instance' })
-  for (const server of [remounted, third]) await server.stop()
-  const [first] = await it.startAll(2)
+  const unmounted = await Promise.all(
+    [2, 3].map(async (number) => it.start(number, { dataDirectory: `unmounted/${number}` })),
+  )
+  for (const server of unmounted) await assert.rejects(server.ready({ timeoutMs: 5_000 }), { code: 'timed-out' })
+  for (const server of unmounted) await server.stop()
+  const [first] = await it.startAll()
   assert.equal((await first.client.range({ key: 'a' })).count, 1)
 })
 
