@@ -151,9 +151,11 @@ async function enableUsers(root: Client): Promise<void> {
 
 machinesTest('a client without a user loses its local reads when users are enabled', async (machines) => {
   const { client } = await startOne(machines)
-  await makeLocal(machines, async () => client.get('key'))
+  await client.spaces.create('orders', { replicas: 1 })
+  const spaces = [client, client.space('orders')]
+  for (const space of spaces) await makeLocal(machines, async () => space.get('key'))
   await enableUsers(connect(machines))
-  assert.notEqual(await codeOf(client.get('key')), 'ok')
+  for (const space of spaces) assert.notEqual(await codeOf(space.get('key')), 'ok')
 })
 
 machinesTest('local reads keep to the permissions of their user', async (machines) => {
@@ -172,6 +174,7 @@ machinesTest('local reads keep to the permissions of their user', async (machine
     async () => client.range({ key: 'open/', rangeEnd: 'z' }),
     async () => client.with({}).getMany(['open/a', 'secret']),
     async () => client.txn().if(client.with({}).when('secret').exists()).commit(),
+    async () => client.txn().else(client.with({}).op.get('secret')).commit(),
     async () => client.transact(async (tx) => tx.get(rowsOf(client), '1')),
     async () => byGroup(client).where({ group: 1 }).count(),
   ]
@@ -228,4 +231,17 @@ machinesTest('a server mirrors nothing for an application that runs jobs, or has
   await makeLocal(machines, async () => client.get('key'))
   await machines.simulation.sleep(21_000)
   assert.equal(await isLocal(machines, async () => client.get('key')), false)
+})
+
+machinesTest('gets that wait for a burst keep their keys, and settle when the client closes', async (machines) => {
+  const { client } = await startOne(machines)
+  for (const name of ['a', 'b']) await client.put(name, name)
+  await makeLocal(machines, async () => client.get('a'))
+  const key = new Uint8Array(1)
+  const getMany = () => Array.from({ length: 3_000 }, async (_, n) => client.get(key.fill(97 + (n % 2))))
+  assert.ok((await Promise.all(getMany())).every((kv, n) => kv?.value[0] === 97 + (n % 2)))
+  await makeLocal(machines, async () => client.get('a'))
+  const last = Promise.allSettled(getMany())
+  client.close()
+  assert.equal((await last).length, 3_000)
 })
