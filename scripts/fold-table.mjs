@@ -9,6 +9,7 @@ if (process.versions.unicode !== UNICODE)
 
 /** Latin, Greek, Cyrillic, Hebrew, Arabic, India's scripts, Tibetan, Myanmar, Hangul, kana, and compatibility forms. */
 const BLOCKS =
+  // oxlint-disable-next-line no-misleading-character-class -- these are the bounds of ranges
   /[\xa0-\u052f\u0591-\u06ff\u0900-\u0dff\u0f00-\u11ff\u1e00-\u1fff\u2126-\u212b\u3041-\u30ff\uac00-\ud7a3\uf900-\ufad9]/
 /** Only these matter to normalization, and Unicode never changes that for an assigned character. */
 const partners = new Set()

@@ -12,9 +12,7 @@ clusterTest('no number of another writer is rounded in silence', async ({ client
     const changes = [
       async () => orders.update('order', (order) => ({ ...order, paid: true })),
       async () =>
-        ann.transact(
-          async (tx) => void tx.do(orders.op.put('order', { ...(await tx.get(orders, 'order')), paid: true })),
-        ),
+        ann.transact(async (tx) => tx.do(orders.op.put('order', { ...(await tx.get(orders, 'order')), paid: true }))),
     ]
     for (const change of changes) {
       for (const number of [

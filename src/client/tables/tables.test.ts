@@ -172,14 +172,7 @@ clusterTest(
     const order = { id: '7', tenant: 't/1', total: 1 }
     assert.deepEqual([await orders.get('7'), await orders.first()], [order, order])
     assert.deepEqual(await orders.patch('7', { total: 2 }), { ...order, total: 2 })
-    assert.equal(
-      await ann
-        .table('orders', { perTenant: true })
-        .of('t/1')
-        .where({ unknown: true } as never)
-        .count(),
-      1,
-    )
+    assert.equal(await ann.table('orders', { perTenant: true }).of('t/1').where({ unknown: true }).count(), 1)
   },
 )
 

@@ -74,7 +74,7 @@ async function signUpAtOnce({ api, adapter }) {
   const outcomes = await Promise.all(bodies.map((body) => outcomeOf(api.signUpEmail({ body }))))
   const users = new Set((await adapter.findMany({ model: 'user' })).map(({ id }) => id))
   const sessions = await adapter.findMany({ model: 'session' })
-  return [outcomes.toSorted(), users.size, sessions.map(({ userId }) => users.has(userId))]
+  return [outcomes.toSorted((a, b) => a.localeCompare(b)), users.size, sessions.map(({ userId }) => users.has(userId))]
 }
 
 compare('simultaneous sign-ups leave one session for each user', signUpAtOnce)
