@@ -6,9 +6,9 @@ import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { repository } from './sources.ts'
 
-const MAX_BYTES = 325_000
+const MAX_BYTES = 340_000
 
-test('the whole console has at most 325 kB when it is compressed', () => {
+test('the whole console has at most 340 kB when it is compressed', () => {
   const folder = join(repository(), 'dist', 'console')
   const sizes = readdirSync(folder).map((name) => gzipSync(readFileSync(join(folder, name))).length)
   const whole = sizes.reduce((sum, size) => sum + size, 0)

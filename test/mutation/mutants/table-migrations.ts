@@ -42,7 +42,7 @@ export const TABLE_MIGRATION_MUTANTS: readonly Mutant[] = [
     bug: 'a transaction commits although an older release has added a match',
     edits: edit(
       'transact-source.ts',
-      '    await guard(spec, reads, select, result)\n    const lagging',
+      '    await guard(spec, reads, result)\n    const lagging',
       '    const lagging',
     ),
     test: COUNTS,

@@ -21,7 +21,7 @@ async function read(
   options: Partial<CsvOptions> = {},
   records: readonly AnyRecord[] = STORED,
 ): Promise<SourceRow[]> {
-  const table = { declaration: { perTenant: false }, query: () => ({ page: async () => ({ records }) }) }
+  const table = { declaration: { perTenant: false }, query: () => ({ scan: () => streamOf(records) }) }
   const bytes = streamOf(Array.from(Buffer.from(file), (byte) => Uint8Array.of(byte)))
   const all = { encoding: 'utf-8', delimiter: ',', decimal: '.', types: new Map(), ...options } as const
   const rows: SourceRow[] = []
