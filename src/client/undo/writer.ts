@@ -15,6 +15,8 @@ import type { UndoneKey } from './types.ts'
 /** Each step is a nested transaction, and etcd's limit of 128 operations counts both levels. */
 const MAX_TXN_KEYS = 100
 const MAX_TXN_BYTES = 1_000_000
+/** Of the values that it removes and restores. Their index entries grow with them, and all other writes wait for those. */
+const MAX_CHANGED_BYTES = 131_072
 const MAX_COMPARED_BYTES = 4_096
 const MAX_CACHED_LEASES = 10_000
 /** A queue's record of a completed job, which must not come back to stay for ever. */
@@ -60,7 +62,7 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
   const leases = new Map<bigint, boolean>()
   const revisions = new Set<number>()
   let batch: Write[] = []
-  let [batchKeys, batchBytes, inFlight] = [0, 0, 0]
+  let [batchKeys, batchBytes, batchChangedBytes, inFlight] = [0, 0, 0, 0]
   let refusal: SkeinError | undefined
   const blocked: Write[] = []
 
@@ -157,7 +159,7 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
 
   const flush = async (): Promise<void> => {
     const steps = batch
-    ;[batch, batchKeys, batchBytes] = [[], 0, 0]
+    ;[batch, batchKeys, batchBytes, batchChangedBytes] = [[], 0, 0, 0]
     await commit(steps)
   }
 
@@ -168,10 +170,13 @@ export function createWriter({ client, options, isDryRun, deletions, report, che
         return report({ key: change.key, action: actionOf(change), outcome, ...(reason !== undefined && { reason }) })
       }
       const sizeBytes = requestBytesOf(step)
-      if (batchKeys + step.changes.length > MAX_TXN_KEYS || batchBytes + sizeBytes > MAX_TXN_BYTES) await flush()
+      const changedBytes = changedBytesOf(step)
+      const isFull = batchKeys + step.changes.length > MAX_TXN_KEYS || batchBytes + sizeBytes > MAX_TXN_BYTES
+      if (isFull || batchChangedBytes + changedBytes > MAX_CHANGED_BYTES) await flush()
       batch.push(step)
       batchKeys += step.changes.length
       batchBytes += sizeBytes
+      batchChangedBytes += changedBytes
     },
     flush,
     async finish() {
@@ -190,6 +195,9 @@ const hasWritten = (responses: readonly ResponseOp[]): boolean =>
     if (response.type === 'txn') return hasWritten(response.txn.responses)
     return response.type === 'put' || (response.type === 'deleteRange' && response.deleteRange.deleted > 0)
   })
+
+const changedBytesOf = ({ changes }: Write): number =>
+  changes.reduce((sum, { old, now }) => sum + (old?.value.length ?? 0) + (now?.value.length ?? 0), 0)
 
 function requestBytesOf({ changes, guards = [] }: Write): number {
   const sizes = [

@@ -95,8 +95,8 @@ export type ReplicaOptions = {
   readonly maxHeldLogBytes: number
   /** How many bytes of existing values one time slice may change. It follows the free disk. */
   readonly maxSliceBytes?: () => number
-  /** Checks that the disk has room for the expiry of a lease with many keys. */
-  readonly admitExpiry?: (store: () => StoreView | undefined, lease: bigint, done: (plan: ExpiryPlan) => void) => void
+  /** Bounds the work of an expiry, and checks that the disk has room for it. */
+  readonly admitExpiry?: (store: () => StoreView | undefined, expiry: Expiry, done: (plan: ExpiryPlan) => void) => void
   /** The memory of each of the store's read caches. */
   readonly cacheBytes?: number
   /** The free space of the log's disk. Unless it is known, the log is not held beyond that size for a snapshot. */
@@ -207,7 +207,13 @@ export type ReplicaObserver = {
 /** A command's body as the proposing server has decoded it, so that it need not do so again. Nothing may modify `value`. */
 export type DecodedBody = { readonly codec: object; readonly value: unknown }
 
-/** Either the whole lease may expire, and `release` is called afterwards, or only so many of its keys, perhaps none. */
+/** The leases of one command. Only the last can have many keys, and is then `large`. */
+export type Expiry = {
+  readonly ids: readonly bigint[]
+  readonly large: { readonly id: bigint; readonly earlierKeys: number } | undefined
+}
+
+/** Either all of it may be proposed, and `release` is called afterwards, or only its first keys, perhaps none. */
 export type ExpiryPlan = { readonly release: () => void } | { readonly maxKeys: number }
 
 export type ProposalRequest = {

@@ -35,7 +35,7 @@ export function replicaOptions(
     freeDiskBytes: () => world.diskSpace?.(options.dataDirectory)?.freeBytes,
     logAllowances,
     maxSliceBytes: () => dirtyBudgetBytes(storage.diskUsage()),
-    admitExpiry: (store, lease, done) => admitExpiry(member, store, lease, done),
+    admitExpiry: (store, expiry, done) => admitExpiry(member, store, expiry, done),
     snapshotTimeoutMs: tuning?.snapshotTimeoutMs ?? LIMITS.replica.snapshotTimeoutMs,
     ...(corruptCheckMs !== undefined && { compareIntervalMs: corruptCheckMs }),
     ...(tuning?.stepsPerSlice !== undefined && { stepsPerSlice: tuning.stepsPerSlice }),

@@ -128,7 +128,7 @@ function admitDeletes(host: AdmissionHost, write: Write, isExempt: boolean, done
 export function admitExpiry(
   { world, options, storageGuard: { deletions } }: Pick<MemberState, 'world' | 'options' | 'storageGuard'>,
   store: () => Replica['store'] | undefined,
-  lease: bigint,
+  { ids, large }: Parameters<NonNullable<ReplicaOptions['admitExpiry']>>[1],
   done: Parameters<NonNullable<ReplicaOptions['admitExpiry']>>[2],
 ): void {
   const space: DeletingSpace = {
@@ -136,11 +136,15 @@ export function admitExpiry(
     store,
     keptHistoryBytes: () => keptHistoryBytes(store(), options.autoCompaction !== undefined),
   }
-  return limitDeletion(space, [{ lease }], (maxKeys) => {
-    if (deletions.isAmple()) return done(maxKeys === undefined ? { release: () => undefined } : { maxKeys })
-    return deletions.admit(space, [{ lease }], (verdict) => {
-      if ('refusal' in verdict)
-        return done({ maxKeys: Math.min(Number(verdict.refusal.details?.['maxKeys'] ?? 0), maxKeys ?? Infinity) })
+  const targets = ids.map((lease) => ({ lease }))
+  return limitDeletion(space, targets, (maxKeys) => {
+    if (large === undefined || deletions.isAmple())
+      return done(maxKeys === undefined ? { release: () => undefined } : { maxKeys })
+    return deletions.admit(space, [{ lease: large.id }], (verdict) => {
+      if ('refusal' in verdict) {
+        const fittingKeys = large.earlierKeys + Number(verdict.refusal.details?.['maxKeys'] ?? 0)
+        return done({ maxKeys: Math.min(fittingKeys, maxKeys ?? Infinity) })
+      }
       if (maxKeys === undefined) return done(verdict)
       verdict.release()
       return done({ maxKeys })

@@ -17,7 +17,7 @@ import { encodeLeaseCheckpoints, encodeLeaseExpiry, PARTIAL_EXPIRY } from '../..
 import { createLeaseRequests, type LeaseTimes } from './lease-requests.ts'
 import { createLessor, type Lessor } from './lessor.ts'
 import type { Transport } from '../types.ts'
-import type { ExpiryPlan } from '../types.ts'
+import type { Expiry, ExpiryPlan } from '../types.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 export const MAX_EXPIRING = 100
@@ -47,7 +47,7 @@ export type LeaseManagerEnvironment = {
   readonly store: () => Pick<MvccStore, 'leases'>
   /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
   readonly isExpirySuspended: () => boolean
-  readonly admitExpiry?: (lease: bigint, done: (plan: ExpiryPlan) => void) => void
+  readonly admitExpiry?: (expiry: Expiry, done: (plan: ExpiryPlan) => void) => void
   readonly transport: Pick<Transport, 'sendControl'>
   /** Proposes a command of this server. `done` is called once the outcome is known, or is certain to stay unknown. */
   readonly propose: (kind: CommandKind, bytes: Uint8Array, done: (result: Result<unknown>) => void) => void
@@ -351,30 +351,34 @@ function expire(manager: ManagerState, leading: LeadingLeases): void {
   if (leading.isExpiring || manager.now() < leading.retryMs) return
   const nowMs = manager.now()
   const ids: bigint[] = []
+  /** How many keys precede those of each lease. */
+  const keysBefore: number[] = []
   const budget = { scans: MAX_SCANNED_PER_TURN, keys: MAX_EXPIRING_KEYS }
   while (ids.length < MAX_EXPIRING && budget.keys > 0) {
     const id = leading.lessor.takeExpired(nowMs, budget)
     if (id === undefined) break
     ids.push(id)
+    keysBefore.push(MAX_EXPIRING_KEYS - budget.keys)
     manager.store().leases.visitKeys(id, undefined, MAX_EXPIRING_KEYS, () => void budget.keys--)
   }
-  const last = ids.at(-1)
-  if (last === undefined) return
+  const [first, last] = [ids[0], ids.at(-1)]
+  if (first === undefined || last === undefined) return
   leading.isExpiring = true
-  // Only the last lease can have many keys.
-  if (budget.keys > 0 || manager.admitExpiry === undefined) return expireWhole(manager, leading, ids)
-  return manager.admitExpiry(last, (plan) => {
+  if (manager.admitExpiry === undefined) return expireWhole(manager, leading, ids)
+  const large = budget.keys > 0 ? undefined : { id: last, earlierKeys: keysBefore.at(-1) ?? 0 }
+  return manager.admitExpiry({ ids, large }, (plan) => {
     if (manager.leading !== leading) return 'release' in plan ? plan.release() : undefined
     if ('release' in plan) return expireWhole(manager, leading, ids, plan.release)
-    // The others must not wait for room: they may be locks.
-    if (ids.length > 1 || plan.maxKeys === 0) {
-      leading.lessor.retry(last, manager.now() + RETRY_MS)
-      return expireWhole(manager, leading, ids.slice(0, -1))
-    }
-    const bytes = PARTIAL_EXPIRY.encode({ term: leading.term, id: last, maxKeys: plan.maxKeys })
+    const { maxKeys } = plan
+    // The leases that fit must not wait for the others: they may be locks.
+    const wholeCount = keysBefore.findLastIndex((keyCount) => keyCount <= maxKeys)
+    const isPartial = wholeCount === 0 && maxKeys > 0
+    for (const id of ids.slice(isPartial ? 1 : wholeCount)) leading.lessor.retry(id, manager.now() + RETRY_MS)
+    if (!isPartial) return expireWhole(manager, leading, ids.slice(0, wholeCount))
+    const bytes = PARTIAL_EXPIRY.encode({ term: leading.term, id: first, maxKeys })
     return propose(manager, leading, { kind: 'partialExpiry', bytes }, () => {
       leading.isExpiring = false
-      leading.lessor.retry(last, manager.now() + RETRY_MS)
+      leading.lessor.retry(first, manager.now() + RETRY_MS)
     })
   })
 }
