@@ -35,7 +35,7 @@ function writeOptions(parsed: Parsed): AvailableWriteOptions {
 
 /** Options rejected in available (eventually consistent) spaces, which have no revisions, key ranges or leases. */
 const ONLY_STRONG = {
-  flags: ['prefix', 'from-key', 'hex', 'keys-only', 'count-only', 'prev'],
+  flags: ['batches', 'prefix', 'from-key', 'hex', 'keys-only', 'count-only', 'prev'],
   texts: ['limit', 'rev', 'order', 'sort-by', 'lease'],
 } as const
 

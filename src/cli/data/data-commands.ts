@@ -65,7 +65,10 @@ export const DATA_COMMANDS: readonly Command[] = [
     summary: 'delete a key or a range of keys',
     usage: 'KEY [END]',
     options: { ...DEL_OPTIONS, ...DATA_OPTIONS },
-    details: ['Prints the number of deleted keys.'],
+    details: [
+      'Prints the number of deleted keys.',
+      'A range is deleted atomically, and other calls of its space wait meanwhile. For many thousands of keys, use --batches.',
+    ],
     examples: ['del User_Balance', 'del User_ --prefix'],
     run: (parsed, output) =>
       withSpace(parsed, (client) => del(client, parsed, output), {

@@ -7,7 +7,7 @@ import { leaseIdOf } from './lease-id.ts'
 import { commandName } from '../command-name.ts'
 import { duration, flag, option, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
-import { prefixEnd, type Client } from '../../client/index.ts'
+import { codecs, prefixEnd, type Client, type View, type ViewRange } from '../../client/index.ts'
 import { printable } from '../printable.ts'
 import { parseTxn } from './txn-input.ts'
 
@@ -55,7 +55,11 @@ export const PUT_OPTIONS: OptionSpecs = {
   hex: flag('KEY is hexadecimal, for binary keys'),
   ...WRITTEN_OPTIONS,
 }
-export const DEL_OPTIONS: OptionSpecs = { ...RANGE_OPTIONS, prev: flag('also print the deleted keys and values') }
+export const DEL_OPTIONS: OptionSpecs = {
+  ...RANGE_OPTIONS,
+  prev: flag('also print the deleted keys and values'),
+  batches: flag('delete a range of any size in small transactions, not atomically'),
+}
 
 export async function get(client: Client, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.flag('keys-only') && parsed.flag('value-only'))
@@ -132,6 +136,7 @@ export async function put(client: Client, parsed: Parsed, output: Output): Promi
 }
 
 export async function del(client: Client, parsed: Parsed, output: Output): Promise<number> {
+  if (parsed.flag('batches')) return delInBatches(client.with({ codec: codecs.bytes }), parsed, output)
   const response = await client.deleteRange({ ...rangeOf('del', parsed), prevKv: parsed.flag('prev') })
   if (output.json) {
     output.object({
@@ -144,6 +149,29 @@ export async function del(client: Client, parsed: Parsed, output: Output): Promi
     for (const kv of response.prevKvs) output.print(`${show(kv.key, output)}\n${show(kv.value, output)}`)
   }
   return EXIT.ok
+}
+
+export async function delInBatches(
+  view: Pick<View<unknown>, 'deleteMany'>,
+  parsed: Parsed,
+  output: Output,
+): Promise<number> {
+  const { key, rangeEnd } = rangeOf('del', parsed)
+  if (rangeEnd.length === 0) usage('--batches needs a range: --prefix, --from-key or END')
+  if (parsed.flag('prev')) usage('--batches and --prev cannot be used together')
+  return printDeleted(await view.deleteMany(viewRange(key, rangeEnd)), output)
+}
+
+export function printDeleted(deleted: number, output: Output): number {
+  if (output.json) output.object({ deleted })
+  else output.print(String(deleted))
+  return EXIT.ok
+}
+
+const isUnbounded = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0
+
+export function viewRange(from: Uint8Array, rangeEnd: Uint8Array): ViewRange {
+  return isUnbounded(rangeEnd) ? { from } : { from, to: rangeEnd }
 }
 
 /** `skein txn`: reads a transaction from standard input, in the format of `etcdctl txn`, and runs it. */

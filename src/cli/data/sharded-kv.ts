@@ -1,12 +1,12 @@
 /** `skein get | put | del` in a sharded space. */
 import { utf8 } from '../../platform/base/index.ts'
-import type { Entry, ViewRange, ShardedSpace } from '../../client/index.ts'
+import type { Entry, ShardedSpace } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { keyOf, keyValueJson, rangeOf, show } from './kv.ts'
+import { delInBatches, keyOf, keyValueJson, printDeleted, rangeOf, show, viewRange } from './kv.ts'
 
 type Space = ShardedSpace<Uint8Array>
 
@@ -51,12 +51,6 @@ function print(entry: Entry<Uint8Array>, parsed: Parsed, output: Output): void {
   if (!parsed.flag('keys-only')) output.print(show(entry.bytes, output))
 }
 
-const isUnbounded = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0
-
-function viewRange(from: Uint8Array, rangeEnd: Uint8Array): ViewRange {
-  return isUnbounded(rangeEnd) ? { from } : { from, to: rangeEnd }
-}
-
 export async function putSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
   rejectUnsupportedOptions(parsed)
   const [key = '', valueArgument, ...rest] = parsed.positionals
@@ -71,10 +65,9 @@ export async function putSharded(space: Space, parsed: Parsed, output: Output): 
 
 export async function delSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
   rejectUnsupportedOptions(parsed)
+  if (parsed.flag('batches')) return delInBatches(space, parsed, output)
   const { key, rangeEnd } = rangeOf('del', parsed)
   const deleted =
     rangeEnd.length === 0 ? Number(await space.delete(key)) : await space.deleteRange(viewRange(key, rangeEnd))
-  if (output.json) output.object({ deleted })
-  else output.print(String(deleted))
-  return EXIT.ok
+  return printDeleted(deleted, output)
 }

@@ -29,6 +29,6 @@ export function limitDeletion(
 export const tooManyEntries = (maxKeys: number): Failure =>
   failure(
     'request-too-large',
-    `nothing was deleted: these keys have more than ${LIMITS.maxDeletedEntries} index entries, and all other calls would wait for their removal. Use view.deleteMany(range), which is not atomic, or delete about ${maxKeys} keys at a time`,
+    `nothing was deleted: these keys have more than ${LIMITS.maxDeletedEntries} index entries, and all other calls would wait for their removal. Use view.deleteMany(range) or skein del --batches, which are not atomic, or delete about ${maxKeys} keys at a time`,
     { maxKeys },
   )
