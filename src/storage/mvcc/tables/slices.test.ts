@@ -61,8 +61,8 @@ test('a query answers for its first revision, while records change and its index
   })
 })
 
-function nextBatch({ store }: IndexedReplica): DeletionBatch | undefined {
-  for (const work = store.deletedTenants.nextBatch(2); ;) {
+function nextBatch({ store }: IndexedReplica, maxKeys: number = 2): DeletionBatch | undefined {
+  for (const work = store.deletedTenants.nextBatch(maxKeys); ;) {
     const step = work.next()
     if (step.done === true) return step.value
   }
@@ -97,4 +97,15 @@ test('a mark stays if records arrive after its removal was planned, as in a chil
   removal.onApplied()
   finishDeletion(replica)
   assert.equal(replica.store.keyCount, 0)
+})
+
+test('a batch of a deletion ends at its index entries, however small the records are', () => {
+  const replica = new IndexedReplica({ prefix: EMPTY, fields: ['[each 1]~t/', 'tags[]'] })
+  replica.settle('build')
+  const record = JSON.stringify({ tags: Array.from({ length: 100 }, (_, at) => at) })
+  replica.write([
+    ...Array.from({ length: 10 }, (_, at) => put(`~a/~t/${at}`, record)),
+    put('~a/~', DELETION_MARK_VALUE),
+  ])
+  assert.equal(text(nextBatch(replica, Infinity)?.keys.rangeEnd ?? EMPTY), '~a/~t/3\0')
 })
