@@ -3,7 +3,7 @@
  * closes every cursor before it returns.
  */
 import { compareBytes, type SpaceId } from '../../platform/base/index.ts'
-import type { EngineCursor, EngineReader } from '../engine/index.ts'
+import type { EngineCursor, EngineReader, ScanOptions } from '../engine/index.ts'
 import { TombstoneRun, type DeadIntervals } from './dead-intervals.ts'
 import {
   isNewestKey,
@@ -22,6 +22,8 @@ import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.
 
 /** What a range reads. An engine snapshot has no dead intervals. */
 export type VersionSource = { readonly reader: EngineReader; readonly deadIntervals?: DeadIntervals | undefined }
+
+export type VisitedInterval = Interval & { readonly options?: Pick<ScanOptions, 'expected'> }
 
 /** Old versions to step over before seeking past the rest. A seek costs about as much as a few steps. */
 const STEPS_BEFORE_SEEK = 4
@@ -108,12 +110,12 @@ export function supersededAt(reader: EngineReader, newest: Uint8Array, main: num
  */
 export function visitLive(
   { reader, deadIntervals }: VersionSource,
-  interval: Interval,
+  interval: VisitedInterval,
   main: number,
   steps: { left: number },
   visit: (stored: Uint8Array) => boolean,
 ): Uint8Array | undefined {
-  return visitWith(reader.scan(interval.start, interval.end), deadIntervals, main, steps, visit)
+  return visitWith(reader.scan(interval.start, interval.end, interval.options), deadIntervals, main, steps, visit)
 }
 
 /** Like `visitLive`, from the last key to the first. Returns the exclusive end of what is left of the interval. */

@@ -4,7 +4,14 @@ import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import { deletionMarkOf, successor, tenantOfKey, tenantPrefixOf } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
 import { stepsOf, storedKey } from '../version-encoding.ts'
-import { liveVersion, versionInterval, visitLive, visitLiveInReverse, type VersionSource } from '../versions.ts'
+import {
+  liveVersion,
+  versionInterval,
+  visitLive,
+  visitLiveInReverse,
+  type VersionSource,
+  type VisitedInterval,
+} from '../versions.ts'
 
 /** A space at one revision, and the work that is left in the time slice. */
 export type SlicedSource = {
@@ -31,13 +38,16 @@ export function* visitKeys(
     if (stored !== undefined) visit(stored)
     return
   }
-  let interval = versionInterval(versions.space, fromLatin1(from), fromLatin1(to))
+  let interval: VisitedInterval = versionInterval(versions.space, fromLatin1(from), fromLatin1(to))
   budget.left -= SEEK_STEPS
   for (;;) {
     if (budget.left <= 0) yield
     const rest = (isReverse ? visitLiveInReverse : visitLive)(versions, interval, revision, budget, visit)
     if (rest === undefined) return
-    interval = isReverse ? { ...interval, end: rest } : { ...interval, start: rest }
+    yield
+    // It has used up a time slice, and so will likely use the next. One more pair shows where that ends.
+    const options = { expected: Math.ceil(Math.max(0, budget.left)) + 1 }
+    interval = isReverse ? { ...interval, end: rest } : { ...interval, start: rest, options }
   }
 }
 
