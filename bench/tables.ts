@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { gte, Skein, type Client } from '../src/index.ts'
 import { cpuMs, startSkein, type Cluster } from './cluster.ts'
 import { openSqlite, type Sqlite } from './node-sqlite.ts'
-import { pause } from './operations/row.ts'
+import { memoryMib, pause } from './operations/row.ts'
 import { tableOf } from './performance/page.ts'
 import { CHECKPOINT_WAIT_MS, shown } from './performance/section.ts'
 
@@ -31,6 +31,8 @@ type Task = {
   readonly sqlite: () => unknown
 }
 
+const LOADING = 'loading them'
+const MIB = 1_048_576
 const CUSTOMERS = 2_000
 const BATCH = 2_000
 const INDEXES = [['status', 'issued'], ['customer'], ['issued'], ['total']] as const
@@ -87,6 +89,9 @@ async function measure(cluster: Cluster, client: Client, database: Sqlite, recor
   const all = (sql: string): readonly Readonly<Record<string, unknown>>[] => database.prepare(sql).all()
   createSchema(database)
   const people = Array.from({ length: CUSTOMERS }, (_, n) => ({ id: `c${n}`, name: `Customer ${n}` }))
+  // As in SQLite, the indexes are ready before the records arrive. A build beside the load would go on under the queries.
+  await mine.count()
+  while ((await client.indexes()).some(({ state }) => state !== 'ready')) await pause(50)
   await customers.of('acme').insertMany(people)
   database.exec(`INSERT INTO customers VALUES ${people.map(({ id, name }) => `('acme', '${id}', '${name}')`).join()}`)
   const batches = Array.from({ length: Math.ceil(records / BATCH) }, (_, at) =>
@@ -97,7 +102,7 @@ async function measure(cluster: Cluster, client: Client, database: Sqlite, recor
   let longestWaitMs = 0
   const tasks: readonly Task[] = [
     {
-      name: 'loading them',
+      name: LOADING,
       calls: 1,
       async skein() {
         for (const batch of batches) await mine.insertMany(batch)
@@ -130,7 +135,7 @@ async function measure(cluster: Cluster, client: Client, database: Sqlite, recor
     },
     {
       name: '50 open invoices with their customers, and their count',
-      calls: 200,
+      calls: 2_000,
       async skein() {
         const page = await open.page({ limit: 50, count: true })
         return [page.records.map(({ customer }) => customer?.name), page.count]
@@ -164,19 +169,32 @@ async function measure(cluster: Cluster, client: Client, database: Sqlite, recor
   ]
   const usedMs = (): number => cpuMs(cluster) + (process.cpuUsage().user + process.cpuUsage().system) / 1_000
   const timed = async (calls: number, call: () => unknown): Promise<readonly [costMs: number, answer: unknown]> => {
-    // A query is measured once its code is compiled.
-    let answer = calls > 1 ? await call() : undefined
+    let answer: unknown
+    // A query is measured once its code is compiled, in the second of two rounds.
+    for (let left = calls > 1 ? calls : 0; left > 0; left--) await call()
     const beforeMs = usedMs()
     for (let left = calls; left > 0; left--) answer = await call()
     return [(usedMs() - beforeMs) / calls, answer]
   }
-  const table = [[`${records} invoices`, 'Skein, CPU ms', 'SQLite, CPU ms', 'ratio']]
+  const table = [[`${records} invoices, CPU ms`, 'Skein', 'SQLite', 'ratio']]
+  const addRow = (name: string, own: number, other: number): void =>
+    void table.push([name, ...[own, other, own / other].map(shown)])
+  let mostMemoryMib = 0
   for (const { name, calls, skein, sqlite } of tasks) {
     const [ownMs, answer] = await timed(calls, skein)
     const [otherMs, expected] = await timed(calls, sqlite)
     assert.deepEqual(answer, expected, name)
-    table.push([name, ...[ownMs, otherMs, ownMs / otherMs].map(shown)])
+    addRow(name, ownMs, otherMs)
+    mostMemoryMib = Math.max(mostMemoryMib, memoryMib(cluster.pids[0] ?? 0, 'RssAnon'))
+    if (name !== LOADING) continue
+    const otherBytes = all('SELECT page_count * page_size AS n FROM pragma_page_count, pragma_page_size')[0]?.['n']
+    addRow(
+      'the database file, in MiB',
+      (await client.status(cluster.endpoints[0] ?? '')).dbSize / MIB,
+      Number(otherBytes) / MIB,
+    )
   }
   console.log(tableOf(table))
+  console.log(`After a task, the server had at most ${shown(mostMemoryMib)} MiB of anonymous memory.`)
   console.log(`During the deletion, another tenant's longest read took ${shown(longestWaitMs)} ms.`)
 }
