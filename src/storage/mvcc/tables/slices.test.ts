@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { checkCases, type Dice } from '../../../platform/base/cases.testkit.ts'
 import { EMPTY, text, utf8 } from '../../../platform/base/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import type { Select, SelectGoal } from '../../../protocol/wire/index.ts'
+import type { Select, SelectGoal, SelectSummary } from '../../../protocol/wire/index.ts'
 import { DELETION_MARK_VALUE, encodeComparable, indexedKeys, SELECT_RESPONSE } from '../../../protocol/wire/index.ts'
 import { IndexedReplica } from '../indexes/replica.testkit.ts'
 import type { DeletionBatch } from './deleted-tenants.ts'
@@ -108,4 +108,35 @@ test('a batch of a deletion ends at its index entries, however small the records
     put('~a/~', DELETION_MARK_VALUE),
   ])
   assert.equal(text(nextBatch(replica, Infinity)?.keys.rangeEnd ?? EMPTY), '~a/~t/3\0')
+})
+
+test('an aggregate scans while most records match, and leaves the rest to the index', () => {
+  const conditions = [{ type: 'values', field: 'kind', values: [encodeComparable('x')] }] as const
+  const goal = { type: 'groups', by: [], sum: [], min: [], max: [] } as const
+  const select: Select = { table: 't', conditions, search: undefined, goal, isGuarded: false }
+  const countAndExamined = (isMatch: (at: number) => boolean): readonly unknown[] => {
+    const replica = new IndexedReplica(INDEX)
+    replica.settle('build')
+    for (let at = 0; at < 300; at++)
+      replica.write([put(`~a/~t/${1_000 + at}`, `{"kind":"${isMatch(at) ? 'x' : 'y'}"}`)])
+    const cursor = replica.store.read({ indexCall: 'select', ...indexedKeys(utf8('~a/~t/')), revision: 0, select })
+    while (!cursor.step(40));
+    const result = cursor.result()
+    const response = result.ok ? SELECT_RESPONSE.decode(result.value.body) : result
+    assert.ok(response.ok)
+    const { groups, examined } = JSON.parse(text(response.value.summary)) as SelectSummary
+    return [groups[0]?.[1], examined]
+  }
+  assert.deepEqual(
+    countAndExamined((at) => at % 5 > 0),
+    [240, 300],
+  )
+  assert.deepEqual(
+    countAndExamined((at) => at >= 290),
+    [10, 8 + 10],
+  )
+  assert.deepEqual(
+    countAndExamined((at) => at < 20 || at >= 290),
+    [30, 20 + 28 + 10],
+  )
 })
