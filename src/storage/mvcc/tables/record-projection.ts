@@ -5,8 +5,8 @@
  * The scanner accepts only valid JSON objects in valid UTF-8. Whatever it does not accept goes to `parseIndexedRecord`,
  * which so remains the definition of a record.
  */
-import { latin1, text, utf8 } from '../../platform/base/index.ts'
-import { parseIndexedRecord } from './index-entries.ts'
+import { latin1, text, utf8 } from '../../../platform/base/index.ts'
+import { parseIndexedRecord } from '../../../protocol/wire/index.ts'
 
 /** Like `parseIndexedRecord` of `bytes[from, end)`, but the result may lack the fields that were not asked for. */
 export type RecordReader = (bytes: Uint8Array, from: number, end: number) => object | undefined
@@ -36,10 +36,10 @@ const POINT = code('.')
 const ZERO = code('0')
 const SPACE = code(' ')
 const EXPONENTS = [code('e'), code('E')] as const
-const LITERALS = ['true', 'false', 'null'].map(utf8)
+const LITERALS: readonly Uint8Array[] = ['true', 'false', 'null'].map(utf8)
 const UNICODE_ESCAPE = code('u')
-const ESCAPES = new Set<number | undefined>(utf8('"\\/bfnrt'))
-const HEX_DIGITS = new Set<number | undefined>(utf8('0123456789abcdefABCDEF'))
+const ESCAPES: ReadonlySet<number | undefined> = new Set(utf8('"\\/bfnrt'))
+const HEX_DIGITS: ReadonlySet<number | undefined> = new Set(utf8('0123456789abcdefABCDEF'))
 
 export function recordReaderOf(names: readonly string[]): RecordReader {
   const wanted = [...new Set(names)].map((name) => ({ name, bytes: utf8(name) }))

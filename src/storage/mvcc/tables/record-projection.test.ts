@@ -1,36 +1,20 @@
 /** Projection against JSON.parse, on valid and damaged records. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkCases, type Dice } from '../../platform/base/cases.testkit.ts'
-import { fromLatin1, latin1, utf8 } from '../../platform/base/index.ts'
-import { parseIndexedRecord } from './index-entries.ts'
+import { checkCases, type Dice } from '../../../platform/base/cases.testkit.ts'
+import { fromLatin1, latin1, utf8 } from '../../../platform/base/index.ts'
+import { parseIndexedRecord } from '../../../protocol/wire/index.ts'
 import { recordReaderOf } from './record-projection.ts'
 
 const NAMES = ['a', 'b', 'ab', '', 'é', '1', '__proto__', 'toString', 'a"', '\ud800', '\ufffd'] as const
 const NUMBERS = '0 -0 7 -12 1.50 1e3 2E-2 1e+400 999999999999999 90071992547409931'.split(' ')
-const CHARACTERS = [...'a }:,é€😀\ufeff\x7f', ...String.raw`\" \\ \/ \n \u0061 \uD800 \u00e9`.split(' ')]
+const CHARACTERS = [...Array.from('a }:,é€😀\ufeff\x7f'), ...String.raw`\" \\ \/ \n \u0061 \uD800 \u00e9`.split(' ')]
 /** In Latin-1. The longer ones lie on both sides of each bound of UTF-8. */
 const DAMAGE = [
-  ...'"\\{}[]:,-+.0e1ux \t\n\0\x1f\x80\xff',
-  ...[
-    '',
-    '\xc1\xbf',
-    '\xc2\x80',
-    '\xc2\xc0',
-    '\xe0\x9f\xbf',
-    '\xe0\xa0\x80',
-    '\xed\x9f\xbf',
-    '\xed\xa0\x80',
-    '\xe2\x82',
-  ],
-  ...[
-    '\xf0\x8f\xbf\xbf',
-    '\xf0\x90\x80\x80',
-    '\xf4\x8f\xbf\xbf',
-    '\xf4\x90\x80\x80',
-    '\xf5\x80\x80\x80',
-    '\xef\xbb\xbf',
-  ],
+  '',
+  ...'"\\{}[]:,-+.0e1ux \t\n\0\x1f\x80\xff'.split(''),
+  ...'\xc1\xbf \xc2\x80 \xc2\xc0 \xe0\x9f\xbf \xe0\xa0\x80 \xed\x9f\xbf \xed\xa0\x80 \xe2\x82 \xef\xbb\xbf'.split(' '),
+  ...'\xf0\x8f\xbf\xbf \xf0\x90\x80\x80 \xf4\x8f\xbf\xbf \xf4\x90\x80\x80 \xf5\x80\x80\x80'.split(' '),
 ]
 
 const spaced = (dice: Dice, token: string): string => (dice.chance(0.1) ? ` ${token} ` : token)
