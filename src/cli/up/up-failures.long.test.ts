@@ -60,6 +60,15 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     assert.equal((await cluster.ended()).code, 0)
   })
 
+  test('a server that is killed before the welcome ends no other', async () => {
+    const welcoming = startSkein(['up', '--welcome', ...at])
+    await untilTrue('S2 is killed', async () => (await skein(['kill', 'S2', ...at])).code === 0)
+    await welcoming.line(/^ready/)
+    assert.equal((await skein(['get', 'balance', '--value-only', ...at])).stdout, '9')
+    process.kill(welcoming.pid, 'SIGTERM')
+    assert.equal((await welcoming.ended()).code, 0)
+  })
+
   test('prints a line that starts with ready, and can be stopped during startup', async () => {
     const plain = startSkein(['up', ...at])
     const ready = await plain.line(/^ready/)

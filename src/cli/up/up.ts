@@ -296,7 +296,12 @@ async function announce(
     if (leader === undefined) return
     const leaderName = servers[leader]?.name as string
     const page = readPageFiles(import.meta.url) === undefined ? undefined : `http://${addresses[0]}/console/`
-    const proof = isWelcomed ? await prove(connect, servers, leader) : undefined
+    // A server may have been killed meanwhile, which must not end the others.
+    const skipWelcome = (error: unknown): undefined => {
+      if (!(error instanceof SkeinError) || error.code === 'internal') throw error
+      return void output.progress(`skein: the example write is left out: ${error.message}`)
+    }
+    const proof = isWelcomed ? await prove(connect, servers, leader).catch(skipWelcome) : undefined
     if (output.json) {
       output.object({
         event: 'ready',
