@@ -40,13 +40,17 @@ test('a merge with a budget ends with the first item beyond it', async () => {
       source: dice.pick(0, ...sourceIds),
       sizeBytes: dice.pick(1, 1, 5, 40),
     }))
+    const merged: Item[] = []
     const sources = sourceIds.map((id): PagedSource<(typeof all)[number]> => async (after, limit) => {
+      assert.ok(
+        after === undefined || merged.some(({ position }) => position === after),
+        'it reads on behind a dropped item',
+      )
       const rest = all.slice(all.findIndex(({ position }) => position === after) + 1).filter((one) => one.source === id)
       const items = rest.slice(0, dice.chance(0.8) ? limit : 1)
       return { items, more: rest.length > items.length }
     })
     const budget = { maxBytes: dice.pick(1, 40, 200, 10_000), sizeOf: (item: (typeof all)[number]) => item.sizeBytes }
-    const merged: Item[] = []
     const options = { after: undefined, reverse, expected: dice.pick(1, 10, Infinity), maxPageItems: 8, budget }
     for await (const run of mergeOrdered(sources, options)) merged.push(...run)
     const bytesBefore = (at: number): number => all.slice(0, at).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
