@@ -62,3 +62,12 @@ test('the table of contents, which is the site’s navigation, has every page', 
     [],
   )
 })
+
+test('no two rules have the same number', () => {
+  const numbers = readPages().flatMap(({ text }) => text.match(/(?<=^- \*\*)[A-Z][A-Z\d-]+-\d+(?=\.\*\*)/gm) ?? [])
+  assert.ok(numbers.length > 100)
+  assert.deepEqual(
+    numbers.filter((number, i) => numbers.indexOf(number) !== i),
+    [],
+  )
+})

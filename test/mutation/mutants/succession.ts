@@ -60,7 +60,13 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'abandoned-upload-commits',
     bug: 'an upload commits long after its client has given it up, and overwrites a newer one',
-    edits: [{ file: 'src/objects/s3/write-object.ts', text: 'content !== undefined && ', replacement: 'false && ' }],
+    edits: [
+      {
+        file: 'src/objects/s3/write-object.ts',
+        text: 'content && req.isCancelled?.() === true',
+        replacement: 'content && Boolean(0)',
+      },
+    ],
     test: directed('an upload that its client has given up does not commit once its chunks are archived'),
   },
   {

@@ -40,11 +40,7 @@ export const TABLE_MIGRATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'lagging-records-unguarded',
     bug: 'a transaction commits although an older release has added a match',
-    edits: edit(
-      'transact-source.ts',
-      '    await guard(spec, reads, result)\n    const lagging',
-      '    const lagging',
-    ),
+    edits: edit('transact-source.ts', '    await guard(spec, reads, result)\n    const lagging', '    const lagging'),
     test: COUNTS,
   },
   {
