@@ -15,15 +15,14 @@ export function createAppliedStates(): AppliedStates {
   const states = new Map<string, string>()
   let recordings = 0
   return {
-    observer: (group) => ({
-      started() {},
-      ready() {},
-      persisted() {},
-      applied(index, engine, store) {
+    observer(group) {
+      const applied: ReplicaObserver['applied'] = (index, engine, store) => {
         if (recordings === 0 || !store.isWhole() || states.has(`${group} ${index}`)) return
         states.set(`${group} ${index}`, JSON.stringify(digestsOf(engine, store, spaceId(group))))
-      },
-    }),
+      }
+      // A restore applies the archived entries itself, so a restored replica may start at its cut.
+      return { started() {}, ready() {}, persisted() {}, applied, recovered: applied }
+    },
     record() {
       recordings++
       return () => void recordings--

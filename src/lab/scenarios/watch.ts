@@ -5,7 +5,7 @@
  * Checks etcd's watch guarantees: ordered, unique, reliable, atomic and resumable, with correct previous values.
  */
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import { connectClient, type Client, type Watch } from '../../client/index.ts'
+import { connectClient, type Client, type UserOptions, type Watch } from '../../client/index.ts'
 import { PUT_DEFAULTS, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
@@ -248,7 +248,12 @@ async function followRaw(name: string, draws: Draws, state: State): Promise<void
   for (let generation = 0; from <= state.last; generation++) {
     if (!stage.does(name, generation)) break
     const address = cluster.endpoints[draws.integer(generation, cluster.endpoints.length)] as string
-    const watch = openRawWatch(simulation.process(name).world, address, name, from, stage.access.metadata)
+    const metadata = {
+      ...stage.access.metadata,
+      ...(stage.access.auth && (await logIn(stage, name, stage.access.auth))),
+    }
+    if (from > state.last) break
+    const watch = openRawWatch(simulation.process(name).world, address, name, from, metadata)
     state.plain.set(name, watch)
     state.segments.push(watch.segment)
     // Close the stream periodically, to exercise switching servers.
@@ -257,5 +262,18 @@ async function followRaw(name: string, draws: Draws, state: State): Promise<void
     from = Math.max(watch.next(), compacted)
     void limit
     await simulation.sleep(draws.fraction(1_000 + generation) * 100)
+  }
+}
+
+/** Returns no token during a fault, or before users are enabled. A server that wants one then ends the watch. */
+async function logIn(stage: Stage, name: string, user: UserOptions): Promise<{ readonly token?: string }> {
+  const client = connect(stage, name, 0)
+  try {
+    return { token: await client.users.login(user.username, user.password) }
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return {}
+  } finally {
+    client.close()
   }
 }

@@ -45,6 +45,9 @@ export function allObservers(some: readonly (ReplicaObserver | undefined)[]): Re
     started(self, start) {
       for (const one of observers) one.started(self, start)
     },
+    recovered(index, engine, store) {
+      for (const one of observers) one.recovered?.(index, engine, store)
+    },
     ready(ready, status) {
       for (const one of observers) one.ready(ready, status)
     },

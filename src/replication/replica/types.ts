@@ -196,6 +196,8 @@ export type GroupLevels = {
 export type ReplicaObserver = {
   /** Called when the replica starts, with its recovered Raft state. */
   started(self: MemberId, start: RaftStart): void
+  /** Called when the replica starts, with the state that it has found. */
+  recovered?(index: LogIndex, engine: EngineReader, store: MvccStore): void
   /** Called with each Ready before it is processed. */
   ready(ready: Ready, status: RaftBasicStatus): void
   /** Called once this Ready and all earlier ones are durable, before the dependent messages are sent. */

@@ -74,7 +74,7 @@ function drawCase(
     servers,
     dataServers,
     clients: CLIENTS,
-    durationMs: DURATION_MS,
+    durationMs: DURATION_MS + Math.max(0, ...operators.map(({ preparationMs = 0 }) => preparationMs)),
     planet: 'lan',
     ...(mayJoin === true && { mayJoin }),
     mix: { workloads: workloads.map(({ name }) => name), operators: operators.map(({ name }) => name), ...shape },

@@ -70,7 +70,7 @@ async function upgradeAll({ stage, draw, pick, count }: OperatorStage): Promise<
     const leader = cluster.leader()
     if (leader === undefined) continue
     await simulation.sleep(draw('moment') * RISE_MS)
-    const victim = draw('victim') < 0.5 ? leader : pick('victim', running)
+    const victim = draw('victim') < 0.5 ? leader : pick('victim', running.length > 0 ? running : [leader])
     if (!cluster.servers.every((server) => !server.up || hasFloor(server))) count('crashes during the rise')
     if (victim.up) restart(victim)
     crashes--

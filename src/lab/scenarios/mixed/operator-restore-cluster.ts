@@ -44,6 +44,7 @@ export const RESTORE_CLUSTER: MixedOperator = {
   // Enabling authentication invalidates the model's access key.
   excludes: ['quota', 'auth'],
   server: SMALL_CHUNKS,
+  preparationMs: 4_000,
   start: (operator) => ({
     async act() {
       const backups = backupsOf(operator, 'restore-cluster')

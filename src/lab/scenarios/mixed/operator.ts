@@ -28,6 +28,8 @@ export interface MixedOperator {
   readonly needsPasswords?: true
   /** Changes the drawn cluster to one that it can work on. */
   shape?(drawn: ClusterShape, seed: number): ClusterShape
+  /** Prolongs the workloads and the faults, which would otherwise end before the operator's command begins. */
+  readonly preparationMs?: number
   start(stage: OperatorStage): OperatorHooks
 }
 

@@ -99,7 +99,7 @@ async function checkMembers(client: Client, state: State, members: readonly SimS
   const root = connectClient(simulation.process('archive-operator').world, options)
   const before = await Promise.all(members.map(async (server) => holdingsOf(stage, server)))
   const endRecording = cluster.states.record()
-  // The first round may end in an image, and only a replica that replays an entry shows its state.
+  // The original's state is recorded only when it applies an entry.
   for (const value of ['first', 'second']) {
     await insist(stage, async () => client.put(NAME, value))
     await insist(stage, async () => root.maintenance.archived())
