@@ -299,7 +299,8 @@ async function announce(
     // A server may have been killed meanwhile, which must not end the others.
     const skipWelcome = (error: unknown): undefined => {
       if (!(error instanceof SkeinError) || error.code === 'internal') throw error
-      return void output.progress(`skein: the example write is left out: ${error.message}`)
+      output.progress(`skein: the example write is left out: ${error.message}`)
+      return undefined
     }
     const proof = isWelcomed ? await prove(connect, servers, leader).catch(skipWelcome) : undefined
     if (output.json) {

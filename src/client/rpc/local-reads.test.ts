@@ -33,7 +33,7 @@ async function withPeers(
   const reads = new LocalReads(host as never, { address: 'a:1', open: async () => store } as never, { endpoints: [] })
   const endShare = () => listeners.splice(0).map((listener) => listener()).length
   const sleep = async (ms: number) => simulation.sleep(ms)
-  await simulation.runAsync(async () => play(async () => reads.call(RPC), endShare, sleep), { untilMs: 600_000 })
+  await simulation.runAsync(async () => play(async () => reads.call(RPC, {}), endShare, sleep), { untilMs: 600_000 })
 }
 
 test('only a barrier that the own member has answered confirms its state', async () => {
