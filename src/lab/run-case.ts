@@ -211,7 +211,9 @@ function startFaults(
 function optionsOf(seed: number, workload: Workload, server: SimClusterOptions): SimClusterOptions {
   const { servers, dataServers = 0 } = workload
   const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, servers - dataServers)
-  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...server }
+  // By default the founders would wait for the one that is light-minutes away (MEMBER-55), which takes longer than a run.
+  const founding = TOPOLOGIES[workload.planet ?? 'lan'].away !== undefined && { foundsByMajority: true }
+  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...founding, ...server }
   // With data servers, half of the seeds have the sparse links of a large cluster.
   return dataServers > 0 && seed % 2 === 0 ? { ...options, tuning: { fullMeshServers: 0, ...server.tuning } } : options
 }
