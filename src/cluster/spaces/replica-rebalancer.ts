@@ -120,16 +120,21 @@ export function createReplicaRebalancer(
     // replacement must be able to take them.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
+    // A newcomer that still waits when the others vote keeps the replicas that it has taken.
+    const isLateNewcomer = (one: MemberView): boolean =>
+      one.role === 'joining' && !isSuccessor(one) && holders().has(one.id)
+    const late = new Set(members.filter(isLateNewcomer).map(({ id }) => id))
     const { isHosting, isAbandoned, admits } = newcomerRules({ member, home }, downtime)
     return members
       .filter(
         (member) =>
           isHosting(member.id) ||
+          late.has(member.id) ||
           (((member.role !== 'joining' && member.role !== 'leaving') || isSuccessor(member)) && hasStarted(member)),
       )
       .map(({ id, role, leaves, isEmptied }) => ({
         server: id,
-        admits: admits(id, role),
+        admits: late.has(id) ? 'repairs' : admits(id, role),
         isBackfilling: backfills.has(id),
         awayMs: downtime.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves || isAbandoned(id),
