@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../../client/index.ts'
+import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { FaultPlan } from '../index.ts'
 import { awaitStableMembership, cancelAbandonedReplacement } from '../membership-convergence.ts'
+import { SHARDED_INDEXES } from '../scenarios/sharded-indexes.ts'
 import { scene, type Scene } from './faults.testkit.ts'
 
 /** Returns the members once the cluster has settled. */
@@ -137,4 +139,12 @@ test('doctor advises removing a replacement that has never started', async () =>
     assert.deepEqual((await list()).map(({ name }) => name).sort(), ['S1', 'S2', 'S3'])
     client.close()
   })
+})
+
+test('a newcomer that replaces another keeps its replicas when that one gets its vote first', async () => {
+  const given = SHARDED_INDEXES.draw(338_000_004)
+  const kinds = given.plan.map(({ kind }) => kind)
+  for (const kind of ['drain', 'add-member', 'replace-member', 'change-newcomer'] as const)
+    assert.ok(kinds.includes(kind), `the seed no longer draws ${kind}`)
+  assert.deepEqual((await SHARDED_INDEXES.run(given, { yieldMacrotask })).problems, [])
 })
