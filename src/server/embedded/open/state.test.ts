@@ -97,6 +97,9 @@ class Model {
     if (event.type === 'stop') this.hasHandler = event.hasHandler && (this.stop === 'none' || this.hasHandler)
     if (event.type === 'idle' && !holdsProcess(this.state)) this.hasHandler = false
     if (event.type === 'retired' && event.error === HANDOVER) this.hasHandler = false
+    // A standby that stops gives up the store at once, so that no request waits for it.
+    const isStop = event.type === 'stop' || (event.type === 'idle' && !holdsProcess(this.state))
+    if (isStop && this.state.phase.type === 'superseded' && this.state.link.type !== 'linked') this.isRetired = true
     if (event.type === 'await-handler') this.stop = 'drained'
     if (event.type === 'drained') this.stop = 'closing'
     if (event.type === 'stopped') this.stop = 'done'

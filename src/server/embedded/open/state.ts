@@ -246,7 +246,10 @@ function onStop(state: State, hasHandler: boolean): Step {
     isGuest: phase.type === 'guest',
     handler: hasHandler ? 'running' : 'none',
   }
-  return to({ ...state, phase: stopping }, { type: 'run-stop' })
+  // Requests that wait for a store on another machine would hold up the stop until the grace period ends.
+  const isAway = phase.type === 'superseded' && state.link.type !== 'linked'
+  const closing = isAway ? closeLink(state, stoppedError()) : to(state)
+  return to({ ...closing.state, phase: stopping }, ...closing.effects, { type: 'run-stop' })
 }
 
 function onRetired(before: State, error: SkeinError): Step {
