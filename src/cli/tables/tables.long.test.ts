@@ -83,7 +83,7 @@ test('JSON lines and CSV return equal records', async () => {
   assert.equal((await runProcess([...words, '--timeout', '2m'], { input })).stdout, '3 inserted\n')
 })
 
-test('an SQLite file answers SQL and returns equal records, or Node.js is said to be too old', async () => {
+test('an SQLite file answers SQL and returns equal records, or the error names the Node.js that it needs', async () => {
   if (sqlite === undefined) {
     assert.match(await skein('export invoices --to @shop.sqlite', 1), /has no SQLite/)
     return assert.ok(!existsSync(pathOf('shop.sqlite')))

@@ -21,7 +21,7 @@ type HeaderCell = { readonly name: string; readonly type: ColumnType | 'skip' | 
 const LINE_ENDS = /\r\n|\r|\n/g
 const QUOTE_PROBLEMS: Readonly<Record<string, string>> = {
   CSV_QUOTE_NOT_CLOSED: 'a quote is never closed',
-  CSV_INVALID_CLOSING_QUOTE: 'a quoted cell goes on after its closing quote',
+  CSV_INVALID_CLOSING_QUOTE: 'a quoted cell continues after its closing quote',
   INVALID_OPENING_QUOTE: 'a quote stands in the middle of a cell',
   CSV_MAX_RECORD_SIZE: 'the row is too long for a record',
 }
