@@ -8,6 +8,19 @@ const TICK_MS = 10
 /** The CPU time of a process and its reaped children so far. */
 export const spentMs = (pid: number): number => sumOfTimes(pid, 14)
 
+/** The CPU time of a process's running threads so far, to the microsecond. */
+export function threadsMs(pid: number): number {
+  const nanosecondsOf = (id: string): number => {
+    try {
+      return Number(readFileSync(`/proc/${pid}/task/${id}/schedstat`, 'latin1').split(' ')[0])
+    } catch {
+      // The thread has just exited.
+      return 0
+    }
+  }
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, id) => sum + nanosecondsOf(id), 0) / 1e6
+}
+
 /** The CPU time of this process's reaped children so far. */
 export const reapedMs = (): number => sumOfTimes(process.pid, 16)
 

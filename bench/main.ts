@@ -1,4 +1,5 @@
 /** `npm run bench`: runs the benchmark that the arguments select. `HELP` lists them. */
+import { benchApi } from './api/index.ts'
 import { benchApplications } from './applications/index.ts'
 import { benchDeploys } from './archive/deploys.ts'
 import { benchArchive } from './archive/index.ts'
@@ -31,6 +32,9 @@ Without a benchmark, compares Skein's puts and gets with etcd's, and with --quic
 
 performance [SECTION...] [--write]
     The tables of docs/performance.md.
+api [TOUR...] [embedded | guest | network | command]... [--scale=F]
+    CPU time of every guide's features through each interface, its growth with a tenfold input, and its ratio to a peer's.
+    The peers need Node.js 24, Redis and PostgreSQL. --scale multiplies the inputs.
 kubernetes
     CPU time and memory under a real kube-apiserver, against etcd. Also a section of performance.
 network
@@ -100,6 +104,7 @@ else if (what === 'performance')
 else if (what === 'kubernetes') await benchPerformance([what], effort, false)
 else if (what === 'compare-build' && count !== undefined) await benchOtherBuild(count, more, effort)
 else if (effort === 'quick') throw new Error(`${what} has no --quick; --smoke runs it with a tiny load`)
+else if (what === 'api') await benchApi(count === undefined ? [] : [count, ...more], options)
 else if (what === 'operations') await benchOperations(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'network') await benchNetwork(isSmoke)
 else if (what === 'histogram') benchHistogram()

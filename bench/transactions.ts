@@ -74,14 +74,19 @@ async function round({ callers }: Bank, draw: () => Accounts, scale: number) {
   return { 'per second': perSecond, 'p99 in ms': quantile(latenciesMs, 0.99) }
 }
 
-async function skeinBank(client: Client): Promise<Bank> {
+export function transferInSkein(client: Client): Transfer {
   const balances = client.with<number>({ prefix: 'balances/' })
-  await client.writeMany(Array.from({ length: ACCOUNTS }, (_, id) => balances.op.put(`${id}`, 0)))
-  const transfer: Transfer = async ([payer, payee]) =>
+  return async ([payer, payee]) =>
     client.transact(async (tx) => {
       const [debited = 0, credited = 0] = await tx.getMany(balances, [`${payer}`, `${payee}`])
       tx.do(balances.op.put(`${payer}`, debited - 1), balances.op.put(`${payee}`, credited + 1))
     })
+}
+
+async function skeinBank(client: Client): Promise<Bank> {
+  const balances = client.with<number>({ prefix: 'balances/' })
+  await client.writeMany(Array.from({ length: ACCOUNTS }, (_, id) => balances.op.put(`${id}`, 0)))
+  const transfer = transferInSkein(client)
   return {
     callers: Array.from({ length: IN_FLIGHT }, () => transfer),
     total: async () => (await balances.scan().all()).reduce((sum, { value }) => sum + value, 0),
@@ -101,7 +106,7 @@ async function postgresBank(connections: readonly Connection[]): Promise<Bank> {
 }
 
 /** Two round trips for each attempt, as in Skein. */
-async function transferInPostgres(connection: Connection, [payer, payee]: Accounts): Promise<void> {
+export async function transferInPostgres(connection: Connection, [payer, payee]: Accounts): Promise<void> {
   const select = `SELECT balance FROM accounts WHERE id IN (${payer}, ${payee}) ORDER BY id`
   const update = (id: number, balance: number): string => `UPDATE accounts SET balance = ${balance} WHERE id = ${id}`
   for (let conflicts = 0; ; conflicts++) {
