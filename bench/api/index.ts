@@ -19,6 +19,8 @@ const IDLE_POLL_MS = 15
 /** A side counts as idle below this share of a core. */
 const IDLE_SHARE = 0.2
 const MAX_IDLE_POLLS = 400
+/** No write fits between two steps that are this close. */
+const MAX_GAP_MS = 1
 
 /** `input` is undefined in the warm-up. */
 type Round = { readonly input: Figure['input'] | undefined; readonly size: number }
@@ -91,6 +93,7 @@ async function takeTour(
       if (usedMs() - lastMs < IDLE_SHARE * IDLE_POLL_MS || polls === MAX_IDLE_POLLS) return lastMs
     }
   }
+  let lastStepMs = 0
   const stepOf =
     (isWrite: boolean): Step =>
     async (step, units, work) => {
@@ -98,10 +101,12 @@ async function takeTour(
         await work()
         return
       }
-      await settle(0)
+      // A tour prepares its steps with writes of its own, whose checkpoint must not count.
+      await settle(performance.now() - lastStepMs > MAX_GAP_MS ? side.deferredMs : 0)
       const beforeMs = usedMs()
       const answer = await work()
       const afterMs = isWrite ? await settle(side.deferredMs) : usedMs()
+      lastStepMs = performance.now()
       figures.push({ tour: tour.name, step, side: name, input, cpuUs: (1_000 * (afterMs - beforeMs)) / units })
       if (answer === undefined) return
       const question = `${tour.name}, ${step}, size ${size}`
