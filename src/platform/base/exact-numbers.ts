@@ -6,7 +6,8 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g
 /** Programs print a double with up to 17 digits, of which the last mean nothing. */
 const MAX_PRINTED_DIGITS = 17
 
-const LONG_INTEGER = /\d{16}/
+/** Without a quantifier, V8 skips ahead by up to its length. */
+const LONG_INTEGER = /* @__PURE__ */ new RegExp('\\d'.repeat(16))
 
 const digitsOf = (decimal: string): string =>
   /[1-9](?:\d*[1-9])?/.exec(decimal.replace(/e.*/i, '').replaceAll(/\D/g, ''))?.[0] ?? ''

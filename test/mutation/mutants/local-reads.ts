@@ -79,8 +79,8 @@ export const LOCAL_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/engine/record-cache.ts',
-        text: 'stamp >= (words[at] as number)',
-        replacement: 'stamp > (words[at] as number) || at === 0',
+        text: 'stamp < (words[at] as number)',
+        replacement: 'stamp <= (words[at] as number) && at > 0',
       },
     ],
     test: interleaved,

@@ -170,7 +170,7 @@ export class Run {
     // As with `forEach(async …)`, whose writes would come after the commit.
     if (this.#pendingReads > 0)
       refuse('invalid-request', 'the transaction function returned before one of its reads: await them all')
-    if ([result].flat().some((item) => isOperation(item) || isUncommitted(item)))
+    if ((Array.isArray(result) ? result : [result]).some((item) => isOperation(item) || isUncommitted(item)))
       refuse('invalid-request', 'the transaction function returned an operation, which commits only through tx.do')
   }
 
