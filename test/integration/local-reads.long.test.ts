@@ -208,6 +208,47 @@ machinesTest('with peers, concurrent reads share a barrier, and a function pays 
   }
 })
 
+async function startThreeWithUsers(machines: Machines) {
+  const names = ['a1', 'a2', 'a3']
+  const servers = await machines.startAll(names, { ...listOf(...names), client: { auth: ANN } })
+  const at = servers.findIndex((server) => server.status().role !== 'leader')
+  const root = connect(machines, { auth: ROOT }, names[(at + 1) % 3])
+  await rowsOf(root).put('1', { group: 1, title: '' })
+  await byGroup(root).build()
+  await enableUsers(root)
+  await root.users.roles.allow('reader', 'read', { prefix: 'rows/' })
+  const { client } = servers[at] as EmbeddedServer
+  for (let n = 0; n < 3; n++) {
+    await Promise.all(Array.from({ length: 20 }, async () => rowsOf(client).get('1')))
+    await machines.simulation.sleep(500)
+  }
+  return { client, root, name: names[at] as string, names }
+}
+
+machinesTest('with peers and users, a function pays one round for its gets, ranges and queries', async (machines) => {
+  const { client } = await startThreeWithUsers(machines)
+  await client.transact(async (tx) => {
+    const reads = [
+      async () => tx.get(rowsOf(client), '1'),
+      async () => tx.get(rowsOf(client), '2'),
+      async () => tx.range(rowsOf(client)),
+      async () => tx.range(byGroup(client).where({ group: 1 })),
+      async () => tx.count(byGroup(client).where({ group: 1 })),
+    ]
+    const wereLocal = []
+    for (const read of reads) wereLocal.push(await isLocal(machines, read))
+    assert.deepEqual(wereLocal, [false, true, true, true, true])
+  })
+})
+
+machinesTest('a server that has missed a revocation reads no revision for its client', async (machines) => {
+  const { client, root, name, names } = await startThreeWithUsers(machines)
+  const revision = (await rowsOf(client).page()).revision
+  for (const other of names) if (other !== name) machines.simulation.partition(name, other)
+  await root.users.revoke('ann', 'reader')
+  assert.notEqual(await codeOf(client.range({ key: 'rows/1', revision })), 'ok')
+})
+
 machinesTest('a server that is cut off answers no read from its own state', async (machines) => {
   const names = ['a1', 'a2', 'a3']
   const servers = await machines.startAll(names, listOf(...names))

@@ -1,7 +1,7 @@
 /** One timeout and cancellation for all the requests and waits of a call. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { cancelled, checkTypes, CLOSED, type CallOptions, type Calls } from '../rpc/index.ts'
+import { cancelled, checkTypes, CLOSED, runOptionsIn, type CallOptions, type Calls } from '../rpc/index.ts'
 
 export type DeadlineHost = Pick<Calls, 'signals' | 'deadlineOf'> & {
   readonly world: Pick<World, 'clock' | 'random'>
@@ -31,9 +31,10 @@ export class Deadline {
   limits(): CallOptions | undefined {
     const leftMs = this.leftMs()
     const hasOwn = (this.#options?.timeoutMs ?? this.#options?.signal) !== undefined
-    if (!hasOwn && leftMs >= this.#totalMs * (1 - EARLY_FRACTION)) return undefined
+    const ofRun = runOptionsIn(this.#options)
+    if (!hasOwn && leftMs >= this.#totalMs * (1 - EARLY_FRACTION)) return ofRun
     const signal = this.#options?.signal
-    return { timeoutMs: Math.max(1, leftMs), ...(signal && { signal }) }
+    return { timeoutMs: Math.max(1, leftMs), ...(signal && { signal }), ...ofRun }
   }
 
   /** The caller's options, with the limits of the next request. */
