@@ -17,16 +17,17 @@ import type { ShardedSpace } from './sharded/sharded-space.ts'
 import type { IndexCalls } from './keys/indexes/types.ts'
 
 /**
- * A client for an etcd v3 cluster. Its methods use etcd's messages; `with` returns a typed view. Keys and values are
- * bytes or UTF-8 strings, and responses always have bytes.
+ * A client of Skein, a replicated store for an application's records, jobs and files. Start with `table`, `queue`,
+ * `transact`, `bucket` and `lock`. Beneath them are etcd's calls on keys, which take bytes or UTF-8 strings and return
+ * bytes; `with` returns a typed view of those.
  *
  * Methods reject with `SkeinError`; if `retryable` is true, the call may succeed later. After `outcome-unknown` or
  * `timed-out`, a write may or may not be applied. Reads, and writes that certainly had no effect, fail over to the
  * other endpoints first.
  *
  * ```ts
- * await using client = Skein.connect({ endpoints: ['127.0.0.1:7701', '127.0.0.1:7702'] })
- * await client.put('greeting', 'hello')
+ * const { client } = Skein.open({ dataDirectory: './data' }) // or Skein.connect, for a separate cluster
+ * await client.table('orders').put('7', { status: 'paid' })
  * ```
  */
 export interface Client

@@ -4,28 +4,13 @@ import { optionTable } from './cli.ts'
 import { code, page, table } from './markdown.ts'
 import { membersOf, type Member } from './source.ts'
 
-/** Options of `Skein.start` that only tests and the lab set. */
-const INTERNAL = new Set([
-  'access',
-  'listeners',
-  'beginsAsOlder',
-  'isEmbedded',
-  'isGuest',
-  'foundsByMajority',
-  'floorLevel',
-  'onEmptyDirectory',
-  'archiveHooks',
-  'sharing',
-  'witness',
-  'witnessOf',
-  'metadataWitness',
-  'createLinks',
-])
+/** Options of `Skein.start` that only tests and the lab set, beside those tagged `@internal`. */
+const INTERNAL = new Set(['access', 'listeners', 'beginsAsOlder'])
 
 export const START_OPTIONS: readonly Member[] = [
   ...membersOf('cluster/member/', 'ServerOptions'),
   ...membersOf('server/embedded/', 'StartOptions'),
-].filter(({ name }) => !INTERNAL.has(name))
+].filter(({ name, doc }) => !INTERNAL.has(name) && !doc.includes('@internal'))
 export const CONNECT_OPTIONS: readonly Member[] = membersOf('client/', 'ClientOptions')
 
 /** The code has no table of its variables. `reference.test.ts` checks this one against the source. */

@@ -36,6 +36,13 @@ test('the generated pages are up to date', () => {
   assert.deepEqual(stale, [], `stale: ${stale.join(', ')}. Run: npm run docs`)
 })
 
+test('no page shows what is tagged as internal', () => {
+  assert.deepEqual(
+    Object.keys(PAGES).filter((path) => PAGES[path]?.includes('@internal')),
+    [],
+  )
+})
+
 test('every metric that the code emits or reads is documented', () => {
   // The simulator and the PostgreSQL export use such names for other things.
   const paths = /^src\/(?!lab\/|ops\/migration\/)/
