@@ -57,6 +57,7 @@ import { SHARDED_INDEXES } from './scenarios/sharded-indexes.ts'
 import { SHARDING } from './scenarios/sharding.ts'
 import { BOOTSTRAP_CRASHES } from './scenarios/bootstrap-crashes.ts'
 import { DEPLOYS } from './scenarios/deploys/scenario.ts'
+import { LOCAL_READS } from './scenarios/deploys/local-reads.ts'
 import { MIXED } from './scenarios/mixed/scenario.ts'
 import { withDataServers } from './with-data-servers.ts'
 import { scenarioFrom } from './scenarios/scenario-template.ts'
@@ -125,6 +126,7 @@ export const SCENARIOS: readonly Scenario[] = [
   STEPS_SCENARIO,
   AGEING,
   ARCHIVE,
+  LOCAL_READS,
 ].map(withDataServers)
 
 export function scenarioOf(name: string): Scenario | undefined {

@@ -200,6 +200,7 @@ machinesTest('with peers, concurrent reads share a barrier, and a function pays 
     assert.deepEqual(new Set((await readAll()).map((entry) => entry?.value.group)), new Set([at]))
     assert.equal(machines.localReads - before, 19)
     assert.equal(await isLocal(machines, async () => client.get('key')), false)
+    assert.equal(await isLocal(machines, async () => client.range({ key: 'key', revision: 1 })), false)
     await client.transact(async (tx) => {
       await tx.get(rowsOf(client), '1')
       await machines.simulation.sleep(200)

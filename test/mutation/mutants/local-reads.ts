@@ -4,6 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const engine = (name: string) => ({ file: 'src/storage/engine/sharing.test.ts', name })
 const solitude = (name: string) => ({ file: 'src/replication/replica/shared-state.test.ts', name })
 const simulated = (name: string) => ({ file: 'test/integration/local-reads.long.test.ts', name })
+const client = (name: string) => ({ file: 'src/client/rpc/local-reads.test.ts', name })
 const interleaved = engine('a read that is not discarded sees exactly the newest published state')
 const linearizable = {
   file: 'src/lab/scenarios/deploys/local-reads.long.test.ts',
@@ -195,6 +196,61 @@ export const LOCAL_READ_MUTANTS: readonly Mutant[] = [
     bug: 'a get of the empty key finds nothing instead of failing',
     edits: [{ file: 'src/server/embedded/local-stores.ts', text: 'key.length === 0 || ', replacement: '' }],
     test: simulated('errors and long reads come from the server'),
+  },
+  {
+    name: 'local-read-keeps-mixed-state',
+    bug: 'what a discarded read has cached answers later reads',
+    edits: [
+      {
+        file: 'src/server/embedded/local-stores.ts',
+        text: 'if (!isConsistent) this.reads.forget()',
+        replacement: 'if (hasThrown) this.reads.forget()',
+      },
+    ],
+    test: {
+      file: 'src/server/embedded/local-stores.test.ts',
+      name: 'nothing that a read has learned is kept if the read spans two epochs',
+    },
+  },
+  {
+    name: 'local-reads-dropped-at-close',
+    bug: 'reads that wait for a burst never settle after a close',
+    edits: [{ file: 'src/client/rpc/local-reads.ts', text: 'this.#bursts.flush()', replacement: '' }],
+    test: client('closing settles the reads that wait for a burst, although no turn follows'),
+  },
+  {
+    name: 'function-trusts-earlier-round',
+    bug: 'a round that was sent before a function began confirms its permissions',
+    edits: [
+      {
+        file: 'src/client/rpc/local-reads.ts',
+        text: 'this.#lastConfirmed > (options',
+        replacement: 'this.#lastConfirmed >= (options',
+      },
+    ],
+    test: client('with users, a function reads its revision only once the own member has answered a later read'),
+  },
+  {
+    name: 'function-trusts-other-member',
+    bug: 'an answer of another member confirms the own permissions',
+    edits: [{ file: 'src/client/rpc/local-reads.ts', text: 'if (isOwn(store, response)) this', replacement: 'this' }],
+    test: client('with users, a function reads its revision only once the own member has answered a later read'),
+  },
+  {
+    name: 'local-past-read-outside-function',
+    bug: 'any range at a revision is read without a round',
+    edits: [
+      { file: 'src/client/rpc/local-reads.ts', text: ' && runOptionsIn(options) !== undefined ?', replacement: ' ?' },
+    ],
+    test: simulated('with peers, concurrent reads share a barrier, and a function pays one round'),
+  },
+  {
+    name: 'follower-reads-alone',
+    bug: 'a replica with peers answers local reads without a barrier',
+    edits: [{ file: 'src/replication/replica/shared-state.ts', text: 'Number(isAlone())', replacement: '1' }],
+    scenario: 'local-reads',
+    check: 'linearizable',
+    seeds: 4,
   },
   {
     name: 'local-reads-starve-timers',

@@ -64,12 +64,14 @@ type LedgerEntry = { readonly kind: KindName; readonly id: string }
 
 export const ROOT = { username: 'root', password: 'secret' } as const
 
+export async function enableUsers(client: Client): Promise<void> {
+  await client.users.add(ROOT.username, ROOT.password, { ifNotExists: true })
+  await client.users.grant(ROOT.username, 'root')
+  await client.users.enable()
+}
+
 export async function setUp(client: Client, hasUsers: boolean): Promise<void> {
-  if (hasUsers) {
-    await client.users.add(ROOT.username, ROOT.password, { ifNotExists: true })
-    await client.users.grant(ROOT.username, 'root')
-    await client.users.enable()
-  }
+  if (hasUsers) await enableUsers(client)
   const options = { replicas: REPLICAS, ifNotExists: true }
   await client.spaces.create('orders', options)
   await client.spaces.create('carts', { ...options, kind: 'available' })

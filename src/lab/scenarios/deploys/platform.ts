@@ -48,6 +48,7 @@ export class Platform {
   checkDurable: (() => Promise<void>) | undefined
   /** Whether the application enables authentication. */
   hasUsers = false
+  tuning: StartOptions['tuning']
   /** If set, the instances' clients read locally, and call it for each such read. */
   onLocalRead: (() => void) | undefined
   /** The instances that have come since all were last ready. */
@@ -133,7 +134,7 @@ export class Platform {
       ...(this.hasUsers && { client: { auth: ROOT } }),
       replaceLostDisk: true,
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
-      tuning: { files: OBJECT_TUNING },
+      tuning: { files: OBJECT_TUNING, ...this.tuning },
     }
     const warn = (message: string): void => void this.warnings.push(`${name}: ${message}`)
     const instance = new Instance(machine, options, warn, this.#diskOf(machine), this.onLocalRead)
