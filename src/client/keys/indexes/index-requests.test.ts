@@ -58,7 +58,7 @@ function serverWith(dice: Dice, phase: Phase) {
     closed: new AbortController().signal,
     deadlineOf: (options?: CallOptions) => manual.monotonicMs() + (options?.timeoutMs ?? 5_000),
   }
-  const deferredWrites = { before: async () => void (server.isFlushed = true) }
+  const deferredWrites = { batches: new Set([{}]), before: async () => void (server.isFlushed = true) }
   return { server, requests: new IndexRequests(call as never, host as never, deferredWrites as never) }
 }
 
