@@ -49,6 +49,17 @@ export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
   dropped: { ...INDEX_SIZES, phase: { type: 'dropped' } },
   trimming: { ...INDEX_SIZES, phase: { type: 'ready' }, totals: undefined, trimFrom: '\x04a' },
   unique: { ...INDEX_SIZES, phase: { type: 'ready' }, totals: undefined, trimFrom: undefined, isUnique: true },
+  stale: {
+    ...INDEX_SIZES,
+    phase: { type: 'ready' },
+    totals: undefined,
+    trimFrom: undefined,
+    isUnique: false,
+    stale: [
+      { partition: '~a/', sinceRevision: 7, sweepFrom: '\x07w' },
+      { partition: '~b/', sinceRevision: 9, sweepFrom: undefined },
+    ],
+  },
   upgraded: {
     ...INDEX_SIZES,
     phase: { type: 'ready' },

@@ -55,7 +55,7 @@ export type MvccOperation =
   | {
       readonly type: 'txn'
       readonly request: TxnRequest
-      /** Proposed by the leader, and so not authorized. */
+      /** A batch of a tenant's deletion: proposed by the leader, and so not authorized. */
       readonly isAutomatic?: true
       readonly isPrepared?: boolean
     }
@@ -193,7 +193,7 @@ function start(state: StoreState, operation: MvccOperation): Result<ApplyRespons
     case 'deleteRange':
       return change(state, (write) => write.deleteRange(operation.request))
     case 'txn':
-      return runEtcdTxn(state, operation)
+      return (operation.isAutomatic === true ? deleteTenantBatch : runEtcdTxn)(state, operation)
     case 'do':
       return runQueueTxn(state, operation)
     case 'compact':
@@ -278,6 +278,16 @@ function runEtcdTxn(
 ): Work<Result<ApplyResponse>> {
   const rules = { ...etcdQueueOps(state.queues), checksUnique: !isPrepared && state.indexes.hasUnique }
   return change(state, (write) => runTransaction(write, request, state, state.leases, rules))
+}
+
+function* deleteTenantBatch(
+  state: StoreState,
+  operation: Extract<MvccOperation, { type: 'txn' }>,
+): Work<Result<ApplyResponse>> {
+  state.indexes.isDeletingTenant = true
+  const result = yield* runEtcdTxn(state, operation)
+  state.indexes.isDeletingTenant = false
+  return result
 }
 
 function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Array>>): Work<Result<ApplyResponse>> {

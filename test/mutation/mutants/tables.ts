@@ -22,7 +22,56 @@ const MODEL = {
   name: 'queries agree with SQLite, with and without each index',
 }
 
+const INDEXES = 'src/storage/mvcc/indexes'
+const STALE = `${INDEXES}/stale-postings.test.ts`
+const REVIVALS = {
+  file: STALE,
+  name: 'searches stay exact while tenants are deleted, revived and swept, and replicas crash',
+}
+
 export const TABLE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'stale-postings-match-revived-record',
+    bug: 'a record is found by the words that it had before its tenant was deleted',
+    edits: [{ file: `${INDEXES}/index-scan.ts`, text: '!mayBeRevived(stale, stored) ||', replacement: 'true ||' }],
+    test: REVIVALS,
+  },
+  {
+    name: 'stale-postings-counted-twice',
+    bug: 'a rollback counts the postings that the deletion had left, so replicas disagree',
+    edits: [{ file: `${INDEXES}/field-indexes.ts`, text: 'blocks?.has(entry) === true', replacement: 'false' }],
+    test: REVIVALS,
+  },
+  {
+    name: 'stale-postings-sweep-takes-live-ones',
+    bug: 'the sweep removes the postings of a new tenant with the same name',
+    edits: [{ file: `${INDEXES}/stale-postings.ts`, text: 'if (!group.hasRecords)', replacement: 'if (group)' }],
+    test: REVIVALS,
+  },
+  {
+    name: 'stale-postings-forgotten-by-scan',
+    bug: 'a search trusts the postings that it buffered before the sweep completed',
+    edits: [
+      {
+        file: `${INDEXES}/index-scan.ts`,
+        text: 'if (this.#index.stale === undefined) return\n',
+        replacement: 'if (this.#index.stale === undefined) return void (this.#stale = undefined)\n',
+      },
+    ],
+    test: { file: STALE, name: 'a search that has buffered stale postings still drops them after their sweep' },
+  },
+  {
+    name: 'text-index-skips-changed-array',
+    bug: 'a text that is reached through an array counts as unchanged',
+    edits: [
+      {
+        file: 'src/protocol/wire/index-entries.ts',
+        text: "(path.steps.length === 1 || typeof fieldOf(a, path) === 'string')",
+        replacement: 'true',
+      },
+    ],
+    test: { file: STALE, name: 'a text index skips a write only if its fields are unchanged' },
+  },
   {
     name: 'table-name-keeps-percent',
     bug: 'a percent sign is not escaped, so two tenants share their keys',

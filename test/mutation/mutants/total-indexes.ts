@@ -48,7 +48,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index-skips-oversized',
     bug: 'a query misses a record with an oversized array',
-    edits: [{ file: SCAN, text: 'totals.oddCount > 0', replacement: 'false' }],
+    edits: [{ file: SCAN, text: 'mayHaveOdd(this.#index)', replacement: 'false' }],
     test: MODEL,
   },
   {

@@ -13,8 +13,8 @@ import { hasCode, unless } from './retry.ts'
 import { fromTemplate } from './template-workload.ts'
 import type { MixedWorkload } from './workload.ts'
 
-/** `mirror` equals `balance`, and has no index. */
-type Purse = { readonly balance: number; readonly mirror: number; readonly padding: string }
+/** `mirror` equals `balance`, and has no index. `label` is a word for it, in a text index. */
+type Purse = { readonly balance: number; readonly mirror: number; readonly label: string; readonly padding: string }
 type TablesState = {
   readonly stage: Stage
   readonly tally: Record<
@@ -30,8 +30,9 @@ const OPENING_BALANCE = 10
 const PADDING = 'x'.repeat(12_000)
 
 const pursesOf = (client: Client): PerTenantTable<Purse> =>
-  client.table<Purse>('purses', { perTenant: true, indexes: [['balance']] })
-const purseOf = (balance: number): Purse => ({ balance, mirror: balance, padding: PADDING })
+  client.table<Purse>('purses', { perTenant: true, indexes: [['balance']], search: ['label'] })
+const labelOf = (balance: number): string => `${balance < 0 ? 'owes' : 'has'}${Math.abs(balance)}x`
+const purseOf = (balance: number): Purse => ({ balance, mirror: balance, label: labelOf(balance), padding: PADDING })
 
 async function transfer({ client, integer }: OperationContext, tenant: string, { tally }: TablesState): Promise<void> {
   const purses = pursesOf(client).of(tenant)
@@ -80,6 +81,9 @@ async function compare({ client, integer }: OperationContext, tenant: string, st
     return answers
   })
   if (indexed !== plain) state.stage.problems.push(`table-index: ${indexed} with an index, and ${plain} without`)
+  const found = await purses.search(labelOf(OPENING_BALANCE)).page({ limit: IDS.length })
+  for (const { id, mirror } of found.records)
+    if (mirror !== OPENING_BALANCE) state.stage.problems.push(`table-index: a search finds ${id}, which has ${mirror}`)
   state.tally.comparisons++
 }
 

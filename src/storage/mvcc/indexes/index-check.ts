@@ -3,7 +3,14 @@
  * at every instant, so each time slice can look at the newest state.
  */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
-import { describeIndex, entriesAfter, indexedKeys, wordsOfIndex } from '../../../protocol/wire/index.ts'
+import {
+  describeIndex,
+  EMPTY_WORD,
+  entriesAfter,
+  headOfPartition,
+  indexedKeys,
+  wordsOfIndex,
+} from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
 import { storedKey } from '../version-encoding.ts'
 import { liveVersion, versionInterval, visitLive } from '../versions.ts'
@@ -11,9 +18,11 @@ import {
   covers,
   ENTRIES_AND_MARKERS,
   PARSED_BYTES_PER_STEP,
+  stalePartitionOf,
   type FieldIndex,
   type FieldIndexes,
 } from './field-indexes.ts'
+import { fieldsBeforeWords } from './search-join.ts'
 import { contributionOf, parseVersion } from './stored-entries.ts'
 import { suspectKeys } from './suspect-keys.ts'
 
@@ -32,6 +41,12 @@ export function* checkIndexes(indexes: FieldIndexes): Work<string | undefined> {
 
 const isMaintained = ({ phase, hasGarbage }: FieldIndex): boolean =>
   !hasGarbage && (phase.type === 'ready' || phase.type === 'building')
+
+function awaitsSweep(index: FieldIndex, entry: string): boolean {
+  const stale = stalePartitionOf(index, entry)
+  if (stale === undefined || entry.startsWith(fieldsBeforeWords(index, entry) + EMPTY_WORD)) return false
+  return entry >= headOfPartition(stale.partition) + (stale.sweepFrom ?? '')
+}
 
 function* lacksEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
   const { reader, space } = indexes
@@ -71,7 +86,7 @@ function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean>
     let stepsLeft = STEPS
     for (const entry of entries) {
       const key = indexes.keyOf(index, entry)
-      if (suspects?.has(key) === false) {
+      if (suspects?.has(key) === false || awaitsSweep(index, entry)) {
         rest = entriesAfter(rest, entry, false)
         continue
       }

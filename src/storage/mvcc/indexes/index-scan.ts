@@ -6,7 +6,7 @@
  * Derived entries wait until the scan has passed their place.
  */
 import { concatBytes, err, failure, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
-import type { EntryInterval } from '../../../protocol/wire/index.ts'
+import type { EntryInterval, StalePartition } from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
   encodedWithin,
@@ -15,21 +15,25 @@ import {
   entriesThrough,
   hasEntry,
   hasTerms,
+  headOfPartition,
   keyOfEntry,
   MAX_ENTRY_BYTES,
   successor,
 } from '../../../protocol/wire/index.ts'
 import { revisionKey } from '../key-layout.ts'
 import { liveVersion, peekLiveVersion } from '../versions.ts'
-import type { FieldIndex, FieldIndexes } from './field-indexes.ts'
+import { mayHaveOdd, stalePartitionOf, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
 import { mayHaveEntry } from './permitted-entries.ts'
 import { fieldsBeforeWords, SearchJoin, type JoinedEntries, type SearchedInterval } from './search-join.ts'
+import { mayBeRevived } from './stale-postings.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
 const MAX_CHANGED_KEYS = 50_000
 /** More than a chunk of entries, so that a scan catches up with the writers. */
 const CATCH_UP = { changes: 1_024, bytes: 1_048_576 } as const
 const OVERFLOW_CHUNK = 64
+/** In a stale partition, each entry may cost the parsing of its record. */
+const STALE_CHUNK = 64
 const MAX_WAITING_BYTES = 16 * 1_048_576
 
 /** A scan has one pass, unless its waiting entries outgrow their memory: then a pass leaves the farther ones to the next. */
@@ -68,6 +72,8 @@ export class IndexScan {
   readonly #revision: number
   readonly #reverse: boolean
   #pass: Pass
+  /** The stale partitions that it has met. They stay after their sweep, since a join buffers postings. */
+  #stale: readonly StalePartition[] | undefined
 
   constructor(
     indexes: FieldIndexes,
@@ -96,7 +102,10 @@ export class IndexScan {
     if (!caughtUp.ok) return caughtUp
     if (!caughtUp.value || !this.#readOverflow()) return ok([])
     const pass = this.#pass
-    const { entries: direct, rest } = pass.join?.next(pass.window, limit) ?? this.#readStored(limit)
+    this.#noteStalePartitions()
+    const chunk = this.#stale === undefined ? limit : Math.min(limit, STALE_CHUNK)
+    const { entries: found, rest } = pass.join?.next(pass.window, chunk) ?? this.#readStored(chunk)
+    const direct = this.#stale === undefined ? found : found.filter((entry) => this.#isCurrent(entry))
     const { window } = pass
     // Still among cut entries with the same first bytes, whose order is unknown until the last of them.
     if (!isEmpty(window) && rest.from === window.from && rest.to === window.to) return ok([])
@@ -120,6 +129,26 @@ export class IndexScan {
 
   #versionOfKey(key: string): Uint8Array | undefined {
     return liveVersion(this.#indexes.reader, this.#indexes.space, fromLatin1(key), this.#revision)
+  }
+
+  #noteStalePartitions(): void {
+    if (this.#index.stale === undefined) return
+    for (const stale of this.#index.stale) {
+      const head = headOfPartition(stale.partition)
+      const isReached = !isEmpty(intersection(this.#interval, { from: head, to: successor(head) }))
+      const isKnown = this.#stale?.some(({ partition }) => partition === stale.partition) === true
+      if (isReached && !isKnown) this.#stale = [...(this.#stale ?? []), stale]
+    }
+  }
+
+  /** Whether an entry that was read, or that a join has put together from postings, is one of its record's matches. */
+  #isCurrent(entry: string): boolean {
+    const stale = stalePartitionOf({ stale: this.#stale }, entry)
+    if (stale === undefined) return true
+    const key = keyOfEntry(this.#index, entry)
+    const stored = this.#versionOfKey(key)
+    if (stored === undefined) return false
+    return !mayBeRevived(stale, stored) || this.#entriesOfKey(key).includes(entry)
   }
 
   #beginPass(window: EntryInterval): Pass {
@@ -176,9 +205,7 @@ export class IndexScan {
   /** An oversized array may have an entry anywhere in the window. Returns whether all have been read. */
   #readOverflow(): boolean {
     const pass = this.#pass
-    const { totals } = this.#index
-    const mayHaveOdd = totals !== undefined && (totals.oddCount > 0 || totals.uncountedFrom !== undefined)
-    const entries = mayHaveOdd ? this.#indexes.readEntries(this.#index, pass.overflow, OVERFLOW_CHUNK) : []
+    const entries = mayHaveOdd(this.#index) ? this.#indexes.readEntries(this.#index, pass.overflow, OVERFLOW_CHUNK) : []
     for (const entry of entries) {
       this.#derive(this.#indexes.keyOf(this.#index, entry))
       pass.overflow = entriesAfter(pass.overflow, entry, false)

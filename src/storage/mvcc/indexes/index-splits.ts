@@ -23,6 +23,8 @@ export function hasMovedKeys({ end }: FieldIndexes, { rangeEnd }: KeyInterval): 
 
 /** Call once `indexes.end` has moved. The odd and unreadable records that remain are counted again. */
 export function beginTrimming(indexes: FieldIndexes, writer: EngineWriter): void {
+  // The child may have received a tenant's mark, whose removal would have started its sweep.
+  indexes.beginSweeps('')
   for (const index of indexes.all()) {
     const { phase } = index
     const isBuiltToEnd = phase.type === 'building' && indexes.hasMoved(phase.nextKey)

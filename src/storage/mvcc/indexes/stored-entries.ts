@@ -56,10 +56,11 @@ export function contributionOf(
   index: IndexLayout & Pick<IndexRecord, 'totals'>,
   key: string,
   version: ParsedVersion | undefined,
+  withWords: boolean = true,
 ): Contribution {
   if (version === undefined || (index.scope !== undefined && scopedKeyOf(index, key) === undefined)) return NOTHING
   if (version.record === undefined) return UNREADABLE
-  const encoded = encodeRecord(index, key, version.record)
+  const encoded = encodeRecord(index, key, version.record, withWords)
   const { oddity } = encoded
   if (oddity === undefined) return { stored: entriesOfEncoded(encoded), encoded, oddity, isUnreadable: false }
   if (index.totals === undefined) return { ...NOTHING, oddity }
