@@ -1,4 +1,4 @@
-/** One instance of the application that `deploys.ts` deploys. It writes without a pause, and reports each acknowledgement. */
+/** One instance of the application that `service.ts` deploys. It writes all the time, and reports each acknowledgement. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Skein } from '../../src/index.ts'
 
@@ -6,6 +6,8 @@ export type InstanceOptions = {
   readonly dataDirectory: string
   readonly to: string
   readonly name: string
+  /** Between the writes of each writer. */
+  readonly pauseMs: number
   /** How a bad release fails in its start hook. */
   readonly failure?: 'throws' | 'dies' | undefined
 }
@@ -20,7 +22,7 @@ export type InstanceReport =
 const WRITERS = 4
 const BATCH = 1_000
 
-const { dataDirectory, to, name, failure } = JSON.parse(process.argv[2] ?? '') as InstanceOptions
+const { dataDirectory, to, name, pauseMs, failure } = JSON.parse(process.argv[2] ?? '') as InstanceOptions
 const skein = Skein.open({ dataDirectory, listen: '127.0.0.1:0', backup: { to, handOver: true } }, () => undefined)
 const records = skein.client.with<{ status: string; customer: number }>({ prefix: 'records/' })
 const report = (message: InstanceReport): void => void process.send?.(message)
@@ -33,6 +35,7 @@ async function write(signal: AbortSignal): Promise<void> {
     await (isPaused
       ? sleep(10)
       : records.put(key, { status: 'new', customer: count }).then(acknowledge, () => sleep(10)))
+    if (pauseMs > 0) await sleep(pauseMs)
   }
 }
 

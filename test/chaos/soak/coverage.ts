@@ -58,6 +58,13 @@ export type Case =
   | 'indexes rebuilt'
   | 'handovers after SIGTERM'
   | 'handovers after SIGKILL'
+  | 'transfers by an older release'
+  | 'transfers by a newer release'
+  | 'reports of migrated records'
+  | 'tenants deleted'
+  | 'deploys without a volume'
+  | 'failed deploys'
+  | 'outages of the bucket'
 
 const fileIn = (directory: string): string => join(directory, 'coverage')
 

@@ -158,11 +158,14 @@ export async function restoreInto(soak: Soak, fresh: SoakCluster, restore: Resto
   const { title, args, expected, allows } = restore
   const { cluster, signer } = soak
   // Access keys work only with the old cluster key.
-  copyFileSync(join(cluster.directory, 'cluster-key'), join(fresh.directory, 'cluster-key'))
+  const keyFile = join(fresh.directory, 'cluster-key')
+  copyFileSync(join(cluster.directory, 'cluster-key'), keyFile)
   await fresh.start()
-  await fresh.skein('restore', ...args, '--whole-cluster', '--no-pause-queues').catch((error: Error) => {
-    if (allows?.(error) !== true) throw error
-  })
+  await fresh
+    .skein('restore', ...args, '--whole-cluster', '--no-pause-queues', '--key-file', keyFile)
+    .catch((error: Error) => {
+      if (allows?.(error) !== true) throw error
+    })
   // An available space is read at any replica, so they must have converged.
   const found = await retry(async () => {
     const root = fresh.connect(ROOT)

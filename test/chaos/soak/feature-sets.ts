@@ -3,6 +3,7 @@ import { CLIENT_CHURN } from './client-churn.ts'
 import type { Feature } from './feature.ts'
 import { CONTINUOUS_BACKUP } from './features/continuous-backup.ts'
 import { DATA_SERVERS } from './features/data-servers.ts'
+import { DEPLOYS } from './features/deploys.ts'
 import { DEVICES } from './features/devices.ts'
 import { EMPTY_DISKS, LOST_DISKS } from './features/empty-disks.ts'
 import { HANDOVERS } from './features/handovers.ts'
@@ -13,6 +14,7 @@ import { PUBLIC_OBJECTS } from './features/public-objects.ts'
 import { SEARCH } from './features/search.ts'
 import { SITES } from './features/sites.ts'
 import { STEPS } from './features/steps.ts'
+import { TABLES } from './features/tables.ts'
 import { TRANSACTIONS } from './features/transactions.ts'
 import { UNIQUE_FIELDS } from './features/unique.ts'
 import { LEADER_ZONES } from './features/zones.ts'
@@ -63,6 +65,8 @@ const FEATURES = new Map<string, Feature>(
     search: SEARCH,
     unique: UNIQUE_FIELDS,
     handovers: HANDOVERS,
+    tables: TABLES,
+    deploys: DEPLOYS,
   }),
 )
 
@@ -88,6 +92,8 @@ const SETS = new Map<string, readonly string[]>([
       'search',
       'unique',
       'handovers',
+      'tables',
+      'deploys',
     ],
   ],
 ])
