@@ -66,7 +66,7 @@ clusterTest(
     await queue.configure({ batched: true, defaults: { attempts: 2, backoffMs: 10, timeLimitMs: 100 } })
     const ids = [...(await queue.pushMany(['first', 'packed'])), await queue.push('late', { delayMs: 1 })]
     ids.push(await queue.push('own', { attempts: 3 }), await queue.push('grouped', { group: 'g' }))
-    assert.equal((await keysOf(ann, 'q/segments/')).length, 2)
+    assert.equal((await keysOf(ann, 'q/segments/')).length, 4)
     const packed: string[] = []
     const worker = queue.work(
       async (job) => {
@@ -233,7 +233,7 @@ clusterTest('a worker completes grouped jobs together, and alone if their writes
         concurrency: 8,
         onError: (error) => assert.ifError(error),
       })
-      while ((await keysOf(clients[0], 'q/jobs/')).length > 0) await simulation.sleep(100)
+      while ((await queue.size()) > 0) await simulation.sleep(100)
       await worker.stop()
     })
     const byGroup = started.toSorted((a, b) => a.charCodeAt(0) - b.charCodeAt(0))

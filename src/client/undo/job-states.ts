@@ -10,6 +10,7 @@ import {
   decodeSegment,
   isGeneratedId,
   locateJob,
+  placeIn,
   waitingJobsOf,
   type PackedJob,
 } from '../../protocol/wire/index.ts'
@@ -40,12 +41,13 @@ export type JobAtRevisions = JobName & {
 }
 
 export function stateAt(side: Side, { own, claim, waiting, held }: JobAtRevisions): LiveState<Uint8Array> {
+  const isDelayed = placeIn(waiting[side]?.record).atMs !== undefined
   return stateOf({
     ready: own.jobs?.[side]?.value,
-    later: own.later?.[side]?.value,
+    later: own.later?.[side]?.value ?? (isDelayed ? waiting[side]?.value : undefined),
     isClaimed: hasLease(claim[side]),
     hasRun: runNamedBy(own.about?.[side]?.value) !== undefined,
-    inSegment: waiting[side]?.value,
+    inSegment: isDelayed ? undefined : waiting[side]?.value,
     inBatch: held[side]?.value,
   })
 }

@@ -5,9 +5,9 @@
  * revert. So a job that a worker holds stays with it, and any other job returns unclaimed, with keys of its own. A job
  * never returns to a segment, which is why one that has left it cannot reappear there while the undo runs.
  */
-import { equalBytes, fromLatin1, text, utf8 } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, fromLatin1, text, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { isGeneratedId } from '../../protocol/wire/index.ts'
+import { isGeneratedId, placeIn } from '../../protocol/wire/index.ts'
 import { codecs } from '../base/codec.ts'
 import { when } from '../keys/transaction.ts'
 import { attemptsOf, withAttempts, type JobMetadata } from '../queue/job-metadata.ts'
@@ -59,7 +59,10 @@ async function writeSteps(
 
   const dueKeys = await dueKeysOf(reader, job)
   await snapshots.load(dueKeys)
-  const entries = dueKeys.map((name) => snapshots.get(name)).filter(differs)
+  const packedDueKey = packedDueKeyOf(job)
+  const entryAt = (name: KeyName): KeyChange =>
+    name === packedDueKey ? { ...snapshots.get(name), old: { value: EMPTY, lease: 0n } } : snapshots.get(name)
+  const entries = dueKeys.map(entryAt).filter(differs)
   changes.push(...entries.filter(({ old }) => old === undefined || wanted.later !== undefined))
   // A claim whose job was deleted does not stand in the way: its worker ends the job as usual.
   const unchanged = [...all.filter((one) => !differs(one)), ...(hasLease(claim.now) ? [] : [claim])]
@@ -107,7 +110,14 @@ export async function dueKeysOf({ jobs }: QueueReader, job: JobAtRevisions): Pro
     if (typeof atMs === 'number') return [`${queue}due/${dueKey(atMs, id)}`]
     return jobs.findDueKeys(side, job)
   }
-  return [...new Set([...(await at('old')), ...(await at('now'))])]
+  const packed = packedDueKeyOf(job)
+  return [...new Set([...(packed === undefined ? await at('old') : [packed]), ...(await at('now'))])]
+}
+
+/** The key that a job needs which was in a delayed segment at the target. */
+function packedDueKeyOf({ queue, id, waiting }: JobAtRevisions): KeyName | undefined {
+  const { atMs } = placeIn(waiting.old?.record)
+  return atMs === undefined ? undefined : `${queue}due/${dueKey(atMs, id)}`
 }
 
 /**

@@ -1,5 +1,6 @@
 /** The operations of the `queue` scenario on a queue with defaults, groups and limits. */
 import { type Client, codecs, type Job, type JobQueue } from '../../client/index.ts'
+import { decodeBatch } from '../../protocol/wire/index.ts'
 import type { FlowHistory, ObservedClaim } from '../checkers/index.ts'
 import type { OperationContext } from './scenario-template.ts'
 
@@ -12,6 +13,8 @@ export type FlowState = FlowHistory & {
   readonly requeues: { begun: number; revoked: number }
   /** The number of operations that have succeeded. */
   operations: number
+  /** The claims of grouped jobs that were seen in a batch. */
+  packedClaims: number
   /** The last acknowledged job of each group that was not delayed. */
   readonly lastOf: Map<string, string>
 }
@@ -21,17 +24,18 @@ type LimitedQueue = {
   readonly queue: JobQueue<string>
   readonly flow: FlowState
   /** Records a job before its push, and returns the function that records the acknowledgement. */
-  readonly ask: (job: string, attempts: number) => () => void
+  readonly ask: (job: string, attempts: number, delayMs?: number) => () => void
   readonly onBegun: (job: string) => void
   readonly complete: (job: Job<string>) => Promise<void>
 }
 
 const GROUPS = ['a', 'b', 'c'] as const
 const DEFAULTS = { attempts: 3, backoffMs: 50 } as const
+const DELAY_MS = 1_000
 /** Faults or the shrinker may leave a run fewer operations, which can miss the groups by chance. */
 const ENOUGH_OPERATIONS = 70
 
-/** `variant` chooses between strict order and two jobs of a group at once, and whether ungrouped jobs are packed. */
+/** `variant` chooses between strict order and two jobs of a group at once, and whether jobs are packed. */
 export function beginFlow(variant: number): FlowState {
   const groups = { concurrency: 1 + (variant % 2), rate: { limit: 3, windowMs: 600 } }
   return {
@@ -41,6 +45,7 @@ export function beginFlow(variant: number): FlowState {
     mayBeFull: false,
     requeues: { begun: 0, revoked: 0 },
     operations: 0,
+    packedClaims: 0,
     claims: [],
     precedes: [],
     loneJobs: [],
@@ -72,11 +77,11 @@ async function pushSome(
 ): Promise<void> {
   const group: string | undefined = GROUPS[integer(1, GROUPS.length + 1)]
   const jobs = Array.from({ length: 1 + integer(2, 3) }, (_, i) => `${id}.${i}`)
-  const acknowledge = jobs.map((job) => ask(job, DEFAULTS.attempts))
   // A delayed job takes its place when it is due, so it is outside the order of pushes.
-  const isDelayed = fraction(3) < 0.1
+  const isDelayed = fraction(3) < (group === undefined ? 0.5 : 0.1)
+  const acknowledge = jobs.map((job) => ask(job, DEFAULTS.attempts, isDelayed ? DELAY_MS : undefined))
   const before = group === undefined ? undefined : flow.lastOf.get(group)
-  await queue.pushMany(jobs, { ...(group !== undefined && { group }), ...(isDelayed && { delayMs: 100 }) })
+  await queue.pushMany(jobs, { ...(group !== undefined && { group }), ...(isDelayed && { delayMs: DELAY_MS }) })
   for (const one of acknowledge) one()
   if (group === undefined || isDelayed) return
   for (const [i, job] of jobs.entries()) {
@@ -134,16 +139,18 @@ async function observe(
 ): Promise<void> {
   const keys = client.with({ codec: codecs.text })
   const lone = flow.loneJobs.slice(-4)
-  const reads = [keys.op.get(`jobs/claims/${job.id}`), ...lone.map((one) => keys.op.get(`jobs/about/${one.job}`))]
+  const own = [keys.op.get(`jobs/claims/${job.id}`), keys.op.get(`jobs/held/${job.held.compare.batch}`)]
+  const reads = [...own, ...lone.map((one) => keys.op.get(`jobs/about/${one.job}`))]
   const outcome = await client
     .txn()
     .if(job.held)
     .do(...reads)
     .commit()
   if (!outcome.succeeded) return
-  const [held, ...records] = outcome.results
+  const [held, batch, ...records] = outcome.results
   claim.heldAt = outcome.revision
-  claim.atMs = held && Number(held.value.split(' ')[1])
+  claim.atMs = held === undefined ? batch && decodeBatch(batch.bytes)?.sinceMs : Number(held.value.split(' ')[1])
+  if (held === undefined && job.group !== undefined) flow.packedClaims++
   // Every claim rewrites a job's metadata.
   for (const [i, one] of lone.entries()) if (records[i]?.version === 1) one.to = Math.max(one.to, outcome.revision)
   const { revoked } = flow.requeues

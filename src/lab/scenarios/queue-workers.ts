@@ -116,6 +116,7 @@ async function produce({ client, id, fraction, integer }: OperationContext, run:
     ...(fraction(5) < 0.2 && { keepResult: '1h' }),
     ...(isGrouped && { group: `group-${integer(7, 3)}` }),
     ...(fraction(13) < 0.3 && { priority: integer(14, 2_001) - 1_000 }),
+    ...(!isGrouped && fraction(16) < 0.3 && { delayMs: 1 + integer(17, 300) }),
     // Jobs at the front of a group would run in reverse.
     ...(!isGrouped && fraction(15) < 0.2 && { front: true }),
   }

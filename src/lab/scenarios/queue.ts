@@ -123,15 +123,22 @@ async function takeSeveral({ client, fraction, passedMs }: OperationContext, sta
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
 }
 
-async function actOnLimited(turn: OperationContext, { flow, asked, acknowledged, begun }: State): Promise<void> {
+async function actOnLimited(
+  turn: OperationContext,
+  { flow, asked, acknowledged, begun, aheadMs }: State,
+): Promise<void> {
   await actOnFlow(turn, {
     queue: queueOf(turn.client),
     flow,
-    ask(id, attempts) {
-      asked.set(id, { notBeforeMs: 0, attempts })
+    ask(id, attempts, delayMs) {
+      aheadMs.push(turn.aheadMs())
+      asked.set(id, { notBeforeMs: delayMs === undefined ? 0 : turn.passedMs() + delayMs, attempts })
       return () => void acknowledged.add(id)
     },
-    onBegun: (id) => void begun.push({ id, atMs: turn.passedMs() }),
+    onBegun(id) {
+      aheadMs.push(turn.aheadMs())
+      begun.push({ id, atMs: turn.passedMs() })
+    },
     complete: async (job) => complete(turn.client, job),
   })
 }
@@ -199,7 +206,11 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     }
     state.end.isDrained = true
   },
-  tally: ({ reached, flow }) => ({ ...reached, limitedClaims: flow.claims.length }),
+  tally: ({ reached, flow }) => ({
+    ...reached,
+    limitedClaims: flow.claims.length,
+    packedGroupClaims: flow.packedClaims,
+  }),
   check({ asked, acknowledged, aheadMs, begun, results, dead, cancelled, stillHeld, flow, end }) {
     // If clocks leap, delayed jobs may legitimately start early by that much.
     const leapsMs = aheadMs.length > 0 ? Math.max(...aheadMs) - Math.min(...aheadMs) : 0

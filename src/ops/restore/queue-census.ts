@@ -11,6 +11,7 @@ import {
   firstWaiting,
   GROWING_SECTIONS,
   jsonObjectIn,
+  kindOf,
 } from '../../protocol/wire/index.ts'
 
 export type QueueBacklog = {
@@ -84,7 +85,8 @@ export function createQueueCensus(nowMs: number): QueueCensus {
       if (PACKED_ID.test(latin1(value.subarray(0, 64)))) tallyOf(name).cursor = latin1(value)
     } else if (section === 'segments') {
       const segment = decodeSegment(value)
-      if (segment !== undefined)
+      const kind = segment && kindOf(segment)
+      if (segment !== undefined && !(kind?.type === 'delayed' && kind.dueMs > nowMs))
         tallyOf(name).dueJobs += segment.jobs.length - firstWaiting(rest, segment, tallyOf(name).cursor)
     } else if (section === 'held') {
       const batch = decodeBatch(value)

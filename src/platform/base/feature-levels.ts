@@ -34,6 +34,8 @@ const FEATURES = {
   ownerGate: 53,
   /** The command `doGuarded`, and the record of a queue that rejects foreign keys. */
   guardedQueues: 53,
+  /** Delayed and grouped segments, which `doGuarded` turns on, and the action `extract`. */
+  segmentKinds: 53,
   /** Queries of tables, the command `deleteTenant`, and index commands that allow 1,024 indexes. */
   tables: 53,
   /** Indexes with the second edition of `lower` and `words`. */

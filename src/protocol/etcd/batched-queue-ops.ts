@@ -29,7 +29,7 @@ export type EnqueueRequest = {
   readonly queue: Uint8Array
   /** The jobs' values. */
   readonly jobs: readonly Uint8Array[]
-  /** The jobs' retry options. Absent if no job has any. @internal */
+  /** The jobs' retry options, and their due time or their groups. Absent if no job has any. @internal */
   readonly records?: JobRecords
   /** The producer's time, which dates the jobs while the servers know no cluster time. @internal */
   readonly timeMs?: number
@@ -74,6 +74,8 @@ export const PACKED_ACTION = {
   summary: 12,
   /** Lists the indexed queues from the key `queue` up to the key `query.after`, as in a range. Writes nothing. */
   queues: 13,
+  /** Gives one job of a delayed segment its own keys. Needs the feature level `segmentKinds`. */
+  extract: 14,
 } as const
 
 /**
@@ -201,6 +203,8 @@ export type PackedResponse = {
   readonly waiting: number
   /** For a count, the number of jobs that workers hold. */
   readonly held: number
+  /** For a count, the number of jobs in delayed segments. @internal */
+  readonly delayed?: number
   /** For the action `groups`: the largest groups, the number of all, and when the queue's rate allows another start. */
   readonly groups: readonly GroupSummary[]
   /** For the action `groups`, the number of all groups. */
@@ -308,4 +312,5 @@ export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message('PackedResp
   nextStartMs: optional(int64Field(6)),
   page: messageField(7, JOB_PAGE),
   summary: messageField(8, QUEUE_SUMMARY),
+  delayed: optional(int64Field(9)),
 })

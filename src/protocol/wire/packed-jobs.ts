@@ -1,7 +1,7 @@
 /**
  * The keys of packed jobs, under `QUEUE/`. Servers write them, and clients read them to list jobs.
  *
- *   segments/REVISION-SUB  the jobs of one `enqueue`, in order
+ *   segments/REVISION-SUB  the jobs of one `enqueue`, in order (`segment-kinds.ts`)
  *   cursor                 the id of the next job, while a segment is partly taken
  *   held/LEASE/MARK        a batch: the unfinished jobs of one `take`
  *
@@ -15,6 +15,7 @@ import {
   JOB_RECORDS,
   message,
   messageField,
+  optional,
   repeatedField,
   stringField,
   uint64Field,
@@ -39,12 +40,15 @@ export type Segment = {
   readonly jobs: readonly Uint8Array[]
   /** Releases before 0.8.0 skip this field, here and in a batch. */
   readonly records?: JobRecords | undefined
+  /** The revision at which a delayed segment was promoted, which is its place in the queue. */
+  readonly readyRevision?: number
+  readonly readySub?: number
 }
 
 export type PackedJob = {
   readonly id: string
   readonly value: Uint8Array
-  /** The create revision of the job's segment, which is its place in the queue. */
+  /** The revision at which the job's segment was created or promoted, which is its place in the queue. */
   readonly revision: number
   /** The value of `about/ID` if the job is unpacked. In a batch, it counts the running attempt. */
   readonly record?: Uint8Array | undefined
@@ -60,7 +64,8 @@ const BATCH_FORMAT = 'batch1'
 type StoredJob = Omit<PackedJob, 'record'>
 type StoredBatch = { readonly sinceMs: number; readonly jobs: readonly StoredJob[] }
 type WithRecords<T> = Tagged<T> & { readonly records?: JobRecords }
-type PlainSegment = Omit<Segment, 'records'>
+type Promotion = Pick<Segment, 'readyRevision' | 'readySub'>
+type PlainSegment = Omit<Segment, 'records' | keyof Promotion>
 
 const SEGMENT_FIELDS = {
   format: stringField(1),
@@ -78,9 +83,15 @@ const PACKED_JOB: MessageCodec<StoredJob> = message('PackedJob', {
 const BATCH_FIELDS = { format: stringField(1), sinceMs: uint64Field(2), jobs: repeatedField(3, PACKED_JOB) } as const
 const RECORDS = { records: messageField(5, JOB_RECORDS) } as const
 
-const SEGMENT: MessageCodec<WithRecords<PlainSegment>> = message('Segment', { ...SEGMENT_FIELDS, ...RECORDS })
+const SEGMENT: MessageCodec<WithRecords<PlainSegment & Promotion>> = message('Segment', {
+  ...SEGMENT_FIELDS,
+  ...RECORDS,
+  readyRevision: optional(uint64Field(6)),
+  readySub: optional(uint64Field(7)),
+})
 const BATCH: MessageCodec<WithRecords<StoredBatch>> = message('Batch', { ...BATCH_FIELDS, ...RECORDS })
-// Malformed records must not hide jobs that an older server sees, or the indexes of their replicas would differ.
+// A malformed field must not hide what an older server sees, or the indexes of their replicas would differ.
+const UNPROMOTED: MessageCodec<WithRecords<PlainSegment>> = message('Segment', { ...SEGMENT_FIELDS, ...RECORDS })
 const PLAIN_SEGMENT: MessageCodec<Tagged<PlainSegment>> = message('Segment', SEGMENT_FIELDS)
 const PLAIN_BATCH: MessageCodec<Tagged<StoredBatch>> = message('Batch', BATCH_FIELDS)
 
@@ -110,8 +121,9 @@ export function encodeBatch({ sinceMs, jobs }: Batch): Uint8Array {
 }
 
 export function decodeSegment(bytes: Uint8Array): Segment | undefined {
-  const whole = SEGMENT.decode(bytes)
-  const decoded = whole.ok ? whole : PLAIN_SEGMENT.decode(bytes)
+  let decoded: ReturnType<typeof SEGMENT.decode> = SEGMENT.decode(bytes)
+  if (!decoded.ok) decoded = UNPROMOTED.decode(bytes)
+  if (!decoded.ok) decoded = PLAIN_SEGMENT.decode(bytes)
   if (!decoded.ok) return undefined
   const { format, positions, jobs } = decoded.value
   const ascends = positions.every((position, i) => i === 0 || position > (positions[i - 1] as number))
@@ -140,7 +152,7 @@ export function filterSegment(segment: Segment, isKept: (index: number) => boole
   const keeps = (_item: unknown, index: number): boolean => isKept(index)
   const records = tableOf(segment.jobs.map((_job, i) => recordAt(segment.records, i)).filter(keeps))
   return {
-    timeMs: segment.timeMs,
+    ...segment,
     positions: segment.positions.filter(keeps),
     jobs: segment.jobs.filter(keeps),
     records,

@@ -77,7 +77,7 @@ export type MvccOperation =
       readonly withCounts?: boolean
       /** Whether a job that has metadata only for its nonce may be prefetched. */
       readonly withNonces?: boolean
-      /** Whether the queue that it indexes rejects foreign keys from now on. */
+      /** Whether the queue that it indexes rejects foreign keys, and has delayed and grouped segments, from now on. */
       readonly withGuard?: boolean
       /** Whether the leader has proposed it by itself, so that it has no user. */
       readonly isAutomatic?: boolean

@@ -8,9 +8,6 @@ import {
   err,
   excerpt,
   failure,
-  fromLatin1,
-  latin1,
-  memoizeRecent,
   ok,
   utf8,
   type Failure,
@@ -30,6 +27,7 @@ import type {
 } from '../../protocol/etcd/index.ts'
 import { JOB_LIST, PACKED_ACTION, type JobQuery, type JobRecords } from '../../protocol/etcd/index.ts'
 import {
+  isGroupName,
   isJobMetadata,
   isPinLeaseId,
   jsonObjectIn,
@@ -42,6 +40,7 @@ import {
   MAX_SEGMENT_BYTES,
   MAX_SEGMENT_JOBS,
   parseBatchName,
+  placeIn,
 } from '../../protocol/wire/index.ts'
 import { checkIntervals } from './duplicate-keys.ts'
 import { escapedLength, keyFits, MAX_KEY_BYTES } from './key-layout.ts'
@@ -162,17 +161,18 @@ const JOB_KEY_ROOM = new Uint8Array(80).fill(1)
 
 /** A later time would not fit a job's id. */
 const MAX_PUSH_TIME_MS = 10 ** 15
-/** Options that give a job a name or a place, or that clients look for under its own key. */
-const KEYED_OPTIONS: readonly string[] = ['priority', 'front', 'group', 'atMs', 'keepResult']
+/** Options that give a job a rank or a slot, or that clients look for under its own key. */
+const KEYED_OPTIONS: readonly string[] = ['priority', 'front', 'slot', 'keepResult']
 
-/** Most pushes to a queue have the same options. */
-const isPackableText = memoizeRecent(100, (record: string) => {
-  const fields = jsonObjectIn(fromLatin1(record))
-  return isJobMetadata(fields) && fields['writes'] === 1 && !KEYED_OPTIONS.some((name) => name in fields)
-})
-
-const isPackableRecord = (record: Uint8Array): boolean =>
-  record.length <= MAX_JOB_RECORD_BYTES && isPackableText(latin1(record))
+/** The kind of segment in which a job with this record may be. A delayed job of a group has its own keys. */
+function kindOfRecord(record: Uint8Array): string | undefined {
+  const fields = record.length <= MAX_JOB_RECORD_BYTES ? jsonObjectIn(record) : undefined
+  if (!isJobMetadata(fields) || fields['writes'] !== 1 || KEYED_OPTIONS.some((name) => name in fields)) return undefined
+  if ('group' in fields) return isGroupName(fields['group']) && !('atMs' in fields) ? 'grouped' : undefined
+  if (!('atMs' in fields)) return 'ready'
+  const { atMs } = placeIn(record)
+  return atMs === undefined ? undefined : `due at ${atMs}`
+}
 
 const CLAIMS = utf8('/claims/')
 
@@ -182,14 +182,17 @@ const checkRoom = (queue: Uint8Array, room: Uint8Array): Failure | undefined =>
 
 function areValidRecords({ table, numbers }: JobRecords, jobCount: number): boolean {
   const isNumbered = numbers.length === jobCount && numbers.every((number) => number <= table.length)
-  return isNumbered && table.length <= MAX_RECORDS && table.every(isPackableRecord)
+  if (!isNumbered || table.length > MAX_RECORDS) return false
+  const kinds = new Set(table.map(kindOfRecord))
+  if (numbers.includes(0)) kinds.add('ready')
+  return kinds.size === 1 && !kinds.has(undefined)
 }
 
 function checkEnqueue({ queue, jobs, records, timeMs = 0 }: EnqueueRequest): Failure | undefined {
   if (records !== undefined && !areValidRecords(records, jobs.length))
     return failure(
       'invalid-request',
-      `cannot enqueue: a segment has at most ${MAX_RECORDS} records of retry options, and a number for each job`,
+      `cannot enqueue: a segment has at most ${MAX_RECORDS} records of retry options, and a number for each job; all its jobs have one due time, or a group each, or neither`,
     )
   if (!(timeMs >= 0 && timeMs < MAX_PUSH_TIME_MS))
     return failure('invalid-request', `cannot enqueue at the time ${timeMs}`)
@@ -206,12 +209,12 @@ function checkEnqueue({ queue, jobs, records, timeMs = 0 }: EnqueueRequest): Fai
 }
 
 function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failure | undefined {
-  const { count, complete, unpack, release, cancel, queues } = PACKED_ACTION
-  if (action < count || action > queues)
+  const { count, complete, unpack, release, cancel, extract } = PACKED_ACTION
+  if (action < count || action > extract)
     return failure('invalid-request', `${PHRASE.unknownAction} ${action} on packed jobs`)
   if ((action === complete || action === unpack || action === release) && parseBatchName(batch) === undefined)
     return failure('invalid-request', `the name of a job batch must be LEASE/MARK, not ${excerpt(batch)}`)
-  if (ids.length > MAX_SEGMENT_JOBS || (action === cancel && ids.length !== 1))
+  if (ids.length > MAX_SEGMENT_JOBS || ((action === cancel || action === extract) && ids.length !== 1))
     return failure(
       'invalid-request',
       `an operation on batched jobs takes at most ${MAX_SEGMENT_JOBS} job ids, and a cancellation exactly one, not ${ids.length}`,

@@ -21,8 +21,8 @@ const inScenario = (name: string, bug: string, check: string, edit: Mutant['edit
 export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
   inScenario('group-in-reverse', 'the jobs of one push start in reverse order', 'queue-order', {
     file: INDEX,
-    text: 'turnAt(storedLayout(job).createRevision, storedSub(job))',
-    replacement: 'turnAt(storedLayout(job).createRevision, 1_000 - storedSub(job))',
+    text: 'turnAt(createRevision, storedSub(job))',
+    replacement: 'turnAt(createRevision, 1_000 - storedSub(job))',
   }),
   inScenario('concurrency-per-take', 'the concurrency limit ignores earlier claims', 'queue-concurrency', {
     file: PLAN,

@@ -52,9 +52,14 @@ export async function countJobs(client: StoreCalls, records: Records, options?: 
     return { waiting: summary.waiting, active: summary.active, delayed: summary.delayed, dead: summary.dead }
   const { jobs, claims, later, dead } = records
   const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)]
-  const { counts, waiting, held } = await countWithPacked(client, records, reads, options)
+  const { counts, waiting, held, delayed: packedLater } = await countWithPacked(client, records, reads, options)
   const [ready = 0, active = 0, delayed = 0, failed = 0] = counts
-  return { waiting: Math.max(0, ready - active) + waiting, active: active + held, delayed, dead: failed }
+  return {
+    waiting: Math.max(0, ready - active) + waiting,
+    active: active + held,
+    delayed: delayed + packedLater,
+    dead: failed,
+  }
 }
 
 /** Counts the waiting and the active jobs. */
@@ -78,13 +83,14 @@ async function countWithPacked(
   records: Records,
   reads: readonly Operation<number>[],
   options?: CallOptions,
-): Promise<{ readonly counts: readonly number[]; readonly waiting: number; readonly held: number }> {
+): Promise<{ readonly counts: readonly number[] } & Readonly<Record<'waiting' | 'held' | 'delayed', number>>> {
   const [set, ...counts] = (await commitUnconditionally(client, [records.all.op.get(SETTINGS), ...reads], options))
     .results
-  if (batchingIn(set?.bytes).stored === undefined) return { counts, waiting: 0, held: 0 }
+  if (batchingIn(set?.bytes).stored === undefined) return { counts, waiting: 0, held: 0, delayed: 0 }
   const count = packedOperation(records, 'count')
-  const [{ waiting, held }, ...own] = (await commitUnconditionally(client, [count, ...reads], options)).results
-  return { counts: own, waiting, held }
+  const [{ waiting, held, delayed = 0 }, ...own] = (await commitUnconditionally(client, [count, ...reads], options))
+    .results
+  return { counts: own, waiting, held, delayed }
 }
 
 function countOf<T>(view: View<T>): Operation<number> {

@@ -1,7 +1,7 @@
 /** Reads the keys of jobs at one revision, and tells each job's state from them. `get` and `list` share this. */
 import { EMPTY } from '../../../platform/base/index.ts'
 import type { ResponseOp } from '../../../protocol/etcd/index.ts'
-import { isJobMetadata, jsonObjectIn, locateJob } from '../../../protocol/wire/index.ts'
+import { isJobMetadata, jsonObjectIn, locateJob, placeIn } from '../../../protocol/wire/index.ts'
 import { decodeValue, type Codec } from '../../base/codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
@@ -267,8 +267,12 @@ export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobS
       return withValue(codec, job, { state: 'active', ...details, ...holderOf(job) } as const, state.value)
     }
     case 'waiting':
-    case 'in-segment':
-      return withValue(codec, job, { state: 'waiting', ...detailsOf(job, policy, started) } as const, state.value)
+    case 'in-segment': {
+      const details = detailsOf(job, policy, started)
+      const atMs = state.type === 'in-segment' ? placeIn(job.packed?.record).atMs : undefined
+      if (atMs !== undefined) return withValue(codec, job, { state: 'delayed', ...details, atMs } as const, state.value)
+      return withValue(codec, job, { state: 'waiting', ...details } as const, state.value)
+    }
     case 'delayed':
     case 'suspended': {
       const details = { ...detailsOf(job, policy, started), ...suspensionIn(policy) }

@@ -11,6 +11,7 @@ import type { View } from '../../watches/view-types.ts'
 import { readDone } from '../completed-jobs.ts'
 import { CURSOR, dueKey, readDueKey } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
+import { hasCode } from '../session.ts'
 import type { JobReader, JobStatus } from './job-status.ts'
 import { deadStatusOf, JOBS_PER_READ, latestStatusOf, readJobs, unfinishedStatusOf } from './job-status.ts'
 import { lacksIndex, sectionPages } from './from-index.ts'
@@ -122,6 +123,7 @@ async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
   const { records, options } = listing
   /** The listed jobs whose metadata has no time. Servers keep moving the entry of a follow-up. */
   const undated = new Set<string>()
+  const isIndexed = (await firstPage({ ...listing, pageSize: 1 }, 'waiting'))?.isIndexed === true
   for await (const entries of sectionPages(listing, 'due', listing.pageSize, options)) {
     const keys = entries.map(({ key }) => key)
     const jobs = await read(
@@ -144,6 +146,13 @@ async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
       if (own === key || (await records.due.get(own, options)) === undefined) page.push(job)
     }
     yield page
+  }
+  // Only the index has the jobs of delayed segments among the others.
+  if (isIndexed) return
+  try {
+    for await (const ids of packedIds(listing)) yield await read(listing, 'delayed', ids)
+  } catch (error) {
+    if (!hasCode(error, 'permission-denied')) throw error
   }
 }
 
@@ -194,9 +203,12 @@ async function readPage<T>(listing: Listing<T>, state: IndexedState, after: Uint
 }
 
 async function* scannedIds<T>(listing: Listing<T>, state: IndexedState): Pages<string> {
+  yield* keysOf(listing, listing.records[state === 'waiting' ? 'jobs' : state])
+  if (state === 'waiting') yield* packedIds(listing)
+}
+
+async function* packedIds<T>(listing: Listing<T>): Pages<string> {
   const { records, options } = listing
-  yield* keysOf(listing, records[state === 'waiting' ? 'jobs' : state])
-  if (state !== 'waiting') return
   for await (const segment of records.segments.scan({ ...options, pageSize: 1 })) {
     const ids = waitingIn(segment, await records.all.get(CURSOR, options)).map(({ id }) => id)
     yield* split(listing, ids)

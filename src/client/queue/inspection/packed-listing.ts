@@ -5,6 +5,7 @@ import {
   decodeSegment,
   isSegmentName,
   parseBatchName,
+  placeIn,
   waitingJobsOf,
   type PackedJob,
 } from '../../../protocol/wire/index.ts'
@@ -47,7 +48,7 @@ export async function heldJobs(host: IndexReader, options: CallOptions = {}): Pr
   return heldJobsIn(await liveEntries(host, 'held', options))
 }
 
-/** The jobs of a segment that no worker has taken. */
+/** The jobs of a segment that no worker has taken, which may be delayed. */
 export function waitingIn(
   entry: Entry<Uint8Array> | undefined,
   cursor: Entry<Uint8Array> | undefined,
@@ -65,9 +66,10 @@ export async function firstPackedJobs(
 ): Promise<readonly WaitingPackedJob[]> {
   const found: WaitingPackedJob[] = []
   let cursor: Entry<Uint8Array> | undefined
-  for await (const entry of segments.scan({ ...options, limit, pageSize: Math.min(limit, PAGE) })) {
+  for await (const entry of segments.scan({ ...options, pageSize: PAGE })) {
     if (found.length === 0) cursor = await all.get(CURSOR, options)
-    if (found.push(...waitingIn(entry, cursor)) >= limit) break
+    const ready = waitingIn(entry, cursor).filter(({ record }) => placeIn(record).atMs === undefined)
+    if (found.push(...ready) >= limit) break
   }
   return found.slice(0, limit)
 }

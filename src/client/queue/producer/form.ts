@@ -13,7 +13,7 @@ import type { Form } from './push-plan.ts'
 
 export const KEYS_ONLY: Form = { enqueues: 'none', packs: false }
 
-/** How long to do without what the user's role has ruled out. */
+/** How long to do without what the user's role, or the cluster's feature level, has ruled out. */
 const REFUSED_RECHECK_MS = 60_000
 
 /** Servers may drop the index of a queue that has been empty for this long. */
@@ -26,6 +26,7 @@ export class FormFinder {
   /** The monotonic time from which to ask again. */
   #probeMs = 0
   #usedMs = Number.POSITIVE_INFINITY
+  #kindsRefusedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(host: PushHost) {
     this.#host = host
@@ -34,7 +35,8 @@ export class FormFinder {
   /** The form by the last responses. */
   known(): Form {
     const { mayEnqueue, isOn, isAutomatic, stored } = this.#host.batching
-    return mayEnqueue === true ? { enqueues: 'all', packs: isOn || (isAutomatic && stored === true) } : KEYS_ONLY
+    const enqueues = this.#host.clock.monotonicMs() < this.#kindsRefusedUntilMs ? 'ready' : 'all'
+    return mayEnqueue === true ? { enqueues, packs: isOn || (isAutomatic && stored === true) } : KEYS_ONLY
   }
 
   /** Asks the servers, unless they responded recently. Rejects on etcd, where no worker could run the jobs. */
@@ -52,6 +54,11 @@ export class FormFinder {
   onRefused(): void {
     Object.assign(this.#host.batching, { isOn: false, mayEnqueue: false })
     this.#probeMs = this.#host.clock.monotonicMs() + REFUSED_RECHECK_MS
+  }
+
+  /** For a cluster below the feature level `segmentKinds`. The next delayed and grouped jobs get keys of their own. */
+  onKindsRefused(): void {
+    this.#kindsRefusedUntilMs = this.#host.clock.monotonicMs() + REFUSED_RECHECK_MS
   }
 
   onEnqueued({ isBatched, isAutomatic = false }: EnqueueResponse): void {

@@ -3,7 +3,7 @@
  * transactions, and `send` commits those.
  */
 import { SkeinError, throttleWarnings } from '../../../platform/base/index.ts'
-import { MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
+import { MAX_PACKED_ID_BYTES, MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
 import { createBatcher } from '../../keys/batcher.ts'
 import { merged } from '../../keys/coalescing.ts'
 import { listenForSend } from '../../keys/send-listeners.ts'
@@ -16,12 +16,14 @@ import { createLatestWins, type LatestWins } from '../contention.ts'
 import type { EagerTakes } from '../dispatch/eager-takes.ts'
 import { checkGroupedId } from '../groups.ts'
 import { ascendingParts, keyIn, makeId } from '../key-layout.ts'
+import { packedOperation } from '../packed.ts'
+import { hasCode } from '../session.ts'
 import { addition, checkClaimable, type PushHost } from './addition.ts'
 import { enqueueOperation } from './enqueue.ts'
 import { FormFinder, isDenied, KEYS_ONLY } from './form.ts'
 import type { PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
 import { checkOptions, startOf } from './push-options.ts'
-import { isEnqueued, planPushes, type Form, type Push, type PushStep } from './push-plan.ts'
+import { isEnqueued, isPlain, planPushes, wantsKind, type Form, type Push, type PushStep } from './push-plan.ts'
 import { replaceJob, replacingJob } from './replace.ts'
 
 export type Pusher = {
@@ -55,6 +57,7 @@ type Pushed = PushOutcome | { readonly error: unknown }
 const FRESH_MS = 100
 /** The maximum number of batched pushes in flight; further ones wait. */
 const MAX_JOBS_IN_FLIGHT = 10_000
+const LONGEST_PACKED_ID = '0'.repeat(MAX_PACKED_ID_BYTES)
 
 /** `observed` returns the latest revision that this client has seen, on which job ids are based. */
 export function createPusher(
@@ -103,7 +106,7 @@ export function createPusher(
       checkOptions(options)
       const { id } = options
       // Only by a user's choice: unlike a put, a segment that is committed twice adds its job twice.
-      if (batching.isOn && isEnqueued(producer.forms.known(), { value, options })) {
+      if (batching.isOn && isPlain({ value, options }) && isEnqueued(producer.forms.known(), { value, options })) {
         const { read, ...enqueue } = segmentOperation(producer, [{ value, options }])
         return { ...enqueue, read: (response) => read(response)[0] as PushOutcome }
       }
@@ -153,11 +156,12 @@ async function commit(
     (error: unknown): readonly Pushed[] =>
       some.map(() => ({ error }))
   try {
-    const operations = steps.flatMap((step) =>
+    const additions = steps.flatMap((step) =>
       step.type === 'segment'
         ? [segmentOperation(producer, step.pushes)]
         : additionsOf(producer, step.pushes, revision),
     )
+    const operations = [...controlFor(producer, steps), ...additions]
     const [first] = operations
     if (how.isOrdered || how.options !== undefined || first === undefined)
       return (await commitUnconditionally(client, operations, how.options)).results.flat()
@@ -170,11 +174,17 @@ async function commit(
     )
     return result.succeeded ? result.results.flat() : []
   } catch (error) {
-    const again = async (some: readonly Push[]): Promise<readonly Pushed[]> =>
-      send(producer, some, how, KEYS_ONLY).catch(failAll(some))
+    const again = async (some: readonly Push[], form = KEYS_ONLY): Promise<readonly Pushed[]> =>
+      send(producer, some, how, form).catch(failAll(some))
     if (steps.some(({ type }) => type === 'segment') && isDenied(error)) {
       forms.onRefused()
       return again(pushes)
+    }
+    // A server of 0.11.0 finds such a segment invalid.
+    const hasKinds = steps.some((step) => step.type === 'segment' && step.pushes.some(wantsKind))
+    if (hasKinds && hasCode(error, 'unimplemented', 'invalid-request')) {
+      forms.onKindsRefused()
+      return again(pushes, forms.known())
     }
     // A role may cover `jobs/`, but not the metadata that another call's job has.
     if (!how.isOrdered && pushes.length > 1 && isDenied(error))
@@ -183,12 +193,19 @@ async function commit(
   }
 }
 
+/** Turns on the queue's flow control, if a segment has grouped jobs. */
+function controlFor({ records }: Producer, steps: readonly PushStep[]): readonly Operation<readonly PushOutcome[]>[] {
+  const packed = steps.flatMap((step) => (step.type === 'segment' ? step.pushes : []))
+  const groups = packed.flatMap(({ options }) => options.group ?? [])
+  for (const group of groups) checkGroupedId(records, LONGEST_PACKED_ID, group)
+  return groups.length === 0 ? [] : [{ ...packedOperation(records, 'control'), read: () => [] }]
+}
+
 function segmentOperation(
   { records, clock, forms, eagerTakes }: Producer,
   pushes: readonly Push[],
 ): Operation<readonly PushOutcome[]> {
-  const timeMs = Math.round(clock.wallMs())
-  const operation = enqueueOperation(records, pushes, timeMs, (response) => forms.onEnqueued(response))
+  const operation = enqueueOperation(records, pushes, clock.wallMs(), (response) => forms.onEnqueued(response))
   if (eagerTakes?.hasTakers() === true) listenForSend(operation, eagerTakes, pushes)
   return operation
 }

@@ -46,6 +46,12 @@ export function cancelPacked(records: Records, id: string): Operation<boolean> {
   return { ...removal, read: (response) => read(response).isChanged }
 }
 
+/** The server gives a job of a delayed segment its own keys. The result is whether it was in one. */
+export function extractDelayed(records: Records, id: string): Operation<boolean> {
+  const { read, ...extraction } = packedOperation(records, 'extract', { ids: [id] })
+  return { ...extraction, read: (response) => read(response).isChanged }
+}
+
 /**
  * Removes several jobs with one write, because a transaction changes a key only once. A job that the cursor has passed
  * lives in other keys, so dropping it here does no harm.

@@ -11,7 +11,7 @@ import { areQueueSettings, jsonObjectIn, MAX_SEGMENT_JOBS, MAX_SETTINGS_BYTES } 
 import { keyFits } from '../key-layout.ts'
 import { storedLease, storedValue } from '../version-encoding.ts'
 import { keyOf, live, settingsKey, unpackJob, type QueueWrite, type TakeContext } from './queue-keys.ts'
-import { hasForeignCursor, SegmentReader } from './segments.ts'
+import { hasForeignCursor, SegmentReader, unpackOtherKinds } from './segments.ts'
 
 /** As long as the longest key of a packed job. */
 const JOB_KEY_ROOM = 'x'.repeat(80)
@@ -28,9 +28,14 @@ export function adjustPacking(context: TakeContext, mayStart: boolean): boolean 
   }
   if (batchedBy !== 'servers') return false
   // One step for each transaction, however many operations it has.
-  const isUnpacking = write.next.sub <= 1 ? unpackSegments(context) > 0 : queues.segments(queue, 0).length > 0
+  const isUnpacking = write.next.sub <= 1 ? unpackSegments(context) > 0 : hasSegments(context)
   if (isUnpacking) queues.packing.noteUnpacking(write.writer, queue, true)
   return isUnpacking
+}
+
+function hasSegments({ queues, queue }: QueueWrite): boolean {
+  const ofKinds = [...queues.kinds.names(queue, 'grouped', 1), ...queues.kinds.names(queue, 'delayed', 1)]
+  return queues.segments(queue, 0).length + ofKinds.length > 0
 }
 
 function hasObstacle({ write, queues, queue, timeMs }: TakeContext): boolean {
@@ -62,7 +67,7 @@ function changeSettings({ write, queue }: QueueWrite, change: Readonly<Record<st
   if (value.length <= MAX_SETTINGS_BYTES) write.put({ ...PUT_DEFAULTS, key, value })
 }
 
-/** Unpacks a few hundred waiting jobs, and returns their number. */
+/** Unpacks a few hundred jobs of segments, and returns their number. */
 export function unpackSegments(context: QueueWrite): number {
   const { write, queue } = context
   const segments = new SegmentReader(context, MAX_SEGMENT_JOBS)
@@ -75,5 +80,5 @@ export function unpackSegments(context: QueueWrite): number {
     unpackJob(write, queue, job)
   }
   segments.commit()
-  return count
+  return count > 0 ? count : unpackOtherKinds(context)
 }

@@ -5,6 +5,7 @@
 import { compareBytes, EMPTY, latin1 } from '../../../platform/base/index.ts'
 import type { CountIndex } from './count-index.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
+import type { KindIndex } from './kind-index.ts'
 
 /** The most queues that are tracked, and that one call searches. */
 const MAX_TRACKED = 2_000
@@ -13,6 +14,7 @@ type QueueSource = {
   readonly visitQueues: (from: Uint8Array, visit: (queue: IndexedQueue) => boolean) => void
   readonly firstReady: (prefix: Uint8Array) => number | undefined
   readonly counts: Pick<CountIndex, 'totals'>
+  readonly kinds: Pick<KindIndex, 'delayedJobs'>
 }
 
 export class BusyQueues {
@@ -52,8 +54,8 @@ export class BusyQueues {
   #urgencyOf(queue: IndexedQueue): number {
     if (!queue.isCounted) return this.#source.firstReady(queue.prefix) === undefined ? 0 : 2
     const { jobs, claims, segments, held, dead, others } = this.#source.counts.totals(queue)
-    if (jobs > claims || segments > 0) return 2
-    return jobs + held + dead + others > 0 ? 1 : 0
+    if (jobs > claims || segments > this.#source.kinds.delayedJobs(queue)) return 2
+    return jobs + segments + held + dead + others > 0 ? 1 : 0
   }
 
   #searchSome(): void {

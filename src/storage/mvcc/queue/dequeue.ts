@@ -14,9 +14,12 @@ import { EMPTY, invariant, labChecksEnabled, latin1, memoize, ok, utf8 } from '.
 import { encodeKeyValue, encodeTakeBody, PUT_DEFAULTS, type TakeRequest } from '../../../protocol/etcd/index.ts'
 import { allowsPrefetch, locateJob, type JobDefaults, type PackedJob } from '../../../protocol/wire/index.ts'
 import { adjustPacking } from './auto-packing.ts'
-import { findDueJobs, postpone, promoteDueJobs } from './due-jobs.ts'
+import { DueReader } from './delayed-segments.ts'
+import { findDueJobs, findDueSegments, postpone, promoteDueJobs } from './due-jobs.ts'
+import { GroupedReader } from './grouped-segments.ts'
 import { claimPacked, sweepLostBatches } from './held-batches.ts'
 import { claimedRecord, firstRecord, isPlainRecord, notBefore, startedRecord } from './job-record.ts'
+import { checkSegmentKinds } from './kind-checks.ts'
 import { keyFits } from '../key-layout.ts'
 import { MAX_EXPIRED, MAX_PACKED_COUNTED, MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from '../limits.ts'
 import { lacksRanks, type IndexedQueue } from './indexed-queue.ts'
@@ -31,6 +34,8 @@ import { encodedKeyValue, isTombstone, storedLayout, storedLease, storedValue } 
 import type { Write } from '../write.ts'
 
 const NOTHING = { isPreparing: false, waiting: 0, nextDueMs: 0, settings: EMPTY } as const
+/** In place of a promotion, if the due segments are read where they are. */
+const READ_IN_PLACE = { mostClaims: Infinity, hasMoved: true, firstMs: 0 } as const
 
 /** What the log command of a `take` says. */
 export type TakeCommand = {
@@ -60,7 +65,10 @@ export function takeJobs(
   const settings = queues.settings(queue ?? queueNamed(request.queue))
   const { isPaused, written } = settings
   const isControlled = queue?.isControlled === true
-  const needsControl = isControlled || (withFlowControl && settings.flow !== undefined)
+  const needsControl =
+    isControlled ||
+    (queue !== undefined && queues.hasUncontrolledGroups(queue)) ||
+    (withFlowControl && settings.flow !== undefined)
   const isBatched = queue?.seesPacked === true && packingOf(queue, settings) === 'chosen'
   const state = { timeMs, settings: written, isBatched, isControlled, knowsPacking: withPacking }
   // Reporting a waiting job makes the worker ask again, and so continue the backfill. With `isPreparing` it would look
@@ -86,6 +94,7 @@ export function takeJobs(
   if (mayExpire && settings.keepDeadMs !== undefined) expireDeadJobs(taking, settings.keepDeadMs)
   const claimed = claimJobs(taking, request, isControlled ? settings : { ...settings, flow: undefined }, command)
   if (!claimed.ok) return claimed
+  if (labChecksEnabled() && claimed.value.jobs.length > 0) checkSegmentKinds({ ...queues.source, queues, queue })
   const { jobs, ...rest } = claimed.value
   return write.response(encodeTakeBody(jobs, { ...state, isPreparing: false, ...rest }))
 }
@@ -108,6 +117,8 @@ type Wanted = {
   /** Whether packed jobs with options may be prefetched, unless a lost worker would use up their attempts. */
   readonly sparesOptions: boolean
   readonly sparesNonces: boolean
+  /** From `findDueSegments`. Their jobs follow those of the ready segments. */
+  readonly dueSegments: readonly Uint8Array[]
 }
 
 type TakenJob = {
@@ -141,7 +152,8 @@ function claimJobs(
   const { write, queue, timeMs } = taking
   const swept = sweepLostBatches(taking)
   const { flow } = settings
-  const due = promoteDueJobs(taking)
+  const dueSegments = findDueSegments(taking, flow, request.most + request.spare)
+  const due = dueSegments.length === 0 ? promoteDueJobs(taking) : READ_IN_PLACE
   const isBehind = due.mostClaims !== Infinity
   // A worker that does not know the queue's defaults gets them in a record for each job.
   const needsRecords = flow?.defaults !== undefined && request.appliesDefaults !== true
@@ -156,12 +168,15 @@ function claimJobs(
   const counted = packing === 'automatic' && request.autoPacks !== true ? MAX_WAITING_COUNTED : Infinity
   const sparesOptions = holdsMore && request.autoPacks === true
   const sparesNonces = command.withNonces === true && request.autoPacks === true
-  const wanted = { most, limit, counted, sparesOptions, sparesNonces }
+  const wanted = { most, limit, counted, sparesOptions, sparesNonces, dueSegments }
   const parked = countParked(taking, request)
   const plan = queue.isControlled ? planTake(taking, flow, Math.min(most, MAX_TAKEN), parked) : undefined
-  const { chosen, groups, early, waiting } = select(taking, wanted, plan)
+  const grouped = new GroupedReader(taking)
+  const { chosen, groups, early, waiting } = select(taking, wanted, plan, grouped)
   const packed = chosen.filter((one) => 'revision' in one)
   const isPacked = claimPacked(taking, { ...request, packs }, packed, timeMs)
+  // After the claims, or the index would drop a group between its last ready job and that job's claim.
+  grouped.commit()
   for (const { id, job, atMs } of early) postpone(taking, id, job, atMs)
   const value = utf8(`${request.mark} ${timeMs}`)
   const jobs: TakenJob[] = []
@@ -178,7 +193,7 @@ function claimJobs(
     const about = record && encodedKeyValue(record)
     jobs.push({ job: encodedKeyValue(one.job), about, createdMs: createdMsOf(one, command) })
   }
-  if (plan !== undefined) recordTurns(taking, flow, plan, groups)
+  if (plan !== undefined) recordTurns(taking, flow, plan, { chosen, groups })
   const nextDueMs = due.hasMoved || early.length > 0 ? findDueJobs(taking, 1).firstMs : due.firstMs
   return ok({ jobs, waiting: waiting + swept + Number(plan?.hasBacklog === true || isBehind), nextDueMs })
 }
@@ -195,18 +210,20 @@ function select(
   taking: TakeContext,
   wanted: Wanted,
   plan: TakePlan | undefined,
-): Omit<Turns<PackedJob>, 'deferred'> & { readonly waiting: number } {
+  grouped: GroupedReader,
+): Omit<Turns, 'deferred'> & { readonly waiting: number } {
   const isUnconstrained = plan === undefined || plan.isUnconstrained
   const share = plan?.turns.filter((group) => group === undefined).length ?? 0
   let ungrouped: ReturnType<typeof choose> = { chosen: [], early: [], waiting: 0 }
   if (isUnconstrained || share > 0) {
-    const segments = new SegmentReader(taking, Math.min(MAX_PACKED_COUNTED, MAX_TAKEN + wanted.counted))
+    const due = wanted.dueSegments.length === 0 ? undefined : new DueReader(taking, wanted.dueSegments)
+    const segments = new SegmentReader(taking, Math.min(MAX_PACKED_COUNTED, MAX_TAKEN + wanted.counted), due)
     const found = choose(taking, isUnconstrained ? wanted : { ...wanted, most: share, limit: share }, segments)
     segments.commit()
     ungrouped = { ...found, waiting: Math.min(found.waiting + segments.waiting, wanted.counted) }
   }
   if (isUnconstrained) return { ...ungrouped, groups: [] }
-  const { chosen, groups, early, deferred } = chooseByTurn(taking, plan, ungrouped.chosen)
+  const { chosen, groups, early, deferred } = chooseByTurn(taking, plan, ungrouped.chosen, grouped)
   const missed = Math.min(share - ungrouped.chosen.length, ungrouped.waiting)
   const waiting = Math.min(plan.waiting + deferred + missed, MAX_WAITING_COUNTED)
   return { chosen, groups, early: [...ungrouped.early, ...early], waiting }
@@ -258,6 +275,7 @@ function choose(
   }
   queues.visit(queue, 'free', (id, order) => {
     choosePacked(order)
+    isFull ||= segments.isBlockedBefore(order)
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     const claims = keyOf(queue, 'claims', id)
     if (!keyFits(claims) || write.hasChanged(claims)) return true

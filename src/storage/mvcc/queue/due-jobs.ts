@@ -1,15 +1,19 @@
 /**
  * Promotes the delayed jobs that are due, in bounded steps.
  *
+ * A delayed segment counts as one job here, and is promoted whole.
+ *
  * After an outage, more may be due than one step promotes. In the order of their times, an urgent job or another group's
  * would then wait behind them all. So a step takes from each lane, which is a pair of a priority and a group, and the
  * `take` claims no more jobs than every lane has had promoted. While too many lanes have due jobs, it claims none.
  */
 import { latin1, sliceBytes } from '../../../platform/base/index.ts'
 import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import { hasLimits, type FlowSettings } from '../../../protocol/wire/index.ts'
 import { keyFits } from '../key-layout.ts'
 import { MAX_PROMOTED, MAX_TAKEN, MAX_TAKEN_BYTES } from '../limits.ts'
 import { storedValue } from '../version-encoding.ts'
+import { promoteSegment, segmentOfDueItem } from './delayed-segments.ts'
 import { TIME_DIGITS, type IndexedQueue } from './indexed-queue.ts'
 import { dueItem } from './lane-index.ts'
 import { keyOf, live, type TakeContext } from './queue-keys.ts'
@@ -23,6 +27,33 @@ export type Promotion = {
   readonly hasMoved: boolean
   /** The time of the first delayed job before this step, or 0 if there was none. */
   readonly firstMs: number
+}
+
+/**
+ * The entries of the first due segments, if a `take` may read them in place of a promotion: no job with keys is due that
+ * should go first, and no limit has a say. They have as many jobs as it can claim, or are all that are due.
+ */
+export function findDueSegments(
+  taking: TakeContext,
+  flow: FlowSettings | undefined,
+  mostJobs: number,
+): readonly Uint8Array[] {
+  const { write, queues, queue, timeMs } = taking
+  if (queues.kinds.delayedJobs(queue) === 0 || queue.countFrom !== undefined) return []
+  if (hasLimits(flow) || (queue.isControlled && queues.groups.totals(queue).groups > 0)) return []
+  const items: Uint8Array[] = []
+  let [jobs, sizeBytes, isDirect] = [0, 0, true]
+  queues.visit(queue, 'due', (item) => {
+    if (Number(latin1(item, TIME_DIGITS)) > timeMs) return false
+    const due = segmentOfDueItem(taking, item)
+    isDirect = due !== undefined && !write.hasMade(due.stored) && sizeBytes < MAX_TAKEN_BYTES
+    jobs += due?.segment.jobs.length ?? 0
+    sizeBytes += due?.stored.length ?? 0
+    items.push(item)
+    // One more than it promotes or claims shows that jobs are left.
+    return isDirect && (items.length <= MAX_TAKEN || jobs <= mostJobs)
+  })
+  return isDirect && items.length > 0 && queues.lanes.dueLanes(queue, timeMs, 1).length === 0 ? items : []
 }
 
 export function promoteDueJobs(taking: TakeContext): Promotion {
@@ -75,7 +106,8 @@ function promoteRounds(taking: TakeContext, rounds: readonly (readonly Uint8Arra
   for (const [i, round] of rounds.entries())
     for (const item of round) {
       if (movedBytes >= MAX_TAKEN_BYTES) return i
-      movedBytes += makeReady(taking, item)
+      const segment = segmentOfDueItem(taking, item)
+      movedBytes += segment === undefined ? makeReady(taking, item) : promoteSegment(taking, segment)
     }
   return rounds.length
 }

@@ -5,6 +5,9 @@
  * a record of how it is filed, and a change files it anew from its keys. So following a change twice, as a replayed
  * backfill does, changes no count, and a rollback needs nothing more.
  *
+ * A packed job has no such record. In a segment, its entry among the group's ready jobs tells that it is counted, and in
+ * a batch, the record of that batch names its group.
+ *
  * A group with ready jobs is in one of three lists, judged by the limits in its key `groups/GROUP`:
  *
  *   runnable   by its last turn; a group without a key by its first job's revision
@@ -18,10 +21,12 @@ import {
   concatBytes,
   EMPTY,
   equalBytes,
+  fromLatin1,
   latin1,
   readU32,
   readU53,
   sliceBytes,
+  utf8,
   writeU32,
   writeU53,
 } from '../../../platform/base/index.ts'
@@ -37,7 +42,17 @@ import {
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { IndexLists, listEnd } from './index-lists.ts'
 import { sectionKey, type IndexedQueue, type Section } from './indexed-queue.ts'
-import { idAfter, isWide, orderOf, rankInId, rankInMetadata, TURN_BYTES, turnIn } from './job-priority.ts'
+import {
+  idAfter,
+  isWide,
+  orderOf,
+  PACKED_MARK,
+  packedOrder,
+  rankInId,
+  rankInMetadata,
+  TURN_BYTES,
+  turnIn,
+} from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { escapedLength, keyFits, newestKey, READY_BYTES, readyKey } from '../key-layout.ts'
 import { expiryMs, nextStartMs } from './start-rate.ts'
@@ -58,6 +73,7 @@ const LIST = {
   idle: 16,
   /** An application's own keys under `groups/`. */
   foreign: 17,
+  groupsOfBatches: 39,
 } as const
 
 const END = Uint8Array.of(0)
@@ -72,6 +88,10 @@ const [HAS_SLOT_AT, STATE_AT, GROUP_AT] = [ORDER_BYTES, ORDER_BYTES + 1, ORDER_B
 /** In place of a rank: the member has a wide one, which precedes its group. */
 const WIDE = 255
 const STATE = { gone: 0, ready: 1, claimed: 2, delayed: 3 } as const
+
+/** Stand-ins for the records of packed jobs, with the bytes that a group's counts depend on. */
+const IN_SEGMENT = new Uint8Array(GROUP_AT).fill(1, 0, 1).fill(STATE.ready, STATE_AT)
+const IN_BATCH = new Uint8Array(GROUP_AT).fill(STATE.claimed, STATE_AT)
 
 const COUNTS = ['ready', 'readyWithSlot', 'claimed', 'delayed', 'slots'] as const
 export type GroupCounts = Readonly<Record<(typeof COUNTS)[number], number>>
@@ -135,7 +155,12 @@ export class GroupIndex {
     return { record: this.#decoded.record, turn: turnAt(storedMain(stored), storedSub(stored)) }
   }
 
-  /** The ids of a group's first ready jobs: those with a slot, then by priority, then FIFO. */
+  /** The id of the packed job for which an item of `readyJobs` stands. Undefined if the item is the id of another job. */
+  packedIdOf(queue: IndexedQueue, item: Uint8Array): Uint8Array | undefined {
+    return item.at(-1) === PACKED_MARK[0] && !this.has(queue, item) ? item.subarray(0, -1) : undefined
+  }
+
+  /** A group's first ready jobs: those with a slot, then by priority, then FIFO. */
   readyJobs(queue: IndexedQueue, name: Uint8Array, most: number): readonly Uint8Array[] {
     const list = this.#key(queue, 'ready', name, END)
     const first = most === 1 ? this.#lists.first(list) : undefined
@@ -153,7 +178,10 @@ export class GroupIndex {
   ): readonly { readonly id: Uint8Array; readonly position: Uint8Array }[] {
     // An empty start would use a cached front, which only each group's own list keeps up to date.
     const positions = this.#lists.page(this.#key(queue, 'ready'), from.length === 0 ? END : from, most)
-    return positions.map((position) => ({ id: idAfter(position.subarray(position.indexOf(0) + 2)), position }))
+    return positions.map((position) => {
+      const item = idAfter(position.subarray(position.indexOf(0) + 2))
+      return { id: this.packedIdOf(queue, item) ?? item, position }
+    })
   }
 
   /**
@@ -237,6 +265,36 @@ export class GroupIndex {
     if (count < before) this.#onJob?.()
   }
 
+  /** Follows the grouped jobs of a batch. `groups` has the escaped name of each one's group. */
+  followBatch(writer: EngineWriter, queue: IndexedQueue, name: Uint8Array, groups: readonly string[]): void {
+    const key = this.#key(queue, 'groupsOfBatches', name)
+    const [stored, record] = [this.#reader.get(key) ?? EMPTY, utf8(groups.join('\0'))]
+    if (equalBytes(stored, record)) return
+    if (record.length === 0) writer.remove(key)
+    else writer.put(key, record)
+    const left = namesIn(stored)
+    for (const group of namesIn(record)) {
+      const at = left.indexOf(group)
+      if (at >= 0) left.splice(at, 1)
+      else this.#fileGroup(writer, queue, fromLatin1(group), { joined: IN_BATCH })
+    }
+    for (const group of left) this.#fileGroup(writer, queue, fromLatin1(group), { left: IN_BATCH })
+  }
+
+  /** Follows a job that has joined or left a grouped segment. `order` is from `packedOrder`. */
+  followPacked(
+    writer: EngineWriter,
+    queue: IndexedQueue,
+    { group, order }: { readonly group: Uint8Array; readonly order: Uint8Array },
+    isWaiting: boolean,
+  ): void {
+    const entry = this.#key(queue, 'ready', group, END, IN_SEGMENT.subarray(0, 1), order, PACKED_MARK)
+    if ((this.#reader.get(entry) !== undefined) === isWaiting) return
+    if (isWaiting) this.#lists.put(writer, entry, READY_BYTES + group.length + 1)
+    else writer.remove(entry)
+    this.#fileGroup(writer, queue, group, isWaiting ? { joined: IN_SEGMENT } : { left: IN_SEGMENT })
+  }
+
   /** Follows a change of a job's own key or claim. Returns whether the job is in a group. */
   followJob(writer: EngineWriter, queue: IndexedQueue, id: Uint8Array): boolean {
     const member = this.#reader.get(this.#key(queue, 'members', id))
@@ -286,7 +344,7 @@ export class GroupIndex {
     const holdsSlot = state === STATE.claimed || (hasSlot && state !== STATE.gone)
     member[0] = holdsSlot ? 0 : 1
     member[1] = isWide(rank) ? WIDE : rank
-    if (job !== undefined) member.set(turnAt(storedLayout(job).createRevision, storedSub(job)), 2)
+    if (job !== undefined) member.set(turnOfJob(queue, id, job), 2)
     member[HAS_SLOT_AT] = Number(hasSlot)
     member[STATE_AT] = state
     member.set(tail, GROUP_AT)
@@ -404,6 +462,15 @@ export function turnAt(revision: number, sub: number): Uint8Array {
   writeU32(turn, TIME_BYTES, sub)
   return turn
 }
+
+/** Only unpacking backdates a new key. The job keeps the place that it had in its segment. */
+function turnOfJob({ seesKinds }: IndexedQueue, id: Uint8Array, job: Uint8Array): Uint8Array {
+  const { createRevision, modRevision, version } = storedLayout(job)
+  const isUnpacked = seesKinds && version === 1 && createRevision < modRevision
+  return isUnpacked ? turnIn(packedOrder(id, createRevision)) : turnAt(createRevision, storedSub(job))
+}
+
+const namesIn = (record: Uint8Array): string[] => (record.length === 0 ? [] : latin1(record).split('\0'))
 
 const rankOf = (member: Uint8Array): number => (member[1] === WIDE ? readU32(member, GROUP_AT) : (member[1] as number))
 const groupOf = (member: Uint8Array): Uint8Array =>

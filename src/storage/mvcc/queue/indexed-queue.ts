@@ -31,6 +31,8 @@ export type IndexedQueue = {
   readonly countFrom: Uint8Array | undefined
   /** Whether it rejects foreign keys (`foreign-keys.ts`), in every command. Only a `doGuarded` command turns this on. */
   readonly isGuarded: boolean
+  /** Whether it tells delayed and grouped segments from ready ones (`kind-index.ts`). The same command turns this on. */
+  readonly seesKinds: boolean
 }
 
 /** Whether a backfill has keys left. */

@@ -98,14 +98,17 @@ export function turnIn(order: Uint8Array): Uint8Array {
 
 const inverted = (bytes: Uint8Array): Uint8Array => Uint8Array.from(bytes, (byte) => 255 - byte)
 
-/** The sort key of a packed job, comparable with those of unclaimed jobs. `revision` created its segment. */
-export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
+/** Ends the index entry of a packed job or segment, in a list that also has jobs with keys. No UTF-8 has this byte. */
+export const PACKED_MARK: Uint8Array = Uint8Array.of(0xff)
+
+/** The sort key of a packed job, comparable with those of unclaimed jobs. `revision` created or promoted its segment. */
+export function packedOrder(id: Uint8Array, revision: number, sub?: number): Uint8Array {
   const order = new Uint8Array(ORDER_BYTES + id.length)
   const origin = originOf(id)
   order[0] = NO_PRIORITY
   writeU53(order, 1, revision)
   // A restore by value creates many segments at one revision. Their names then give the order.
-  writeU32(order, 9, origin.revision === revision ? origin.sub : 0)
+  writeU32(order, 9, sub ?? (origin.revision === revision ? origin.sub : 0))
   order.set(id, ORDER_BYTES)
   return order
 }

@@ -113,6 +113,24 @@ function start(record: Uint8Array, flow: { readonly defaults: JobDefaults | unde
   return { record: utf8(JSON.stringify({ ...bound, writes: 0 })), hasRetries: (bound['attempts'] as number) > 1 }
 }
 
+/** The same for a job of a grouped segment, which takes a slot of its group. */
+export function slottedRecord(record: Uint8Array, defaults: JobDefaults | undefined): Uint8Array {
+  const fields = jsonObjectIn(record)
+  if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return record
+  return utf8(JSON.stringify({ ...withDefaults(fields, defaults), writes: 0, slot: true }))
+}
+
+/** What a push without options would store. */
+const NO_OPTIONS = JSON.stringify({ ...BUILT_IN, writes: 1, fromDefaults: DEFAULT_NAMES })
+
+/** A packed job's record once the job is due. Undefined if its delay was its only option. */
+export function dueRecord(record: Uint8Array): Uint8Array | undefined {
+  const { atMs: _atMs, ...fields } = jsonObjectIn(record) ?? {}
+  if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return undefined
+  const json = JSON.stringify(fields)
+  return json === NO_OPTIONS ? undefined : utf8(json)
+}
+
 /** Takes back the attempt of a `startedRecord`. */
 export function releasedRecord(record: Uint8Array): Uint8Array {
   const fields = jsonObjectIn(record)

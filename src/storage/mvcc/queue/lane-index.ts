@@ -60,6 +60,11 @@ export class LaneIndex {
     return this.#file(writer, queue, { lane, item: id }, to !== undefined)
   }
 
+  /** Adds or removes the entry of a delayed segment, whose jobs have neither a priority nor a group. */
+  filePlain(writer: EngineWriter, queue: IndexedQueue, item: Uint8Array, isAdded: boolean): void {
+    this.#file(writer, queue, { lane: PLAIN_LANE, item }, isAdded)
+  }
+
   /** The lanes that have a due job, up to `most` of them beside the plain one. Empty if no other than that has. */
   dueLanes(queue: IndexedQueue, timeMs: number, most: number): readonly Uint8Array[] {
     const lanes: Uint8Array[] = []

@@ -6,15 +6,17 @@
  */
 import { compareBytes, concatBytes, EMPTY, invariant, latin1, utf8 } from '../../../platform/base/index.ts'
 import { JOB_LIST, type JobPage, type JobQuery, type PackedRequest } from '../../../protocol/etcd/index.ts'
-import { decodeSegment, firstWaiting, packedId, segmentName } from '../../../protocol/wire/index.ts'
+import { decodeSegment, firstWaiting, MAX_SEGMENT_JOBS, packedId, segmentName } from '../../../protocol/wire/index.ts'
 import { MAX_TAKEN_BYTES } from '../limits.ts'
+import { dueEntriesOf, segmentOfDueItem } from './delayed-segments.ts'
 import { batchesWith } from './held-batches.ts'
-import { isBackfilling } from './indexed-queue.ts'
+import { isBackfilling, TIME_DIGITS } from './indexed-queue.ts'
 import { idAfter, ORDER_BYTES } from './job-priority.ts'
 import { packedOrder } from './job-priority.ts'
+import { placeOfSegment } from './kind-index.ts'
 import type { QueueIndex } from './queue-index.ts'
 import { cursorKey, keyOf, live, type QueueWrite } from './queue-keys.ts'
-import { encodedKeyValue, storedLayout, storedValue } from '../version-encoding.ts'
+import { encodedKeyValue, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
 type Listed = { readonly id: Uint8Array; readonly position: Uint8Array }
@@ -26,7 +28,9 @@ const SECTION_LISTS = ['claims', 'held', 'workers', 'due'] as const
 
 /** Precedes a grouped job's position, and sorts after every rank. */
 const GROUPED = 255
-const SEGMENT_ORDER_BYTES = ORDER_BYTES + segmentName(0, 0, 0).length
+const NAME_BYTES = segmentName(0, 0, 0).length
+const SEGMENT_ORDER_BYTES = ORDER_BYTES + NAME_BYTES
+const SEGMENT_DUE_BYTES = TIME_DIGITS + 1 + NAME_BYTES
 
 export function listJobs(
   write: Write,
@@ -77,19 +81,46 @@ function listSection(context: QueueWrite, ids: readonly string[], { list, after,
   if (section === 'held' && ids.length > 0) return { ...page, kvs: batchesWith(context, ids).map(encodedKeyValue) }
   const from = concatBytes([after, Uint8Array.of(0)])
   const most = Math.max(1, limit)
-  const names: Uint8Array[] =
-    section === 'held' || section === 'due' ? [...queues.page(queue, section, from, most)] : []
+  const packed = new Map<Uint8Array, () => Uint8Array>()
+  const names: Uint8Array[] = section === 'held' ? [...queues.page(queue, section, from, most)] : []
+  if (section === 'due') names.push(...dueAfter(context, from, most, packed))
   if (section === 'claims' || section === 'workers')
     queues.counts.visit(queue, section, from, (id) => names.push(id) < most)
   const kvs: Uint8Array[] = []
   let sizeBytes = 0
   for (const name of names) {
     const stored = live(write, keyOf(queue, section, name))
-    invariant(stored !== undefined, 'indexed-key-exists', () => latin1(name))
-    sizeBytes += stored.length
-    if (kvs.push(encodedKeyValue(stored)) === most || sizeBytes >= MAX_TAKEN_BYTES) return { ...page, kvs, next: name }
+    const kv = stored === undefined ? packed.get(name)?.() : encodedKeyValue(stored)
+    invariant(kv !== undefined, 'indexed-key-exists', () => latin1(name))
+    sizeBytes += stored?.length ?? 0
+    if (kvs.push(kv) === most || sizeBytes >= MAX_TAKEN_BYTES) return { ...page, kvs, next: name }
   }
   return { ...page, kvs }
+}
+
+/** The first `most` delayed jobs from `from` on, as `TIME-ID`. For each packed one, `packed` gets its key's encoder. */
+function dueAfter(
+  context: QueueWrite,
+  from: Uint8Array,
+  most: number,
+  packed: Map<Uint8Array, () => Uint8Array>,
+): readonly Uint8Array[] {
+  const { queues, queue } = context
+  const items: Uint8Array[] = []
+  let previous: Uint8Array = EMPTY
+  // A segment's entry follows those of the jobs that were extracted from it, although its own jobs may precede them.
+  for (const item of queues.page(queue, 'due', from, most + (queue.seesKinds ? MAX_SEGMENT_JOBS : 0))) {
+    const timeAndName = item.subarray(0, SEGMENT_DUE_BYTES)
+    if (items.length >= most && compareBytes(timeAndName, previous) !== 0) break
+    previous = timeAndName
+    const segment = segmentOfDueItem(context, item)
+    if (segment === undefined) items.push(item)
+    for (const entry of segment === undefined ? [] : dueEntriesOf(context, segment)) {
+      if (compareBytes(entry.item, from) >= 0) items.push(entry.item)
+      packed.set(entry.item, entry.encode)
+    }
+  }
+  return items.toSorted(compareBytes).slice(0, most)
 }
 
 function waitingAfter(context: QueueWrite, after: Uint8Array, limit: number): readonly Listed[] {
@@ -115,10 +146,10 @@ function packedAfter({ write, queues, queue }: QueueWrite, after: Uint8Array, li
     const stored = live(write, keyOf(queue, 'segments', name))
     const segment = stored && decodeSegment(storedValue(stored))
     if (stored === undefined || segment === undefined) continue
-    const { createRevision } = storedLayout(stored)
+    const { revision, sub } = placeOfSegment(queue, stored)
     const first = firstWaiting(name, segment, cursor && latin1(storedValue(cursor)))
     for (const position of segment.positions.subarray(first)) {
-      const order = packedOrder(utf8(packedId(name, position, segment.timeMs)), createRevision)
+      const order = packedOrder(utf8(packedId(name, position, segment.timeMs)), revision, sub)
       if (compareBytes(order, after) > 0 && orders.push(order) === limit) return orders
     }
   }

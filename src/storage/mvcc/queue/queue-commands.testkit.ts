@@ -12,7 +12,7 @@ import { isTombstone, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
 /** The features of a log command. Each level includes those before it. */
-const LEVELS = ['plain', 'batches', 'flow', 'order', 'packing', 'counts', 'nonces'] as const
+const LEVELS = ['plain', 'batches', 'flow', 'order', 'packing', 'counts', 'nonces', 'kinds'] as const
 export type Level = (typeof LEVELS)[number]
 
 export const BATCHED = { batched: true } as const
@@ -116,6 +116,7 @@ export class TestQueue {
       withPacking: has('packing'),
       withCounts: has('counts'),
       withNonces: has('nonces'),
+      withGuard: has('kinds'),
     })
     const decoded = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
     if (!decoded.ok) return nameOf(decoded)
@@ -147,6 +148,10 @@ export class TestQueue {
   act(op: RequestOp, before: readonly RequestOp[] = []): { isChanged: boolean; waiting: number; held: number } {
     const last = this.run([...before, op]).responses.at(-1)
     return last?.type === 'packed' ? last.packed : assert.fail()
+  }
+
+  grant(id: bigint): void {
+    assert.ok(this.#apply({ type: 'leaseGrant', request: { id, ttl: 60n } }).ok)
   }
 
   revoke(id: bigint): void {

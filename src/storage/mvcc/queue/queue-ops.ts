@@ -10,7 +10,7 @@ import { checkQueuePut } from './foreign-keys.ts'
 import { changeBatch, countHeld, createHeldCompare, holdsForPacked, unpackBatchesOf } from './held-batches.ts'
 import type { QueueIndex } from './queue-index.ts'
 import { queueNamed, type PackedWrite } from './queue-keys.ts'
-import { cancelPacked, countWaiting, enqueue } from './segments.ts'
+import { cancelPacked, countWaiting, enqueue, extractDelayed } from './segments.ts'
 import { hasFullIndex, listQueues, summarize, type Dating } from './summary.ts'
 import type { Work } from '../time-slice.ts'
 import type { QueueOps } from '../transaction.ts'
@@ -124,7 +124,9 @@ function* runPacked(write: Write, context: Context, request: PackedRequest): Wor
     const waiting = yield* countWaiting(write, queue, ids[0])
     if (!waiting.ok) return waiting
     const held = yield* countHeld(write, queue)
-    return held.ok ? ok({ isChanged: false, waiting: waiting.value, held: held.value, groups: [] }) : held
+    const { delayed } = waiting.value
+    const counted = { ...NOTHING, waiting: waiting.value.waiting, ...(delayed > 0 && { delayed }) }
+    return held.ok ? ok({ ...counted, held: held.value }) : held
   }
   let changed: Result<boolean>
   if (action === PACKED_ACTION.unbatch) changed = ok(unbatchSome(write, queues, request.queue))
@@ -132,6 +134,8 @@ function* runPacked(write: Write, context: Context, request: PackedRequest): Wor
   else if (action === PACKED_ACTION.index) changed = ok(unpackSome(write, context, request.queue))
   else if (action === PACKED_ACTION.cancel)
     changed = cancelPacked(packedWrite(write, context, request.queue), ids[0] ?? '')
+  else if (action === PACKED_ACTION.extract)
+    changed = extractDelayed(packedWrite(write, context, request.queue), ids[0] ?? '')
   else changed = changeBatch(packedWrite(write, context, request.queue), request)
   return changed.ok ? ok({ isChanged: changed.value, waiting: 0, held: 0, groups: [] }) : changed
 }

@@ -14,10 +14,13 @@ const ORDER_STATE = 18
 const COUNT_STATE = 21
 /** The empty record of a queue that `isGuarded`. */
 const GUARD_STATE = 35
+/** The same for `seesKinds`. */
+const KINDS_STATE = 36
 
 export function writeQueue(writer: EngineWriter, space: SpaceId, queue: IndexedQueue): void {
   const { prefix, number, restFrom = EMPTY, packedFrom = EMPTY, flowFrom = EMPTY, orderFrom = EMPTY } = queue
   if (queue.isGuarded) writer.put(readyKey(space, number, GUARD_STATE, 0), EMPTY)
+  if (queue.seesKinds) writer.put(readyKey(space, number, KINDS_STATE, 0), EMPTY)
   if (queue.isCounted) writer.put(readyKey(space, number, COUNT_STATE, 0), queue.countFrom ?? EMPTY)
   if (queue.isOrdered) writer.put(readyKey(space, number, ORDER_STATE, 0), orderFrom)
   if (queue.seesPacked) writer.put(readyKey(space, number, PACKED_STATE, 0), packedFrom)
@@ -64,6 +67,7 @@ export function readQueue(reader: EngineReader, space: SpaceId, prefix: Uint8Arr
     isCounted: count !== undefined,
     countFrom: unlessEmpty(count),
     isGuarded: count !== undefined && reader.get(readyKey(space, number, GUARD_STATE, 0)) !== undefined,
+    seesKinds: count !== undefined && reader.get(readyKey(space, number, KINDS_STATE, 0)) !== undefined,
   }
 }
 
@@ -95,6 +99,7 @@ export function numberQueue(
     isCounted: false,
     countFrom: undefined,
     isGuarded: false,
+    seesKinds: false,
   }
 }
 

@@ -27,18 +27,26 @@ export const hasFullIndex = (queue: IndexedQueue | undefined): queue is IndexedQ
 export function summarize(context: QueueWrite, dating: Dating, { counters = [] }: JobQuery): QueueSummary {
   const { write, queues, queue } = context
   const { jobs, claims, later, dead, done, segments, held } = queues.counts.totals(queue)
-  const packed = segments === 0 ? 0 : segments - takenFromSegment(write, queue)
-  const times = [oldestPackedMs(context), ...(jobs > 0 ? oldestKeyedMs(context, dating) : [])].filter(
+  const packedLater = segments === 0 ? 0 : queues.kinds.delayedJobs(queue)
+  const packed = segments === 0 ? 0 : segments - packedLater - takenFromSegment(write, queue)
+  const times = [...oldestPackedMs(context), ...(jobs > 0 ? oldestKeyedMs(context, dating) : [])].filter(
     (atMs) => atMs > 0,
   )
   const oldestMs = times.length === 0 ? 0 : Math.floor(Math.min(...times))
-  const states = { waiting: Math.max(0, jobs - claims) + packed, active: claims + held, delayed: later, dead, done }
+  const states = {
+    waiting: Math.max(0, jobs - claims) + packed,
+    active: claims + held,
+    delayed: later + packedLater,
+    dead,
+    done,
+  }
   return { ...states, oldestMs, counters: counters.map((name) => queues.bullmq.count(queue, name)) }
 }
 
-function oldestPackedMs({ write, queues, queue }: QueueWrite): number {
+function oldestPackedMs({ write, queues, queue }: QueueWrite): readonly number[] {
   const [first] = queues.segments(queue, 0)
-  return (first && storedSegment(live(write, keyOf(queue, 'segments', first.name)))?.timeMs) ?? 0
+  const names = [...(first === undefined ? [] : [first.name]), ...queues.kinds.names(queue, 'grouped', 1)]
+  return names.map((name) => storedSegment(live(write, keyOf(queue, 'segments', name)))?.timeMs ?? 0)
 }
 
 function oldestKeyedMs(context: QueueWrite, { timeOf, beforeHistoryMs }: Dating): readonly number[] {

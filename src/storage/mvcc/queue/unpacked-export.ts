@@ -6,8 +6,10 @@ import { storedLayout, storedValue } from '../version-encoding.ts'
 import { liveVersion } from '../versions.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
 import { ORDER_BYTES } from './job-priority.ts'
+import { kindIn, placeOfSegment } from './kind-index.ts'
 import { QueueIndex } from './queue-index.ts'
 import { cursorKey, keyOf, settingsKey } from './queue-keys.ts'
+import { ownKeysOf } from './segments.ts'
 import { storedBatch, storedSegment } from './stored-jobs.ts'
 
 /** Without `put`, it deletes the key. */
@@ -45,14 +47,14 @@ function* unpackQueue(store: ExportedStore, queue: IndexedQueue): Generator<Unpa
   const storedCursor = live(cursorKey(queue))
   const cursor = storedCursor && latin1(storedValue(storedCursor))
   let isCursorUsed = false
-  for (const item of itemsOf(queues, queue, 'segments')) {
-    const name = latin1(item, item.length - 1, ORDER_BYTES)
+  for (const name of segmentNames(queues, queue)) {
     const key = keyOf(queue, 'segments', name)
     const stored = live(key)
     const segment = storedSegment(stored)
     if (stored === undefined || segment === undefined) continue
-    const revision = storedLayout(stored).createRevision
-    for (const job of waitingJobsOf(name, segment, cursor)) yield* unpackJob(store, queue, { ...job, revision })
+    const [kind, { revision }] = [kindIn(queue, segment), placeOfSegment(queue, stored)]
+    const dueMs = kind.type === 'delayed' ? kind.dueMs : undefined
+    for (const job of waitingJobsOf(name, segment, cursor)) yield* unpackJob(store, queue, { ...job, revision }, dueMs)
     yield { key }
     isCursorUsed ||= locateJob(cursor ?? '')?.segment === name
   }
@@ -72,13 +74,21 @@ function* unpackJob(
   { live, revision }: ExportedStore,
   queue: IndexedQueue,
   job: PackedJob,
+  dueMs?: number,
 ): Generator<UnpackingChange> {
-  const [key, about] = [keyOf(queue, 'jobs', job.id), keyOf(queue, 'about', job.id)]
-  if (live(key) !== undefined) return
+  if (live(keyOf(queue, 'jobs', job.id)) !== undefined) return
   const created = { createRevision: Math.max(1, Math.min(job.revision, revision)), version: 1 }
-  if (job.record !== undefined && live(about) === undefined)
-    yield { key: about, put: { ...created, value: job.record } }
-  yield { key, put: { ...created, value: job.value } }
+  for (const { key, value } of ownKeysOf(queue, job, dueMs))
+    if (live(key) === undefined) yield { key, put: { ...created, value } }
+}
+
+function* segmentNames(queues: QueueIndex, queue: IndexedQueue): Generator<string> {
+  for (const item of itemsOf(queues, queue, 'segments')) yield latin1(item, item.length - 1, ORDER_BYTES)
+  for (const kind of ['grouped', 'delayed'] as const)
+    for (let page = queues.kinds.names(queue, kind, PAGE); page.length > 0;) {
+      yield* page
+      page = queues.kinds.names(queue, kind, PAGE, page.at(-1))
+    }
 }
 
 function* itemsOf(queues: QueueIndex, queue: IndexedQueue, list: 'held' | 'segments'): Generator<Uint8Array> {
