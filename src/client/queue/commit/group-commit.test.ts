@@ -31,7 +31,11 @@ function open({ busySlots = 100, takeLimit = 64, backlog = 0, expectsPush = fals
   }
   const dispatchers = [0, 1].map(() => ({
     session: { world: { clock: { setTimer }, signals: { on } } },
-    eagerTakes: { expectsPush: () => expectsPush, sendBehindPush: (send: () => void) => behindPush.push(send) },
+    eagerTakes: {
+      isPacing: () => false,
+      expectsPush: () => expectsPush,
+      sendBehindPush: (send: () => void) => behindPush.push(send),
+    },
     takeLimit: () => takeLimit,
     backlog: () => backlog,
     piggyback: (most: number, spare: number) => ({ most, spare }),

@@ -229,6 +229,8 @@ export class Dispatcher implements EagerTaker {
     const asking = [...this.#waiters]
     if (this.#servers.isEmpty() && asking.every(({ waits }) => waits)) return this.#awaitJob()
     if (this.eagerTakes.expectsPush()) await new Promise<void>((resolve) => this.eagerTakes.sendBehindPush(resolve))
+    // The worker may have stopped meanwhile, and given up its lease.
+    if (this.#waiters.size === 0) return undefined
     // This take serves that push too.
     this.eagerTakes.followPush(this)
     this.#claiming = this.#claim()

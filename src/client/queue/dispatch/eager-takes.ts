@@ -3,13 +3,15 @@
  * after one commit, where a worker that the leader has to wake needs two.
  *
  * Only an idle client takes eagerly, so that work still spreads over the instances. One that has a job leaves the new
- * ones to the leader's wake-ups, unless it completes that job while the push is in flight.
+ * ones to the leader's wake-ups, unless it completes that job while the push is in flight. In a stream of pushes, takes
+ * and completions follow only some of them (`push-stream.ts`).
  */
 import { allowsPrefetch } from '../../../protocol/wire/index.ts'
 import type { SendListener } from '../../keys/send-listeners.ts'
 import { startOf } from '../producer/push-options.ts'
 import type { Push } from '../producer/push-plan.ts'
 import type { Session } from '../session.ts'
+import { PushStream } from './push-stream.ts'
 
 /** Long enough for the leader to wake a worker, and a second one if the first does not respond. */
 const HOLD_OFF_MS = 100
@@ -19,6 +21,8 @@ export interface EagerTaker {
   readonly session: Session
   /** How many jobs its slots could start at once, with one `take`. */
   idleSlots(): number
+  /** How many free jobs the servers have last reported to it. */
+  backlog(): number
   /** Whether it has an unfinished job, or looks for one other than by a long poll. */
   isBusy(): boolean
   /** Sends a `take` before it returns. Resolves with whether that claimed a job, and never rejects. */
@@ -29,6 +33,7 @@ export interface EagerTaker {
 export class EagerTakes implements SendListener<Push> {
   readonly #world: Session['world']
   readonly #takers: ReadonlyMap<unknown, EagerTaker>
+  readonly #stream: PushStream
   /** The latest push, while it is in flight and no take follows it. */
   #unfollowed: { readonly taker: EagerTaker; readonly jobs: number } | undefined
   /** The requests that wait for the next push. Undefined outside the turn of a push's response. */
@@ -40,6 +45,7 @@ export class EagerTakes implements SendListener<Push> {
   constructor(world: Session['world'], takers: ReadonlyMap<unknown, EagerTaker>) {
     this.#world = world
     this.#takers = takers
+    this.#stream = new PushStream(world)
   }
 
   hasTakers(): boolean {
@@ -49,7 +55,9 @@ export class EagerTakes implements SendListener<Push> {
   onSent(pushes: readonly Push[], response: Promise<unknown>): void {
     if (pushes.some(({ options }) => options.attempts === 1)) return this.#holdOffFor(response)
     const jobs = pushes.filter(({ options }) => startOf(options, 0) === undefined).length
-    if (jobs === 0) return undefined
+    if (pushes.length === 1 && jobs === 1) this.#stream.onPush(response, this.#roomInStream())
+    else this.#stream.end()
+    if (jobs === 0 || this.#stream.isPacing()) return undefined
     const taker = [...this.#takers.values()].find((one) => this.#mayTake(one, jobs))
     if (taker === undefined) return undefined
     const push = { taker, jobs }
@@ -61,6 +69,21 @@ export class EagerTakes implements SendListener<Push> {
     response.then(onResponse, onResponse)
     if (this.#deferred === undefined) return this.#takeIfIdle()
     return this.#deferred.splice(0).forEach((send) => send())
+  }
+
+  /** How many jobs may gather for one take. None while a worker that waits would leave a backlog, or a limit, unused. */
+  #roomInStream(): number {
+    let slots = 0
+    for (const taker of this.#takers.values()) {
+      if (taker.backlog() > 0 || !this.#mayTake(taker, 0)) return 0
+      slots += taker.idleSlots()
+    }
+    return slots
+  }
+
+  /** Whether `sendBehindPush` may wait beyond this turn. */
+  isPacing(): boolean {
+    return this.#stream.isPacing()
   }
 
   /**
@@ -81,12 +104,16 @@ export class EagerTakes implements SendListener<Push> {
 
   /** Whether a request that is sent now could get ahead of the next push. */
   expectsPush(): boolean {
-    return this.#deferred !== undefined && this.#unfollowed === undefined
+    return this.#stream.isPacing() || (this.#deferred !== undefined && this.#unfollowed === undefined)
   }
 
-  /** In the turn of a push's response, calls `send` after the next push, or when the turn ends. Otherwise does nothing. */
+  /**
+   * In a stream, calls `send` after one of its pushes. In the turn of another push's response, calls it after the next
+   * push, or when the turn ends. Otherwise does nothing.
+   */
   sendBehindPush(send: () => void): void {
-    this.#deferred?.push(send)
+    if (this.#stream.isPacing()) this.#stream.hold(send)
+    else this.#deferred?.push(send)
   }
 
   /** How many jobs of a push in flight the request that `taker` sends now should take. */
@@ -129,6 +156,7 @@ export class EagerTakes implements SendListener<Push> {
       this.#holdOff()
     }
     this.#singleAttemptPushes++
+    this.#stream.stopPacing()
     response.then(onResponse, onResponse)
   }
 

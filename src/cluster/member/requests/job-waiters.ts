@@ -1,14 +1,20 @@
 /**
  * Wait queues of idle workers, one per job queue. A new job wakes only the first worker, which avoids a thundering
- * herd. If the job is still unclaimed shortly after, the next worker is woken.
+ * herd. If the job is still unclaimed shortly after, the next worker is woken. In a stream of jobs, a wake-up
+ * waits for several (`wake-pacer.ts`).
  */
-import { latin1 } from '../../../platform/base/index.ts'
+import { latin1, memoizeRecent } from '../../../platform/base/index.ts'
 import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
+import { MAX_GATHERED_JOBS, WakePacer } from './wake-pacer.ts'
 
 /** Time for a woken worker to claim its job before the next one is woken. */
 const CLAIM_TIMEOUT_MS = 50
+/** The same for the other jobs that have gathered for that worker, which may have too few slots for them. */
+const GATHERED_TIMEOUT_MS = 12
+/** Many idle workers tend to have a slot or two each, and gain nothing if jobs gather. */
+const MAX_GATHERING_WORKERS = 4
 /**
  * Fallback interval for polling a job queue, since some changes, such as an installed Raft snapshot, send no
  * notification.
@@ -16,6 +22,8 @@ const CLAIM_TIMEOUT_MS = 50
 const POLL_MS = 1_000
 const MAX_WOKEN = 100
 const MAX_PACKED = 256
+/** A queue whose pacer is evicted only has to show its stream again. */
+const MAX_PACERS = 1_000
 
 export interface JobWaiters {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. The worker prefetches `spare` packed jobs. */
@@ -25,9 +33,10 @@ export interface JobWaiters {
 
 type WaitQueue = {
   readonly queue: Uint8Array
+  readonly pacer: WakePacer
   /** The waiting workers in order, each with the number of packed jobs that it prefetches. */
   readonly callers: Map<() => void, number>
-  /** The jobs for which a worker was woken, and when. */
+  /** The jobs for which a worker was woken, each with the time at which the next is. */
   woken: Map<string, number>
   /** When its first worker began to wait. */
   readonly sinceMs: number
@@ -39,6 +48,8 @@ export function createJobWaiters(
   replica: Pick<Replica, 'store' | 'timeMs' | 'onJobs'>,
 ): JobWaiters {
   const waitQueues = new Map<string, WaitQueue>()
+  /** They outlast a wait queue, which ends when its last worker is woken. */
+  const pacerOf = memoizeRecent(MAX_PACERS, (_name: string) => new WakePacer())
   let isScheduled = false
 
   const scheduleWake = (): void => {
@@ -52,9 +63,10 @@ export function createJobWaiters(
 
   const wakeWorkers = (waitQueue: WaitQueue): void => {
     const nowMs = world.clock.monotonicMs()
-    const wanted = waitQueue.callers.size + waitQueue.woken.size
+    const gathered = waitQueue.pacer.isStreaming() ? MAX_GATHERED_JOBS : 0
+    const wanted = Math.max(waitQueue.callers.size, gathered) + waitQueue.woken.size
     const spares = [...waitQueue.callers.values()].reduce((sum, spare) => sum + spare, 0)
-    const { items, packed, nextInMs } = findReadyJobs(
+    const { items, packed, nextInMs, mayGather } = findReadyJobs(
       replica,
       waitQueue.queue,
       Math.min(MAX_WOKEN, wanted),
@@ -62,25 +74,38 @@ export function createJobWaiters(
       // The next job's take deletes the keys of finished groups too, so a busy queue needs no take for that alone.
       nowMs - waitQueue.sinceMs >= POLL_MS,
     )
+    const ready = [...packed, ...items]
+    const isGatherable = mayGather === true && waitQueue.callers.size <= MAX_GATHERING_WORKERS
+    const newJobs = isGatherable ? ready.filter((item) => !waitQueue.woken.has(item)).length : 0
+    const wasGathering = waitQueue.pacer.isGathering()
+    const delayMs = waitQueue.pacer.delayMs(newJobs, nowMs)
+    if (delayMs > 0) return wakeLater(waitQueue, Math.min(delayMs, nextInMs))
+    const isForOne = wasGathering && newJobs > 0
+    let isAnyWoken = false
     const woken = new Map<string, number>()
     let prefetched = 0
-    for (const [i, item] of [...packed, ...items].entries()) {
-      const sinceMs = waitQueue.woken.get(item)
+    for (const [i, item] of ready.entries()) {
+      const untilMs = waitQueue.woken.get(item)
       const [[wake, spare = 0] = []] = waitQueue.callers
-      if (sinceMs !== undefined && nowMs - sinceMs < CLAIM_TIMEOUT_MS) woken.set(item, sinceMs)
-      else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs)
+      if (untilMs !== undefined && nowMs < untilMs) woken.set(item, untilMs)
+      else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs + CLAIM_TIMEOUT_MS)
+      else if (isForOne && isAnyWoken && untilMs === undefined) woken.set(item, nowMs + GATHERED_TIMEOUT_MS)
       else if (wake !== undefined) {
         prefetched = spare
-        woken.set(item, nowMs)
+        isAnyWoken = true
+        woken.set(item, nowMs + CLAIM_TIMEOUT_MS)
         waitQueue.callers.delete(wake)
         wake()
       }
     }
     waitQueue.woken = woken
+    return wakeLater(waitQueue, Math.min(POLL_MS, nextInMs, Math.min(...woken.values()) - nowMs))
+  }
+
+  const wakeLater = (waitQueue: WaitQueue, inMs: number): void => {
     waitQueue.timer?.cancel()
     if (waitQueue.callers.size === 0) return void waitQueues.delete(latin1(waitQueue.queue))
-    const pauseMs = Math.min(woken.size > 0 ? CLAIM_TIMEOUT_MS : POLL_MS, Math.max(1, nextInMs))
-    waitQueue.timer = world.clock.setTimer(pauseMs, () => wakeWorkers(waitQueue))
+    waitQueue.timer = world.clock.setTimer(Math.max(1, inMs), () => wakeWorkers(waitQueue))
   }
 
   const stopListening = replica.onJobs(scheduleWake)
@@ -95,12 +120,14 @@ export function createJobWaiters(
       const sinceMs = world.clock.monotonicMs()
       const waitQueue = waitQueues.get(name) ?? {
         queue,
+        pacer: pacerOf(name),
         callers: new Map(),
         woken: new Map(),
         sinceMs,
         timer: undefined,
       }
       waitQueues.set(name, waitQueue)
+      if (waitQueue.callers.size === 0) waitQueue.pacer.onIdle(sinceMs)
       waitQueue.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
       scheduleWake()
       return () => {
@@ -119,6 +146,14 @@ export function createJobWaiters(
   }
 }
 
+type ReadyJobs = {
+  readonly items: readonly string[]
+  readonly packed: readonly string[]
+  readonly nextInMs: number
+  /** Whether all of them were pushed, and no limit applies. Under a limit, a job that waits holds up the next. */
+  readonly mayGather?: boolean
+}
+
 /**
  * Returns up to `most` claimable jobs, the first packed ones that workers may prefetch, and the time until a delayed job
  * is due or a rate allows another start. It applies the same limits as `take`, so that no worker is woken in vain.
@@ -129,7 +164,7 @@ function findReadyJobs(
   limit: number,
   mostPacked: number,
   countsFinishedGroups: boolean,
-): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
+): ReadyJobs {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
   if (
@@ -140,6 +175,7 @@ function findReadyJobs(
   // A paused job queue has no claimable jobs. A later poll notices when it is resumed.
   const { isPaused, flow, keepDeadMs } = store.queues.settings(queue)
   if (isPaused) return { items: [], packed: [], nextInMs: Infinity }
+  if (store.queues.hasUncontrolledGroups(queue)) return { items: ['index'], packed: [], nextInMs: Infinity }
   let items: string[] = []
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < limit)
   let packed: string[] = []
@@ -158,6 +194,7 @@ function findReadyJobs(
     items = plan.isUnconstrained ? ungrouped : turns.filter((item) => item !== undefined)
     packed = []
   }
+  const pushed = items.length
   // Only a take parks blocked groups, which may hide runnable ones, and deletes the keys of finished groups.
   const untidy = plan === undefined ? 0 : plan.blocked.length + (countsFinishedGroups ? plan.expired.length : 0)
   if (items.length + packed.length === 0 && untidy > 0) items.push('tidy')
@@ -175,7 +212,8 @@ function findReadyJobs(
     return items.push(latin1(item)) < limit
   })
   const planInMs = plan === undefined ? Infinity : plan.nextMs - timeMs()
-  return { items, packed, nextInMs: Math.min(nextInMs, planInMs) }
+  const mayGather = items.length === pushed && (plan?.isUnconstrained ?? true)
+  return { items, packed, nextInMs: Math.min(nextInMs, planInMs), mayGather }
 }
 
 /** Length of the timestamp prefix of a delayed job's index key. */
