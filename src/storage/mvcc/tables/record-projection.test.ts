@@ -55,3 +55,8 @@ test('a projection has the fields that JSON.parse gives, and rejects the same by
     }
   })
 })
+
+test('a paragraph of text does not make it parse the whole record', () => {
+  const json = utf8(JSON.stringify({ body: 'word '.repeat(300), cents: 7, events: [{ kind: 'opened' }] }))
+  assert.deepEqual(recordReaderOf(['cents'])(json, 0, json.length), { cents: 7 })
+})

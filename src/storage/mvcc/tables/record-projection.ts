@@ -18,8 +18,8 @@ const REJECTED = -2
 const MAX_DEPTH = 32
 /** A double holds every integer of so many digits. */
 const MAX_EXACT_DIGITS = 15
-/** The runtime's parser is faster over long texts. */
-const MAX_STRING_BYTES = 256
+/** The runtime's parser is faster over longer texts. For shorter ones, building the rest of the record costs it more. */
+const MAX_STRING_BYTES = 2_048
 
 const code = (character: string): number => character.charCodeAt(0)
 const QUOTE = code('"')
