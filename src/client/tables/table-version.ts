@@ -1,5 +1,5 @@
 /** A table as a release knows it, with its migrations so far: how it reads, upgrades and stamps a record. It has no I/O. */
-import { failure, handleRejection, messageOf, refuse, SkeinError, text } from '../../platform/base/index.ts'
+import { equalBytes, failure, handleRejection, messageOf, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isJsonObject, parseField } from '../../protocol/wire/index.ts'
 import { codecs, hasSchema, type Codec, type KeyedCodec } from '../base/codec.ts'
@@ -147,7 +147,7 @@ function apply(json: Uint8Array, { name, change }: Migration): Uint8Array {
 }
 
 function changedFields(before: Uint8Array, after: Uint8Array): readonly string[] {
-  return differingNames(PLAIN.decode(before), PLAIN.decode(after))
+  return equalBytes(before, after) ? [] : differingNames(PLAIN.decode(before), PLAIN.decode(after))
 }
 
 const differingNames = (one: object, other: object): readonly string[] =>
