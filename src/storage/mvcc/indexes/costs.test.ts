@@ -8,6 +8,7 @@ import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import { ALL_ENTRIES, INDEX_RESPONSE, indexedKeys } from '../../../protocol/wire/index.ts'
 import type { EngineReader } from '../../engine/index.ts'
 import { openStore, type MvccOperation } from '../index.ts'
+import { IndexedReplica } from './replica.testkit.ts'
 
 const definition = { prefix: utf8('i/'), fields: ['n'] }
 const PAGE_SIZE = 50
@@ -75,4 +76,17 @@ test('the cost of a page grows neither with the records nor with their history',
   assert.equal(store.readsOfPage(), reads, 'old versions of its records')
   store.write(900, (n) => (n % 2 === 0 ? deleteOp(`i/${n}`) : putOp(`i/${n}`, '{"n":1e9}')))
   assert.equal(store.readsOfPage(), reads, 'records that were deleted from its place, or have moved away')
+})
+
+test('a build reads only the indexed fields of a record', (context) => {
+  const replica = new IndexedReplica({ ...definition, fields: ['n', 'owner.name'] })
+  const recordOf = (n: number): string => JSON.stringify({ n, owner: { name: 'ann' }, events: [{ kind: 'opened' }] })
+  replica.write(Array.from({ length: 10 }, (_, n) => putOp(`i/${n}`, recordOf(n))))
+  const parse = context.mock.method(JSON, 'parse')
+  assert.equal(replica.settle('build').entryCount, 10)
+  assert.deepEqual(
+    parse.mock.calls.filter((call) => call.arguments[0].includes('events')),
+    [],
+  )
+  assert.equal(replica.problem(), undefined)
 })

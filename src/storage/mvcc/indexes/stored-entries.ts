@@ -22,6 +22,7 @@ import {
   scopedKeyOf,
   successor,
 } from '../../../protocol/wire/index.ts'
+import { recordReaderOf } from '../tables/record-projection.ts'
 import { isTombstone, STORED_HEADER_BYTES, storedValue } from '../version-encoding.ts'
 
 /** A live version. `record` is undefined unless its value is a JSON object. */
@@ -50,6 +51,17 @@ export function parseVersion(stored: Uint8Array | undefined): ParsedVersion | un
   return stored === undefined || isTombstone(stored)
     ? undefined
     : { stored, record: parseIndexedRecord(storedValue(stored)) }
+}
+
+/** Returns a faster `parseVersion` of live versions, whose results serve only this index. */
+export function projectionFor({ paths }: IndexLayout): (stored: Uint8Array) => ParsedVersion | undefined {
+  // A text may lie under a key with dots, and costs far more to tokenize than to parse.
+  if (paths.some(({ words }) => words !== undefined)) return parseVersion
+  const read = recordReaderOf(paths.flatMap(({ steps }) => steps.slice(0, 1)))
+  return (stored) => {
+    const value = storedValue(stored)
+    return { stored, record: read(value, 0, value.length) }
+  }
 }
 
 export function contributionOf(
