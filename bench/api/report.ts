@@ -12,8 +12,8 @@ export type Figure = {
   readonly cpuUs: number
 }
 
-/** Less may be noise, or the logarithm of a tree's size. */
-const SUSPECT_GROWTH = 2
+/** Less may be noise, or the logarithm of a tree's size. The JIT's warm-up makes most steps fall below 1. */
+const SUSPECT_GROWTH = 1.5
 
 /**
  * A cell has the larger input's figure, and its ratio to the smaller one's. SQLite is compared with the embedded store, and
