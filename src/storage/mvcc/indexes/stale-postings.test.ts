@@ -118,21 +118,17 @@ function replicaWithTenant(records: number, wordsEach: number): IndexedReplica {
   return replica
 }
 
-test('a deleted tenant’s postings are swept in bounded steps, with fewer writes than a tenth of their number', () => {
+test('a deleted tenant’s postings are swept in bounded steps, with fewer writes than a tenth of their number', (context) => {
   const replica = replicaWithTenant(120, 60)
   const postings = replica.store.indexes()[0]?.entryCount ?? 0
   const { writer } = replica.engine
-  const { put, remove } = writer
-  let writes = 0
-  Object.assign(writer, {
-    put: (key: Uint8Array, value: Uint8Array) => put(key, (writes++, value)),
-    remove: (key: Uint8Array) => remove((writes++, key)),
-  })
+  const spies = [context.mock.method(writer, 'put'), context.mock.method(writer, 'remove')]
   deleteTenant(replica, 'a')
   replica.change('step')
   assert.ok(replica.store.indexes().some(needsSteps), 'one step has swept them all')
   const { entryCount, sizeBytes, stale } = replica.settle()
   assert.deepEqual([entryCount, sizeBytes, stale, replica.entries()], [0, 0, undefined, []])
+  const writes = spies.reduce((sum, { mock }) => sum + mock.callCount(), 0)
   assert.ok(writes < postings / 10, `${writes} writes for ${postings} postings`)
 })
 
