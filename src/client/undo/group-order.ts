@@ -4,7 +4,17 @@
  *
  * It names every group that loses its order. It may name one more, if a job was active or retried at the time.
  */
-import { isGeneratedId, isGroupName, isJobMetadata, jsonObjectIn } from '../../protocol/wire/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import {
+  decodeBatch,
+  decodeSegment,
+  isGeneratedId,
+  isGroupName,
+  isJobMetadata,
+  isSegmentName,
+  jsonObjectIn,
+  waitingJobsOf,
+} from '../../protocol/wire/index.ts'
 import { priorityOf } from '../queue/key-layout.ts'
 
 export type GroupMember = {
@@ -21,6 +31,20 @@ export function groupMemberOf(id: string, about: Uint8Array): GroupMember | unde
   if (!isJobMetadata(fields) || !isGroupName(fields['group'])) return undefined
   const priority = typeof fields['priority'] === 'number' ? fields['priority'] : priorityOf(id)
   return { id, group: fields['group'], priority, hasSlot: fields['slot'] === true, isFront: fields['front'] === true }
+}
+
+/** A grouped job without keys of its own. `revision` is its place. */
+export type PackedMember = GroupMember & { readonly revision: number }
+
+/** The grouped jobs in the key `segments/NAME` or `held/NAME`. No cursor points into a grouped segment. */
+export function packedMembersOf(name: string, { value, createRevision }: KeyValue): readonly PackedMember[] {
+  const segment = isSegmentName(name) ? decodeSegment(value) : undefined
+  const waiting =
+    segment && waitingJobsOf(name, segment, undefined).map((job) => ({ ...job, revision: createRevision }))
+  return (waiting ?? decodeBatch(value)?.jobs ?? []).flatMap(({ id, record, revision }) => {
+    const member = record && groupMemberOf(id, record)
+    return member === undefined ? [] : { ...member, revision }
+  })
 }
 
 export interface GroupOrder {

@@ -120,10 +120,15 @@ const MISTAKES: readonly { name: string; make: Mistake; ids?: string; pushesLate
   { name: 'a producer has continued', make: deletion, pushesLater: true, runs: '4,1,2,3' },
 ]
 
-for (const { name, make, ids, pushesLater, runs } of MISTAKES)
+const PACKED_MISTAKES = MISTAKES.filter(({ ids }) => ids === undefined).map((one) => ({
+  ...one,
+  name: `${one.name}, in segments`,
+}))
+
+for (const { name, make, ids, pushesLater, runs } of [...MISTAKES, ...PACKED_MISTAKES])
   clusterTest(`undo names a group exactly if it loses its order: ${name}`, async ({ clients: [client] }) => {
     const queue = client.queue<number>('q')
-    await queue.configure(ORDERED)
+    await queue.configure({ ...ORDERED, ...(name.endsWith('in segments') && { batched: true }) })
     const pushed: string[] = []
     for (const value of [1, 2, 3])
       pushed.push(await queue.push(value, { group: 'a', ...(ids !== undefined && { id: ids.charAt(value - 1) }) }))

@@ -1,5 +1,5 @@
 /** What a restore must know of the queues in a strong space's backup, because workers may run beside it. */
-import { createGroupOrder, groupMemberOf, hasOrderedGroups, queueRulesIn } from '../../client/index.ts'
+import { createGroupOrder, groupMemberOf, hasOrderedGroups, packedMembersOf, queueRulesIn } from '../../client/index.ts'
 import type { GroupMember, QueueRules, ReorderedGroup } from '../../client/index.ts'
 import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
@@ -7,7 +7,7 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 const SETTINGS = '/settings'
 const DUE_KEY = /\/(?:due|timetable)\/\d{15}-/
 const HEADER_KEY = /\/workflows\/[0-9a-f]{32}$/
-const JOB_SECTION = /\/(?=(about|jobs|later)\/)/g
+const JOB_SECTION = /\/(?=(about|jobs|later|held|segments)\/)/g
 
 /** A queue that is paused, or has limits or defaults. `name` is Latin-1 text. */
 export type RestrictedQueue = QueueRules & { readonly name: string }
@@ -39,12 +39,17 @@ export async function findReordered(
       .map(({ name }) => [name, { order: createGroupOrder(), members: new Map<string, GroupMember>() }]),
   )
   if (ordered.size === 0) return []
-  const add = ({ key, value, createRevision }: KeyValue): void => {
+  const add = (kv: KeyValue): void => {
+    const { key, value, createRevision } = kv
     const path = latin1(key)
     for (const { index, 1: section } of path.matchAll(JOB_SECTION)) {
       const queue = ordered.get(path.slice(0, index))
       if (queue === undefined) continue
       const id = path.slice(index + `/${section}/`.length)
+      if (section === 'held' || section === 'segments') {
+        for (const packed of packedMembersOf(id, kv)) queue.order.add(packed, { old: packed.revision, now: undefined })
+        continue
+      }
       const job = section === 'about' ? groupMemberOf(id, value) : queue.members.get(id)
       if (job === undefined) continue
       if (section === 'about') queue.members.set(id, job)
