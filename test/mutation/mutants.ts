@@ -41,6 +41,7 @@ import { WAL_MUTANTS } from './mutants/wal.ts'
 import { MIGRATION_MUTANTS } from './mutants/migration.ts'
 import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
+import { SEGMENT_KIND_MUTANTS } from './mutants/segment-kinds.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { INDEX_MUTANTS } from './mutants/indexes.ts'
 import { LIVE_MUTANTS } from './mutants/live.ts'
@@ -139,6 +140,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LATE_RUN_MUTANTS,
   ...STEP_INVARIANT_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
+  ...SEGMENT_KIND_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BULLMQ_MUTANTS,
   ...ZONE_PLACEMENT_MUTANTS,

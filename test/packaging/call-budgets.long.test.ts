@@ -14,9 +14,9 @@ const CALLS: Readonly<Record<OperationName, number>> = {
   transact: 3_320,
   job: 6_830,
   'job-id': 9_080,
-  'job-group': 12_600,
-  'job-delay': 12_200,
-  'lone-group': 14_100,
+  'job-group': 7_940,
+  'job-delay': 10_330,
+  'lone-group': 11_740,
 }
 const SLACK = 1.1
 

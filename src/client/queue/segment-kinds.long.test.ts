@@ -1,5 +1,6 @@
 /** Delayed and grouped jobs stay in segments, and no call of the queue shows it. */
 import assert from 'node:assert/strict'
+import { text } from '../../platform/base/index.ts'
 import { codecs, connectClient, type Client, type JobQueue, type JobState } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { numbers, queueOf, workOff } from './workers.testkit.ts'
@@ -145,8 +146,8 @@ clusterTest('copied keys, as after a restore by value, are the same jobs', async
   await queue.pushMany(['g1', 'g2', 'g3'], { group: 'g' })
   await queue.push('late', { delay: '5s' })
   await queue.take()
-  for (const { key, value, lease } of (await ann.range({ prefix: 'q/' })).entries)
-    if (lease === 0n) await ann.put(`r${key.slice(1)}`, value)
+  for (const { key, value, lease } of (await ann.range({ prefix: 'q/' })).kvs)
+    if (lease === 0n) await ann.put(`r${text(key).slice(1)}`, value)
   const copy = ann.queue('r', codecs.text)
   assert.deepEqual(await copy.counts(), { waiting: 2, active: 1, delayed: 1, dead: 0 })
   assert.deepEqual([await valuesOf(copy, 'delayed'), await drain(copy)], ['late', 'g1 g2 g3'])

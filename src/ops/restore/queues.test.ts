@@ -28,6 +28,26 @@ operatorTest(
   },
 )
 
+operatorTest('a restore by value names a group whose jobs with keys overtake its packed ones', async (operator) => {
+  const { client, save, open, lines } = operator
+  const queue = client.queue('q')
+  await queue.configure({ groups: { concurrency: 1 }, batched: true })
+  for (const group of ['kept', 'swapped']) await queue.pushMany([1, 2], { group })
+  await client
+    .txn()
+    .do(queue.op.push(3, { group: 'swapped' }))
+    .commit()
+  await queue.push('delayed', { delayMs: 60_000 })
+  const restore = await open(await save())
+  await client.deleteRange({ prefix: '' })
+  await restoreOneSpace(restore, 'default')
+  assert.deepEqual(
+    lines.filter((line) => line.includes('out of order')),
+    ['warning: the jobs of the group "swapped" in the queue "q" may run out of order'],
+  )
+  assert.deepEqual(await queue.counts(), { waiting: 5, active: 0, delayed: 1, dead: 0 })
+})
+
 operatorTest('the settings that a worker’s first take has caused give way to the saved ones', async (operator) => {
   const { it, client, save, open } = operator
   const queue = client.queue('q')

@@ -85,6 +85,43 @@ async function sharesSchedule(today: Client, older: Client): Promise<void> {
   assert.equal(new Set(done).size, done.length, `a tick came twice: ${done.join(' ')}`)
 }
 
+/** The older client finds, cancels and runs the jobs of delayed and grouped segments. */
+async function sharesSegmentKinds(today: Client, older: Client): Promise<void> {
+  const [ours, theirs] = [today.queue('orders', codecs.text), older.queue('orders', codecs.text)]
+  await ours.configure({ groups: { concurrency: 1 } })
+  await ours.tryTake()
+  const far = await ours.pushMany(['far', 'far', 'far', 'far'], { delay: '1h' })
+  const grouped = [
+    ...(await ours.pushMany(['1', '2', 'x', 'y'], { group: 'g' })),
+    await theirs.push('3', { group: 'g' }),
+  ]
+  await ours.push('4', { group: 'g' })
+  assert.equal((await today.range({ prefix: 'orders/segments/', countOnly: true })).count, 3)
+  assert.equal((await theirs.get(grouped[0] ?? ''))?.group, 'g')
+  assert.equal(await theirs.cancel(far[0] ?? ''), true)
+  const cancellations = [far[1], far[2], grouped[2], grouped[3]].map((id = '') => theirs.op.cancel(id))
+  assert.deepEqual(
+    (
+      await older
+        .txn()
+        .do(...cancellations)
+        .commit()
+    ).results,
+    [true, true, true, true],
+  )
+  assert.deepEqual(await theirs.counts(), { waiting: 4, active: 0, delayed: 1, dead: 0 })
+  await ours.push('soon', { delayMs: 300 })
+  const started: string[] = []
+  const worker = theirs.work(async ({ value, attempt }) => void started.push(`${value}/${attempt}`), { concurrency: 4 })
+  await until(async () => started.length >= 5)
+  await worker.stop()
+  assert.deepEqual(
+    started.filter((one) => one !== 'soon/1'),
+    ['1/1', '2/1', '3/1', '4/1'],
+  )
+  assert.equal(await theirs.purge(), 1)
+}
+
 const { version, commit } = PREVIOUS
 
 test(`workers of ${version} share queues with those of today`, { skip: missing(commit) }, async (t) => {
@@ -98,5 +135,6 @@ test(`workers of ${version} share queues with those of today`, { skip: missing(c
   })
   await sharesJobs(...clients)
   await sharesBatchedQueue(...clients)
+  await sharesSegmentKinds(...clients)
   await sharesSchedule(...clients)
 })

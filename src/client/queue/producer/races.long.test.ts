@@ -4,6 +4,8 @@ import { cancel, delayOld, HOUR_MS, legacy, push, pushOld, queue, queueRace, sta
 
 const promote = async (side: Side): Promise<boolean> => queue(side).promote('a')
 const purge = async (side: Side): Promise<number> => queue(side).purge()
+/** Without `force`, it would spare a job that has no metadata. */
+const purgeUnmarked = async (side: Side): Promise<number> => queue(side).purge({ force: true })
 const replace = async (side: Side): Promise<boolean> => push(side, 'new', { replace: true })
 const postpone = async (side: Side): Promise<boolean> => push(side, 'new', { replace: true, delayMs: 2 * HOUR_MS })
 const debounce = async (side: Side, value: string): Promise<boolean> =>
@@ -195,7 +197,7 @@ queueRace('purge does not count a delayed job that is cancelled', {
 
 queueRace('purge spares a job that is taken', {
   given: pushOld,
-  call: purge,
+  call: purgeUnmarked,
   rival: take,
   outcomes: ['0 | old | claims/a jobs/a=old', '1 | - | -'],
 })
@@ -209,7 +211,7 @@ queueRace('purge spares the metadata of an active job that has a successor', {
 
 queueRace('purge spares a job that is pushed after its scan', {
   given: pushOld,
-  call: purge,
+  call: purgeUnmarked,
   rival: async (side) => [await cancel(side), await push(side, 'new')],
   outcomes: ['0 | [true,true] | jobs/a=new', '1 | [false,true] | jobs/a=new', '1 | [true,true] | -'],
 })
