@@ -6,9 +6,9 @@
  *   delayed  its jobs have one due time, at which a `take` rewrites it as a ready one
  *   grouped  its jobs leave in the order of their groups' turns, and each `take` rewrites it without them
  */
-import { latin1 } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, memoizeRecent } from '../../platform/base/index.ts'
 import { PACKED_ACTION, type JobRecords, type TxnRequest } from '../etcd/index.ts'
-import { recordAt } from './packed-jobs.ts'
+import { MAX_JOB_RECORD_BYTES, recordAt } from './packed-jobs.ts'
 import { isGroupName, isJobMetadata, jsonObjectIn } from './queue-flow.ts'
 
 export type SegmentKind =
@@ -28,6 +28,7 @@ export const MAX_PACKED_ID_BYTES: number = 45
 
 /** The largest time that fits a key under `due/`. */
 const MAX_DUE_MS = 10 ** 15 - 1
+const MAX_CACHED_PLACES = 4_096
 /** A JSON escape could spell either word. */
 const MAY_HAVE_PLACE = /atMs|group|\\/
 
@@ -36,7 +37,15 @@ const NO_PLACE: Place = { atMs: undefined, group: undefined }
 
 /** The due time and the group in a packed job's record. Any client can write one, so it may have neither. */
 export function placeIn(record: Uint8Array | undefined): Place {
-  const fields = record !== undefined && MAY_HAVE_PLACE.test(latin1(record)) ? jsonObjectIn(record) : undefined
+  if (record === undefined) return NO_PLACE
+  return record.length <= MAX_JOB_RECORD_BYTES ? recentPlace(latin1(record)) : parsePlace(latin1(record))
+}
+
+/** A job's record is read again whenever its segment or its batch is rewritten. */
+const recentPlace = memoizeRecent(MAX_CACHED_PLACES, parsePlace)
+
+function parsePlace(record: string): Place {
+  const fields = MAY_HAVE_PLACE.test(record) ? jsonObjectIn(fromLatin1(record)) : undefined
   if (!isJobMetadata(fields)) return NO_PLACE
   const { atMs, group } = fields
   return {

@@ -84,12 +84,13 @@ export function sectionOperation(
   }
 }
 
-/** The live keys of a section, in key order. The pages are of different revisions. */
+/** The live keys of a section, in key order. The pages are of different revisions. `onIndexed` tells that the index has answered. */
 export async function* sectionPages(
   { client, records }: IndexReader,
   section: ListedSection,
   pageSize: number,
   options: CallOptions = {},
+  onIndexed?: () => void,
 ): AsyncGenerator<readonly Entry<Uint8Array>[], void, void> {
   const limit = Math.min(pageSize, PAGE)
   const view = records.all.with({ codec: codecs.bytes, prefix: `${section}/` })
@@ -103,6 +104,7 @@ export async function* sectionPages(
         )
       : undefined
     isIndexed = page !== undefined
+    if (isIndexed) onIndexed?.()
     const entries =
       page?.entries ?? (await view.scan({ ...options, from: last === '' ? '' : `${last}\0`, limit }).all())
     if (entries.length > 0) yield entries

@@ -123,8 +123,9 @@ async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
   const { records, options } = listing
   /** The listed jobs whose metadata has no time. Servers keep moving the entry of a follow-up. */
   const undated = new Set<string>()
-  const isIndexed = (await firstPage({ ...listing, pageSize: 1 }, 'waiting'))?.isIndexed === true
-  for await (const entries of sectionPages(listing, 'due', listing.pageSize, options)) {
+  let isIndexed = false
+  const onIndexed = (): void => void (isIndexed = true)
+  for await (const entries of sectionPages(listing, 'due', listing.pageSize, options, onIndexed)) {
     const keys = entries.map(({ key }) => key)
     const jobs = await read(
       listing,

@@ -16,7 +16,7 @@ import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 
 /** A miss only slows the next scan of that list. */
 const MAX_CACHED_FRONTS = 10_000
-const MAX_SHORT_LISTS = 1_000
+const MAX_SHORT_LISTS = 10_000
 const MAX_SHORT_LIST_KEYS = 16
 
 /** A `take` reads its jobs, and counts a few more. */

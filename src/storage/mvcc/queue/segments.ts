@@ -256,14 +256,17 @@ export function takenFromSegment(write: Write, queue: Queue): number {
 }
 
 /** Removes a waiting job from its segment. Returns false if it is not there. */
-export function cancelPacked({ write, queue, withRecords }: PackedWrite, id: string): Result<boolean> {
+export function cancelPacked({ write, queues, queue, withRecords }: PackedWrite, id: string): Result<boolean> {
   const found = findWaiting(write, queue, id)
   if (found === undefined) return ok(false)
   const { name, key, segment, first, index } = found
   const cursor = cursorOf(live(write, cursorKey(queue)))
   if (write.hasChanged(key) || write.hasChanged(cursorKey(queue))) return err(changedTwice(key))
   if (segment.jobs.length - first > 1) {
-    const rest = filterSegment(withRecords ? segment : { ...segment, records: undefined }, (i) => i !== index)
+    // Older servers drop the fields that they do not know.
+    const { readyRevision: _revision, readySub: _sub, ...unpromoted } = segment
+    const known = queues.find(queue.prefix.subarray(0, -1))?.seesKinds === true ? segment : unpromoted
+    const rest = filterSegment(withRecords ? known : { ...known, records: undefined }, (i) => i !== index)
     write.put({ ...PUT_DEFAULTS, key, value: encodeSegment(rest) })
     return ok(true)
   }
