@@ -167,6 +167,8 @@ export type ReplicaEnvironment = {
    * unknown.
    */
   readonly distanceTo?: (replica: MemberId) => number | undefined
+  /** Whether the cluster has no other server. Only then may the output gate hold this server's messages. */
+  readonly isOnlyServer?: () => boolean
   /** Called once the WAL has the group. The replica neither votes nor acknowledges anything until `start` is called. */
   readonly beforeStart?: (start: () => void) => void
 }

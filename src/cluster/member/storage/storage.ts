@@ -5,7 +5,7 @@
 import { ok, type Done, type Result } from '../../../platform/base/index.ts'
 import { openEngine, type Engine } from '../../../storage/engine/index.ts'
 import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
-import type { DiskSpace, World } from '../../../platform/world/index.ts'
+import { withUngatedDisk, type DiskSpace, type World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
 import { dirtyBudgetBytes, hasRoomToStage, walBudgetBytes, type DiskUsage } from './disk-budget.ts'
@@ -89,10 +89,12 @@ export function openStorage(
       for (const listener of listeners) listener.onEngineDurable()
     },
   }
+  const freeBytes = (): number => (opened && diskSpace())?.freeBytes ?? Infinity
   const logOptions = {
     directory: `${dataDirectory}/log`,
     segmentBytes: tuning?.segmentBytes ?? LIMITS.segmentBytes,
-    budgetBytes: (sizeBytes: number) => walBudgetBytes((opened && diskSpace())?.freeBytes ?? Infinity, sizeBytes),
+    freeBytes,
+    budgetBytes: (sizeBytes: number) => walBudgetBytes(freeBytes(), sizeBytes),
     markerDelayMs: LIMITS.markerDelayMs,
     fullRetryMs: LIMITS.fullRetryMs,
     onReclaim: (work: string, result: Result<unknown>) => record(work, result),
@@ -115,9 +117,9 @@ export function openStorage(
   }
   openEngineAfterHooks((engine) => {
     if (!engine.ok) return done(engine)
-    openLog(world, logOptions, (log) => {
+    openLog(withUngatedDisk(world), logOptions, (log) => {
       if (!log.ok) return engine.value.close(() => done(log))
-      const reserve = new ReserveFile(world, dataDirectory)
+      const reserve = new ReserveFile(withUngatedDisk(world), dataDirectory)
       const files = { log: archiveHooks?.tapLog(log.value) ?? log.value, engine: engine.value, reserve }
       opened = storageOf(files, events, listeners, diskSpace)
       done(ok(archiveHooks === undefined ? opened : closingAfter(archiveHooks, opened)))
