@@ -92,6 +92,17 @@ test('every call of the disk waits at the gate', () => {
   assert.deepEqual(rest(), ['write', 'truncate', 'datasync', 'open', 'replace', 'rename', 'remove', 'make-directory'])
 })
 
+test('a log event waits at the gate', () => {
+  const logged: string[] = []
+  const simulation = createSimulation({ seed: 1, onLog: (_process, _atMs, _level, event) => void logged.push(event) })
+  const { diagnostics, outputGate } = withOutputGate(simulation.process('server').world)
+  outputGate.shut()
+  diagnostics.log('info', 'copy-deleted')
+  assert.equal(logged.length, 0)
+  outputGate.open()
+  assert.deepEqual(logged, ['copy-deleted'])
+})
+
 test('tickets wrap around', () => {
   const tickets = new Tickets(open().server.world.sharedMemory ?? assert.fail())
   tickets.cells.fill(2 ** 31 - 2, 0, 2)

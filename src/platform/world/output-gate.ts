@@ -3,12 +3,13 @@
  * Until that write is durable the gate is shut, and whatever would leave the process's memory waits in one queue. A crash
  * loses the queue together with the write. The server's thread never blocks here.
  *
- * `withOutputGate` covers the network and the disk. The store's commits and the messages to the host thread call `pass`.
+ * `withOutputGate` covers the network, the disk and logging. The store's commits and the messages to the host thread call `pass`.
  * What another thread reads from shared memory carries a ticket instead (`tickets.ts`), so that the WAL's thread can
  * release it.
  * Source: Nightingale et al., "Rethink the Sync" (OSDI 2006).
  */
 import { invariant, ok } from '../base/index.ts'
+import type { Diagnostics } from './diagnostics.ts'
 import type { Disk, DiskFile } from './disk.ts'
 import type { Connection, ConnectionHandlers, Network } from './network.ts'
 import type { SharedMemory } from './shared-memory.ts'
@@ -57,6 +58,7 @@ export class OutputGate {
 type GateableWorld = {
   readonly network: Network
   readonly disk: Disk
+  readonly diagnostics: Diagnostics
   readonly endOfTurn: (callback: () => void) => void
   readonly sharedMemory?: SharedMemory
   readonly tickets?: Tickets
@@ -67,7 +69,17 @@ type GateableWorld = {
 export function withOutputGate<W extends GateableWorld>(world: W): W & { readonly outputGate: OutputGate } {
   invariant(world.sharedMemory !== undefined, 'gate-has-shared-memory')
   const outputGate = new OutputGate(world.tickets ?? new Tickets(world.sharedMemory), world.disk)
-  return { ...world, outputGate, network: gatedNetwork(world, outputGate), disk: gatedDisk(world.disk, outputGate) }
+  const diagnostics: Diagnostics = {
+    enabled: (level) => world.diagnostics.enabled(level),
+    log: (...event) => outputGate.pass(() => world.diagnostics.log(...event)),
+  }
+  return {
+    ...world,
+    outputGate,
+    diagnostics,
+    network: gatedNetwork(world, outputGate),
+    disk: gatedDisk(world.disk, outputGate),
+  }
 }
 
 /** The World as the WAL sees it. */

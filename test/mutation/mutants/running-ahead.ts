@@ -94,6 +94,18 @@ export const RUNNING_AHEAD_MUTANTS: readonly Mutant[] = [
     test: gate('every call of the disk waits at the gate'),
   },
   {
+    name: 'ahead-log-event-passes',
+    bug: 'a server logs what a crash may take back',
+    edits: [
+      {
+        file: GATE,
+        text: 'outputGate.pass(() => world.diagnostics.log(...event))',
+        replacement: 'world.diagnostics.log(...event)',
+      },
+    ],
+    test: gate('a log event waits at the gate'),
+  },
+  {
     name: 'ahead-image-passes',
     bug: 'a checkpoint of the memory engine passes the gate',
     edits: [{ file: GATE, text: 'gate.pass(() => disk.replace(...call))', replacement: 'disk.replace(...call)' }],
