@@ -37,12 +37,12 @@ export const SEGMENT_KIND_MUTANTS: readonly Mutant[] = [
     'kind.dueMs <= clusterMs',
     'kind.dueMs > 0',
   ]),
-  inScenario('job-stays-in-segment', 'a claimed job stays in its grouped segment', 'job-in-one-place', [
+  inScenario('job-stays-in-segment', 'a claimed job stays in its grouped segment', 'invariant job-in-one-place', [
     `${QUEUE}/grouped-segments.ts`,
     'filterSegment(segment, (i) => !taken.has(i))',
     'filterSegment(segment, () => true)',
   ]),
-  inScenario('batch-uncounted', 'the jobs of a batch do not count for their groups', 'groups-counted', [
+  inScenario('batch-uncounted', 'the jobs of a batch do not count for their groups', 'invariant groups-counted', [
     `${QUEUE}/queue-index.ts`,
     'groups.followBatch(writer, queue, id, groupsInBatch(queue, to))',
     'groups.followBatch(writer, queue, id, groupsInBatch(queue, undefined))',
@@ -52,11 +52,12 @@ export const SEGMENT_KIND_MUTANTS: readonly Mutant[] = [
     'writes: 0, slot: true',
     'writes: 0',
   ]),
-  inTest('unpacked-loses-place', 'an unpacked job of a group is ordered by the write that unpacks it', MODEL, [
-    `${QUEUE}/group-index.ts`,
-    'seesKinds && version === 1',
-    'seesKinds && version === 0',
-  ]),
+  inTest(
+    'unpacked-loses-place',
+    'an unpacked job of a group is ordered by the write that unpacks it',
+    { file: STORE_TESTS, name: 'the jobs of a group keep their order, however they are unpacked' },
+    [`${QUEUE}/group-index.ts`, 'seesKinds && version === 1', 'seesKinds && version === 0'],
+  ),
   inTest('promoted-keeps-place', 'a promoted segment overtakes the jobs that were pushed during its delay', MODEL, [
     `${QUEUE}/kind-index.ts`,
     'revision > createRevision &&',

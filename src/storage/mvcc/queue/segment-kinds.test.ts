@@ -315,6 +315,17 @@ test('a group gets a key only if it has more jobs, and then takes turns', () => 
   assert.deepEqual(rest, ['b1', 'c1', 'b2', 'b3'])
 })
 
+test('the jobs of a group keep their order, however they are unpacked', () => {
+  const queue = open(AUTOMATIC)
+  queue.run(groupedOps(['a1', 'a2']))
+  queue.take(2, WORKER)
+  const unpack = (job: string): RequestOp => packedOp('unpack', [queue.id(job)], batchName(1n, 'm'))
+  queue.run([unpack('a2')])
+  queue.run([putOp('other', ''), unpack('a1')])
+  queue.revoke(1n)
+  assert.equal(queue.take(2, { ...WORKER, lease: 2n }).names, 'a1 a2')
+})
+
 test('the rate of a group counts the start of its only job', () => {
   const queue = open({ ...AUTOMATIC, flow: { groups: { rate: { limit: 1, windowMs: 100 } } } })
   queue.run(groupedOps(['a1']))
