@@ -40,10 +40,10 @@ export type PackedMember = GroupMember & { readonly revision: number }
 export function packedMembersOf(name: string, { value, createRevision }: KeyValue): readonly PackedMember[] {
   const segment = isSegmentName(name) ? decodeSegment(value) : undefined
   const waiting =
-    segment && waitingJobsOf(name, segment, undefined).map((job) => ({ ...job, revision: createRevision }))
+    segment && waitingJobsOf(name, segment, undefined).map((job) => Object.assign(job, { revision: createRevision }))
   return (waiting ?? decodeBatch(value)?.jobs ?? []).flatMap(({ id, record, revision }) => {
     const member = record && groupMemberOf(id, record)
-    return member === undefined ? [] : { ...member, revision }
+    return member === undefined ? [] : Object.assign(member, { revision })
   })
 }
 

@@ -120,10 +120,9 @@ const MISTAKES: readonly { name: string; make: Mistake; ids?: string; pushesLate
   { name: 'a producer has continued', make: deletion, pushesLater: true, runs: '4,1,2,3' },
 ]
 
-const PACKED_MISTAKES = MISTAKES.filter(({ ids }) => ids === undefined).map((one) => ({
-  ...one,
-  name: `${one.name}, in segments`,
-}))
+const PACKED_MISTAKES = MISTAKES.filter(({ ids }) => ids === undefined).map((one) =>
+  Object.assign({}, one, { name: `${one.name}, in segments` }),
+)
 
 for (const { name, make, ids, pushesLater, runs } of [...MISTAKES, ...PACKED_MISTAKES])
   clusterTest(`undo names a group exactly if it loses its order: ${name}`, async ({ clients: [client] }) => {
