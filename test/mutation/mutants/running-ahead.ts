@@ -247,6 +247,12 @@ export const RUNNING_AHEAD_MUTANTS: readonly Mutant[] = [
     test: simulated('if a copy-on-write disk fills up under the write, the reserve makes room for it'),
   },
   {
+    name: 'ahead-truncates-closed-ring',
+    bug: 'the last bytes of a closed connection get the ticket of a later write, and are dropped',
+    edits: [{ file: RING, text: " && this.#state.type !== 'flushing' ?", replacement: ' ?' }],
+    test: threads('a closed connection delivers all its bytes, although the gate shuts while it flushes'),
+  },
+  {
     name: 'ahead-silent-on-full-disk',
     bug: 'a server whose disk refuses an applied entry stays silent without a limit',
     edits: [{ file: POLICY, text: '>= MAX_REFUSED_MS', replacement: '>= 1_000 * MAX_REFUSED_MS' }],

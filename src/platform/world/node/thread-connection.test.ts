@@ -111,7 +111,10 @@ async function connectToGated(t: TestContext) {
     network.listen('127.0.0.1:0', {}, accept, (bound) => resolve(bound.ok ? bound.value.address : assert.fail())),
   )
   here.network.dial(address, { timeoutMs: 60_000 }, () => ({
-    onData: (bytes) => (received.push(...bytes), void events.emit('data')),
+    onData(bytes) {
+      for (const byte of bytes) received.push(byte)
+      events.emit('data')
+    },
     onDrain() {},
     onClose: () => void events.emit('close'),
   }))
@@ -142,4 +145,13 @@ test('a server that stops behind its gate closes the connection without the held
   there.stop()
   await once(events, 'close')
   assert.deepEqual(received, [1])
+})
+
+test('a closed connection delivers all its bytes, although the gate shuts while it flushes', async (t) => {
+  const { connection, outputGate, events, received } = await connectToGated(t)
+  connection.write(new Uint8Array(RING_BYTES + 100))
+  connection.close()
+  outputGate.shut()
+  await once(events, 'close')
+  assert.equal(received.length, RING_BYTES + 100)
 })

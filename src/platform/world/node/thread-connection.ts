@@ -235,7 +235,8 @@ class ThreadConnection implements Connection {
   #send(): void {
     if (this.#queue.length === 0) return
     const before = this.#queuedBytes
-    const ticket = this.#end.side === SERVER ? this.#mark() : undefined
+    // A close has passed the gate, and so have the bytes before it. Under a new ticket, the client would drop them.
+    const ticket = this.#end.side === SERVER && this.#state.type !== 'flushing' ? this.#mark() : undefined
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
       const count = this.#output.write(first)
       this.#queuedBytes -= count
