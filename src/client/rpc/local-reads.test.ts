@@ -7,13 +7,17 @@ import { LocalReads } from './local-reads.ts'
 
 const OWN = { clusterId: 1n, memberId: 2n, revision: 1, raftTerm: 1 }
 const RPC = { path: '/etcdserverpb.KV/Range', message: EMPTY, writes: false, decode: () => ok('local') }
+const SERIALIZABLE = { ...RPC, message: Uint8Array.of(1) }
 const OPTIONS = { endpoints: [], auth: { username: 'ann', password: 'secret' } }
 const STORE = {
   hasUsers: true,
   readableKey: Uint8Array.of(0),
   header: () => OWN,
   get: () => ({ found: [], revision: 1 }),
-  prepare: () => ({ consistency: 'linearizable', run: () => EMPTY }),
+  prepare: (_path: string, message: Uint8Array) => ({
+    consistency: message === SERIALIZABLE.message ? 'serializable' : 'linearizable',
+    run: () => EMPTY,
+  }),
 }
 const HOST = {
   cluster: { last: OWN, observe: () => undefined },
@@ -30,6 +34,7 @@ async function withPeers(
     sleep: (ms: number) => Promise<void>,
     reads: LocalReads,
   ) => Promise<void>,
+  remoteResponse: unknown = 'remote',
 ): Promise<void> {
   const simulation = simulationOf({ seed: 1, yieldMacrotask })
   const listeners: (() => void)[] = []
@@ -37,7 +42,7 @@ async function withPeers(
   const host = {
     ...HOST,
     world: simulation.process('application').world,
-    call: async () => simulation.sleep(1).then(() => 'remote'),
+    call: async () => simulation.sleep(1).then(() => remoteResponse),
     callAt: async () => ({ header: { ...OWN, memberId } }),
   }
   const reads = new LocalReads(host as never, { address: 'a:1', open: async () => store } as never, OPTIONS)
@@ -76,6 +81,21 @@ test('with users, a function reads its revision only once the own member has ans
       assert.equal(reads.getNow([], 1, undefined), undefined)
     })
 })
+
+test('with users, a serializable read or a lease read confirms no permissions', async () =>
+  withPeers(
+    OWN.memberId,
+    async (read, _endShare, _sleep, reads) => {
+      for (let n = 0; n < 10; n++) await read()
+      const options = reads.beginRun()
+      await reads.call(SERIALIZABLE, {})
+      await reads.call(RPC, { trustClocks: true })
+      assert.equal(reads.getNow([], 1, options), undefined)
+      await read()
+      assert.notEqual(reads.getNow([], 1, options), undefined)
+    },
+    { header: OWN },
+  ))
 
 test('closing settles the reads that wait for a burst, although no turn follows', async () => {
   const world = { clock: { monotonicMs: () => 0 }, endOfTurn: () => undefined }

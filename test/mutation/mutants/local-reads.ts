@@ -237,6 +237,18 @@ export const LOCAL_READ_MUTANTS: readonly Mutant[] = [
     test: client('with users, a function reads its revision only once the own member has answered a later read'),
   },
   {
+    name: 'function-trusts-serializable-read',
+    bug: 'a serializable read, which a cut-off server answers, confirms the own permissions',
+    edits: [
+      {
+        file: 'src/client/rpc/local-reads.ts',
+        text: "isLinearizable = read.consistency === 'linearizable' && ",
+        replacement: 'isLinearizable = ',
+      },
+    ],
+    test: client('with users, a serializable read or a lease read confirms no permissions'),
+  },
+  {
     name: 'local-past-read-outside-function',
     bug: 'any range at a revision is read without a round',
     edits: [
