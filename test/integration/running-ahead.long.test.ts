@@ -46,30 +46,37 @@ class Run {
     return batchesAheadIn((await httpGetText(this.simulation.process('monitor').world, request)) ?? '')
   }
 
-  /** Resolves once the server has applied a put and a push, whose WAL write takes seconds. */
-  async beginSlowWrite(): Promise<{ readonly outcome: Promise<string> }> {
-    const { client, server, simulation } = this
-    const { disk } = server.process
-    const [fast, revision] = [disk.profile, server.running?.status().revision]
+  /** The WAL's write must begin within 20 ms. */
+  async stallNextWrite(stallMs: number): Promise<void> {
+    const { disk } = this.server.process
+    const fast = disk.profile
     let isFirst = true
     this.diskCalls = []
     disk.fault = (operation, path) => {
       const isInLog = path.includes('log/')
-      disk.profile = isInLog && isFirst ? { ...fast, minMs: SLOW_WRITE_MS, maxMs: SLOW_WRITE_MS } : fast
+      disk.profile = isInLog && isFirst ? { ...fast, minMs: stallMs, maxMs: stallMs } : fast
       if (isInLog) isFirst = false
       else this.diskCalls.push(`${operation} ${path}`)
     }
+    await this.simulation.sleep(20)
+    disk.profile = fast
+    assert.ok(!isFirst, 'the write has begun')
+  }
+
+  /** Resolves once the server has applied a put and a push, whose WAL write takes seconds. */
+  async beginSlowWrite(): Promise<{ readonly outcome: Promise<string> }> {
+    const { client, server } = this
+    const revision = server.running?.status().revision
     const write = client
       .txn()
       .do(client.with({ codec: codecs.text }).op.put('order', 'packed'), client.queue('mail').op.push('packed'))
     const outcome = codeOf(write.commit())
-    await simulation.sleep(20)
-    disk.profile = fast
+    await this.stallNextWrite(SLOW_WRITE_MS)
     assert.notEqual(server.running?.status().revision, revision, 'the server runs ahead')
     return { outcome }
   }
 
-  /** Opens a watch and a worker, which add what they see to the result. */
+  /** Opens a watch, which adds what it sees to the result. */
   async observe(): Promise<string[]> {
     const seen: string[] = []
     const watch = this.connect('watcher').with({ codec: codecs.text }).watch({ key: 'order' })
@@ -78,9 +85,6 @@ class Run {
       for await (const { events } of watch) if (events.some(({ entry }) => entry.value === 'packed')) seen.push('event')
     }
     void codeOf(follow())
-    this.connect('worker')
-      .queue('mail')
-      .work(async () => void seen.push('job'))
     return seen
   }
 }
@@ -94,7 +98,7 @@ async function simulate({ seed = 1, servers = 1, options = {} }: Setting, play: 
   assert.deepEqual([...run.cluster.problems, ...unexpectedCrashes(simulation)], [], `seed ${seed}`)
 }
 
-test('no response, read, watch event or job shows a write before it is durable', async () =>
+test('no response, read or watch event shows a write before it is durable', async () =>
   simulate({}, async (run) => {
     const seen = await run.observe()
     const reader = run.connect('reader')
@@ -107,12 +111,9 @@ test('no response, read, watch event or job shows a write before it is durable',
         .range({ key: 'order', serializable: consistency === 'serializable' })
         .then(() => seen.push(consistency))
     await run.simulation.sleep(SLOW_WRITE_MS - 100)
-    assert.deepEqual(seen, [])
+    assert.deepEqual(seen.splice(0), [])
     await run.simulation.sleep(1_000)
-    assert.deepEqual(
-      seen.toSorted((a, b) => a.localeCompare(b)),
-      ['event', 'job', 'linearizable', 'put ok', 'serializable'],
-    )
+    assert.deepEqual(seen.toSorted(), ['event', 'linearizable', 'put ok', 'serializable'])
   }))
 
 test('a local read gets the state before the write that runs ahead, without waiting', async () =>
@@ -163,6 +164,34 @@ test('a server that joins during the write gets nothing before it is durable, an
     const batches = await run.batchesAhead()
     await run.warmUp()
     assert.equal(await run.batchesAhead(), batches)
+  }))
+
+for (const [title, space] of [
+  ['a lock and a running job outlast a write that hangs for longer than their leases', undefined],
+  ['a lock and a running job in another space outlast a write that hangs', 'billing'],
+] as const)
+  test(title, async () =>
+    simulate({}, async (run) => {
+      if (space !== undefined) await run.client.spaces.create(space)
+      const holder = space === undefined ? run.connect('holder') : run.connect('holder').space(space)
+      const lock = await holder.lock('deploy')
+      const signals: AbortSignal[] = []
+      const handle = async ({ signal }: { signal: AbortSignal }) => (signals.push(signal), run.simulation.sleep(50_000))
+      holder.queue('mail').work(handle, { concurrency: 2 })
+      await holder.queue('mail').push('paid')
+      await run.warmUp()
+      void codeOf(run.client.put('order', 'packed'))
+      await run.stallNextWrite(30_000)
+      await run.simulation.sleep(40_000)
+      assert.deepEqual([lock.signal.aborted, signals.map(({ aborted }) => aborted)], [false, [false]])
+    }),
+  )
+
+test('a server does not run ahead on a file system that may copy on write', async () =>
+  simulate({}, async (run) => {
+    run.server.process.disk.impair({ copiesOnWrite: true })
+    await run.warmUp()
+    assert.equal(await run.batchesAhead(), 0)
   }))
 
 test('no server runs ahead with two voters', async () =>
@@ -224,6 +253,7 @@ for (const [name, strike] of Object.entries(FAULTS))
         run.server.start()
         // The client sends it again, and it takes effect once, whether the first has survived or not.
         assert.equal(await outcome, 'ok')
+        run.client.queue('mail').work(async () => void seen.push('job'))
         await run.simulation.sleep(10_000)
         assert.deepEqual(seen.toSorted(), ['event', 'job', 'put ok'], `seed ${seed}`)
       })

@@ -420,6 +420,7 @@ export interface Replica {
   onEngineDurable(): void
   /** Lets the log be compacted up to what is applied now, whatever the retention, after the next checkpoint. */
   releaseLog(): void
+  hasLeases(): boolean
   onEnginePressure(underPressure: boolean): void
   /** Call when the WAL's disk becomes full or has space again. */
   onLogFull(full: boolean): void

@@ -132,7 +132,7 @@ export class Log implements WriteAheadLog {
       log: (message) => world.diagnostics.log('warn', 'log-segment-not-removed', { message }),
       report: (result) => this.onReclaim('remove-wal-segments', result),
     })
-    this.ahead = world.outputGate && new RunAhead(world, world.outputGate, options.freeBytes ?? (() => Infinity))
+    this.ahead = world.outputGate && new RunAhead(world, world.outputGate, options)
     this.nextBatch = found.lastBatch + 1
     this.syncedBatch = found.lastBatch
     this.recordedSynced = found.isMarked ? found.lastBatch : found.lastBatch - 1

@@ -4,36 +4,40 @@
  */
 import { InvariantViolation } from '../../platform/base/index.ts'
 import type { OutputGate, World } from '../../platform/world/index.ts'
+import type { LogOptions } from './types.ts'
 
 const SLOW_WRITE_MS = 2
 /** After the start, and after each slow write. */
 const FAST_WRITES_NEEDED = 16
 /** Larger batches come from concurrent writers, whose applying already overlaps with the next write. */
 const MAX_BATCH_BYTES = 16 * 1024
-/** On a copy-on-write file system, even a write into preallocated space needs room. */
+/** Even a write into preallocated space needs room if the file has been cloned. */
 const MIN_FREE_BYTES = 256 * 1024 * 1024
 /** An applied entry cannot be undone, so a server whose disk refuses it can only stay silent, or stop. */
 const MAX_REFUSED_MS = 5_000
 
+type Conditions = Pick<LogOptions, 'freeBytes' | 'mayShutGate'>
+
 export class RunAhead {
   readonly #world: World
   readonly #gate: OutputGate
-  readonly #freeBytes: () => number
+  readonly #conditions: Conditions
   #fastWrites = 0
   #shutAtMs = 0
   /** Number of batches that ran ahead. */
   batches = 0
 
-  constructor(world: World, gate: OutputGate, freeBytes: () => number) {
+  constructor(world: World, gate: OutputGate, conditions: Conditions) {
     this.#world = world
     this.#gate = gate
-    this.#freeBytes = freeBytes
+    this.#conditions = conditions
   }
 
   /** Whether a batch of this size may run ahead now. */
   allows(sizeBytes: number): boolean {
     if (this.#gate.isShut || this.#fastWrites < FAST_WRITES_NEEDED || sizeBytes > MAX_BATCH_BYTES) return false
-    return this.#freeBytes() >= MIN_FREE_BYTES
+    const { freeBytes, mayShutGate } = this.#conditions
+    return mayShutGate?.() !== false && (freeBytes?.() ?? Infinity) >= MIN_FREE_BYTES
   }
 
   /** Shuts the gate, and returns the ticket for the batch's write. */

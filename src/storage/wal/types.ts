@@ -122,6 +122,8 @@ export type LogOptions = {
   readonly budgetBytes?: (sizeBytes: number) => number
   /** The room on its disk. Default: unlimited. */
   readonly freeBytes?: () => number
+  /** Whether the server can afford to shut its output gate now. Called as a batch's write begins. Default: true. */
+  readonly mayShutGate?: () => boolean
   /** How long an idle WAL waits before writing the marker that records its last batch as synced. */
   readonly markerDelayMs: number
   /** Interval at which a WAL write is retried while the disk is full. */

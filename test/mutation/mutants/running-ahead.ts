@@ -23,7 +23,7 @@ const connectionWaits = gate('the writes and the close of a connection that was 
 export const RUNNING_AHEAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'ahead-socket-passes',
-    bug: 'responses, watch events and jobs pass the gate on a socket',
+    bug: 'responses and watch events pass the gate on a socket',
     edits: [
       {
         file: GATE,
@@ -31,11 +31,11 @@ export const RUNNING_AHEAD_MUTANTS: readonly Mutant[] = [
         replacement: 'gate.isShut && inner.honoursTickets === false',
       },
     ],
-    test: simulated('no response, read, watch event or job shows a write before it is durable'),
+    test: simulated('no response, read or watch event shows a write before it is durable'),
   },
   {
     name: 'ahead-ring-passes',
-    bug: 'responses, watch events and jobs pass the gate in shared memory',
+    bug: 'responses and watch events pass the gate in shared memory',
     edits: [
       { file: RING, text: 'Atomics.store(signals, MARK_TICKET, ticket)', replacement: '' },
       { file: RING, text: '!this.#tickets.wakeOnRelease(ticket)', replacement: 'ticket >= 0' },
@@ -251,6 +251,24 @@ export const RUNNING_AHEAD_MUTANTS: readonly Mutant[] = [
     bug: 'the last bytes of a closed connection get the ticket of a later write, and are dropped',
     edits: [{ file: RING, text: " && this.#state.type !== 'flushing' ?", replacement: ' ?' }],
     test: threads('a closed connection delivers all its bytes, although the gate shuts while it flushes'),
+  },
+  {
+    name: 'ahead-of-keep-alives',
+    bug: 'a write that hangs holds the responses to keep-alives, so locks are lost and jobs run twice',
+    edits: [{ file: 'src/replication/replica/facade.ts', text: 'leases.count > 0', replacement: 'leases.count < 0' }],
+    test: simulated('a lock and a running job outlast a write that hangs for longer than their leases'),
+  },
+  {
+    name: 'ahead-on-copy-on-write',
+    bug: 'a server runs ahead on a file system that may refuse the write, and then has to stop',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/storage.ts',
+        text: 'logSpace?.overwritesInPlace !== true',
+        replacement: 'logSpace === undefined',
+      },
+    ],
+    test: simulated('a server does not run ahead on a file system that may copy on write'),
   },
   {
     name: 'ahead-silent-on-full-disk',

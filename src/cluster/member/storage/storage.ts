@@ -29,6 +29,8 @@ export type StorageListener = {
   onStagingRefused?(): void
   /** The WAL is about to be purged, so no applied entry should be retained. */
   releaseLog?(): void
+  /** Whether it has a lease, which a client may have to renew while the disk hangs. */
+  hasLeases?(): boolean
 }
 
 export interface Storage {
@@ -90,10 +92,22 @@ export function openStorage(
     },
   }
   const freeBytes = (): number => (opened && diskSpace())?.freeBytes ?? Infinity
+  const logDirectory = `${dataDirectory}/log`
+  /** Kept for the file system's type, which does not change. */
+  let logSpace: DiskSpace | undefined
+  const mayShutGate = (): boolean => {
+    // A copy-on-write file system may refuse a write although it reports free space.
+    logSpace ??= world.diskSpace?.(logDirectory)
+    if (logSpace?.overwritesInPlace !== true) return false
+    // If the write hung, the gate would hold the responses to keep-alives, and clients would lose their locks and jobs.
+    for (const listener of listeners) if (listener.hasLeases?.() === true) return false
+    return true
+  }
   const logOptions = {
-    directory: `${dataDirectory}/log`,
+    directory: logDirectory,
     segmentBytes: tuning?.segmentBytes ?? LIMITS.segmentBytes,
     freeBytes,
+    mayShutGate,
     budgetBytes: (sizeBytes: number) => walBudgetBytes(freeBytes(), sizeBytes),
     markerDelayMs: LIMITS.markerDelayMs,
     fullRetryMs: LIMITS.fullRetryMs,

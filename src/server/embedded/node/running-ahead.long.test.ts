@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { codecs, Skein } from '../../../index.ts'
+import { diskSpaceOf } from '../../../platform/world/node/index.ts'
 
 const LIBRARY = new URL('../../../index.js', import.meta.url).href
 /** Longer than the delay of a status. A leak needs this time to show; a correct server does not depend on it. */
@@ -62,18 +63,19 @@ for (const [way, client] of Object.entries(clients)) {
   void follow('watch by ' + way, texts.watch({ key: 'counter' }))
 }
 void poll('status', () => server.status().revision)
-clients.memory.queue('jobs').work(async ({ value }) => void show('job', value))
 const client = clients[writer]
 for (let n = Number((await client.with({ codec: codecs.text }).get('counter'))?.value ?? 0) + 1; ; n++) {
   await sleep(2)
   show('sent', n)
-  await client.txn().do(client.with({ codec: codecs.text }).op.put('counter', String(n)), client.queue('jobs').op.push(n)).commit()
+  await client.with({ codec: codecs.text }).put('counter', String(n))
   show('put', n)
 }`
 
-const EXITS = ['put', 'get by memory', 'get by TCP', 'watch by memory', 'watch by TCP', 'job']
+const EXITS = ['put', 'get by memory', 'get by TCP', 'watch by memory', 'watch by TCP']
 
-test('a process that is killed inside a write has shown nothing that it lacks afterwards', async (t) => {
+const skip = (await diskSpaceOf(tmpdir()))?.overwritesInPlace === true ? false : 'no server runs ahead on this disk'
+
+test('a process that is killed inside a write has shown nothing that it lacks afterwards', { skip }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-running-ahead-'))
   t.after(() => rmSync(directory, { recursive: true }))
   const [preload, application, dataDirectory] = ['slow.cjs', 'application.mjs', 'data'].map((name) =>
