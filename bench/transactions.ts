@@ -74,13 +74,13 @@ async function round({ callers }: Bank, draw: () => Accounts, scale: number) {
   return { 'per second': perSecond, 'p99 in ms': quantile(latenciesMs, 0.99) }
 }
 
-export function transferInSkein(client: Client, options?: { readonly timeoutMs: number }): Transfer {
+export function transferInSkein(client: Client): Transfer {
   const balances = client.with<number>({ prefix: 'balances/' })
   return async ([payer, payee]) =>
     client.transact(async (tx) => {
       const [debited = 0, credited = 0] = await tx.getMany(balances, [`${payer}`, `${payee}`])
       tx.do(balances.op.put(`${payer}`, debited - 1), balances.op.put(`${payee}`, credited + 1))
-    }, options)
+    })
 }
 
 async function skeinBank(client: Client): Promise<Bank> {

@@ -100,9 +100,7 @@ export const TRANSACTIONS: Tour = {
     const transfer = transferInSkein(client)
     await write('spread keys', size, () => each(spread, transfer))
     await write('a hot key', size, () => each(hot, transfer))
-    // They commit one after another, which on a busy machine outlasts the default timeout.
-    const patient = transferInSkein(client, { timeoutMs: 120_000 })
-    await write('a hot key, all at once', size, () => each(hot, patient, size))
+    await write('a hot key, all at once', size, () => each(hot, transfer, size))
   },
   async PostgreSQL({ size, write }, connections) {
     const { spread, hot } = transfersOf(size)

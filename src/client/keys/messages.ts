@@ -17,6 +17,14 @@ export function compareOf(
 export const hasModRevision = (key: Uint8Array, modRevision: number): Compare =>
   compareOf(key, EMPTY, 'mod', COMPARE_RESULT.equal, modRevision)
 
+export function hasValueWithoutLease(key: Uint8Array, value: Uint8Array): readonly Compare[] {
+  const equals = { key, rangeEnd: EMPTY, result: COMPARE_RESULT.equal }
+  return [
+    { ...equals, target: COMPARE_TARGET.value, operand: { type: 'value', value } },
+    { ...equals, target: COMPARE_TARGET.lease, operand: { type: 'lease', lease: 0n } },
+  ]
+}
+
 /** The base of Skein's own compares, so that they fail safe on a server that skips their field. */
 export const neverHolds = ({ key, rangeEnd }: Pick<Compare, 'key' | 'rangeEnd'>): Compare =>
   compareOf(key, rangeEnd, 'mod', COMPARE_RESULT.less, 0)

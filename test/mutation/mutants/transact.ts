@@ -183,4 +183,30 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
     check: 'serializable',
     seeds: 4,
   },
+  {
+    name: 'pipeline-trusts-uncommitted-value',
+    bug: 'a commit does not compare the uncommitted value that it has read',
+    edits: [
+      {
+        file: 'src/client/keys/transact/read-set.ts',
+        text: 'return hasValueWithoutLease(key, value)',
+        replacement: 'return []',
+      },
+    ],
+    test: {
+      file: 'src/client/keys/transact/transact.long.test.ts',
+      name: 'no function commits, returns or throws on a value that was never committed',
+    },
+  },
+  {
+    name: 'pipeline-never-releases-early',
+    bug: 'commits on a hot key wait for each other',
+    edits: [
+      { file: 'src/client/keys/transact/key-locks.ts', text: 'users > 1 && commits > 0', replacement: 'users < 0' },
+    ],
+    test: {
+      file: 'src/client/keys/transact/transact.long.test.ts',
+      name: 'commits on a hot key are pipelined, each with a revision of its own',
+    },
+  },
 ]

@@ -4,6 +4,9 @@
  *
  * These are FIFO read-write locks in the client's memory. A transaction queues for all of its keys at once, so they
  * cannot deadlock. They are only an optimisation: the compares of the commit decide, so a lock may be released at any time.
+ *
+ * On a key that no other client has lately changed, commits are pipelined: a transaction releases its locks as soon as it
+ * has sent its commit (early lock release). The next one runs on the uncommitted value, and its commit compares that value.
  */
 import { invariant } from '../../../platform/base/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
@@ -20,6 +23,9 @@ export type KeyState = {
   readonly revision: number
 }
 
+/** The mod revision of a value whose commit is in flight. */
+export const UNCOMMITTED = -1
+
 export function keyStateOf(
   key: Uint8Array,
   found: Pick<KeyValue, 'value' | 'modRevision' | 'lease'> | undefined,
@@ -34,6 +40,9 @@ type KeyLock = {
   commits: number
   readonly streak: Streak
   latest: KeyState | undefined
+  /** The pipelined commits in flight, and what the last of them writes. */
+  readonly pipeline: Set<Promise<unknown>>
+  uncommitted: KeyState | undefined
   /** The end of the queue: its last writer, and the readers behind that. Each resolves when it has released the lock. */
   writer: Promise<void> | undefined
   readers: Set<Promise<void>> | undefined
@@ -70,6 +79,39 @@ export class LockHolder {
     return this.#used.get(name)?.latest
   }
 
+  uncommitted(name: string): KeyState | undefined {
+    return this.#used.get(name)?.uncommitted
+  }
+
+  /** Whether a commit of these keys should release its locks early. The one that ends a streak must not, so the key rests. */
+  shouldPipeline(names: Iterable<string>, commitsPerRest: number): boolean {
+    const locks = Array.from(names, (name) => this.#lockOf(name))
+    const hasRoom = ({ streak, pipeline }: KeyLock): boolean =>
+      streak.limit > commitsPerRest && streak.length + pipeline.size + 1 < commitsPerRest
+    return locks.some(({ users, commits }) => users > 1 && commits > 0) && locks.every(hasRoom)
+  }
+
+  /** Shows a sent commit's writes to the next transactions, until `settled` resolves, and releases the locks. */
+  pipeline(written: ReadonlyMap<string, KeyState>, settled: Promise<unknown>): void {
+    for (const [name, state] of written) {
+      const lock = this.#lockOf(name)
+      const ended: Promise<unknown> = settled.then(() => {
+        if (lock.uncommitted === state) lock.uncommitted = undefined
+        return lock.pipeline.delete(ended)
+      })
+      lock.pipeline.add(ended)
+      lock.uncommitted = state
+    }
+    this.release()
+  }
+
+  /** Resolves when the pipelined commits on its keys have ended. Undefined if there are none. */
+  drained(): Promise<unknown> | undefined {
+    const commits: Promise<unknown>[] = []
+    for (const { pipeline } of this.#used.values()) commits.push(...pipeline)
+    return commits.length === 0 ? undefined : Promise.all(commits)
+  }
+
   /** Grows with each of this client's commits to the key. */
   commitsOf(name: string): number {
     return this.#lockOf(name).commits
@@ -84,6 +126,7 @@ export class LockHolder {
   forget(): void {
     for (const lock of this.#used.values()) {
       lock.latest = undefined
+      lock.uncommitted = undefined
       breakStreak(lock.streak)
     }
   }
@@ -143,6 +186,8 @@ export class LockHolder {
       commits: 0,
       streak: newStreak(),
       latest: undefined,
+      pipeline: new Set(),
+      uncommitted: undefined,
       writer: undefined,
       readers: undefined,
     }

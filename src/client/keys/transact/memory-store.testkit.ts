@@ -1,7 +1,7 @@
 /** A `Store` that keeps every revision in memory, and is as strict as a server about what a transaction may contain. */
 import assert from 'node:assert/strict'
 import { createSimulation } from '../../../lab/index.ts'
-import { latin1, text, utf8 } from '../../../platform/base/index.ts'
+import { equalBytes, latin1, text, utf8 } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, SORT_ORDER } from '../../../protocol/etcd/index.ts'
 import type { Compare, KeyValue, RangeResponse, RequestOp } from '../../../protocol/etcd/index.ts'
 import type { Interval } from '../../base/bytes.ts'
@@ -35,6 +35,8 @@ function holds(pairs: Pairs, compare: Compare): boolean {
   const found = pairsIn(pairs, compare)
   if (compare.count !== undefined) return found.length === compare.count
   const { operand, result } = compare
+  if (operand?.type === 'value') return found[0] !== undefined && equalBytes(found[0].value, operand.value)
+  if (operand?.type === 'lease') return (found[0]?.lease ?? 0n) === operand.lease
   assert.ok(operand?.type === 'mod' || operand?.type === 'version')
   const numbers = found.map(({ modRevision, version }) => (operand.type === 'mod' ? modRevision : version))
   const signs = { [COMPARE_RESULT.less]: -1, [COMPARE_RESULT.equal]: 0, [COMPARE_RESULT.greater]: 1 }

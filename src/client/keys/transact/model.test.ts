@@ -27,6 +27,9 @@ class Rig {
   /** The revisions that each function has made. */
   readonly commits: { readonly id: number; readonly revision: number }[] = []
   conflicts = 0
+  /** Whether requests arrive in order, as on one connection. */
+  keepsOrder = false
+  #lastArrived: Promise<unknown> | undefined
   readonly #dice: Dice
   readonly #faultShare: number
 
@@ -61,7 +64,9 @@ class Rig {
   }
 
   async #send<T>(handle: () => T): Promise<T> {
-    await this.simulation.sleep(this.#dice.pick(0, 1, 4))
+    const arrived = Promise.all([this.simulation.sleep(this.#dice.pick(0, 1, 4)), this.#lastArrived])
+    if (this.keepsOrder) this.#lastArrived = arrived
+    await arrived
     this.#mayFail('no-leader')
     const response = handle()
     if (this.#dice.chance(0.5)) await this.simulation.sleep(this.#dice.pick(1, 4))
@@ -92,6 +97,10 @@ async function checkCall(rig: Rig, host: TransactHost, program: Program, reach: 
   reach(`${code ?? (program.throws ? 'threw' : commit ? 'committed' : 'only read')}${runs > 1 ? ' again' : ''}`)
 
   assert.deepEqual(others, [], 'at most one run commits')
+  if (outcome instanceof SkeinError && outcome.message.includes(' in parallel')) {
+    const written = program.instructions.flatMap((one) => (one.type === 'put' ? [one.key] : []))
+    return assert.ok(commit === undefined && new Set(written).size < written.length, 'a lost update needs two puts')
+  }
   if (code !== 'outcome-unknown' && code !== 'permission-denied' && !(outcome instanceof Thrown))
     assert.equal(outcome, lastRun)
   if (commit !== undefined) {
@@ -117,7 +126,9 @@ test('concurrent functions are strictly serializable, and commit at most once', 
     const isComparable = dice.chance(0.8)
     const kind = { hasRevisions, ...(dice.chance(0.9) && { comparesCounts: async () => isComparable }) }
     const hosts = dice.list(1, 3, (i) => rig.connect(`client-${i}`, kind))
-    rig.memory.commit({ compares: [], operations: dice.subset(KEYS, 0.7).map((key, i) => table.op.put(key, i)) })
+    const put = (key: string, i: number) =>
+      table.op.put(key, i, features.hasTtls && i % 2 === 0 ? { ttlSeconds: 30 } : {})
+    rig.memory.commit({ compares: [], operations: dice.subset(KEYS, 0.7).map(put) })
     const call = async (id: number): Promise<void> => {
       const [program, host] = [drawProgram(dice, id, features), dice.pick(...hosts)]
       await rig.simulation.sleep(dice.between(0, 8))
@@ -146,6 +157,7 @@ test('without revisions, neither a result nor an error comes from reads on both 
 test('the functions of one client never conflict in the store', async () => {
   await checkCases({ word, count: 30 }, async (dice) => {
     const rig = new Rig(dice, 0)
+    rig.keepsOrder = true
     const host = rig.connect('client', { hasRevisions: true })
     const call = async (id: number): Promise<unknown> => {
       const [reads, written] = [dice.subset(['a', 'b', 'c']), dice.pick('a', 'b', 'c')]

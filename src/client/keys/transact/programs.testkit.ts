@@ -117,12 +117,19 @@ export function interpret({ id, instructions, throws }: Program, before: Rows): 
   const report = { id, seen: [] as unknown[] }
   const keysIn = ({ from = '', to = 'z' }: Span): string[] =>
     KEYS.filter((key) => rows.has(key) && from <= key && key < to)
+  /** A put without a TTL keeps that of a key that the function has read with one, or from its own put. */
+  const readKeys = new Set<string>()
+  const valueOf = (key: string): number | undefined => {
+    const row = rows.get(key)
+    if (row !== undefined && (row.ttlSeconds !== undefined || row !== before.get(key))) readKeys.add(key)
+    return row?.value
+  }
   const read = (one: Read): unknown => {
     if (one.type === 'count') return keysIn(one.span).length
-    if (one.type !== 'range') return rows.get(one.type === 'get' ? one.key : followedKey(report))?.value ?? null
+    if (one.type !== 'range') return valueOf(one.type === 'get' ? one.key : followedKey(report)) ?? null
     const { reverse, after, limit } = one.page
     const keys = keysIn(one.page).filter((key) => after === undefined || (reverse ? key < after : key > after))
-    return (reverse ? keys.toReversed() : keys).slice(0, limit).map((key) => ({ key, value: rows.get(key)?.value }))
+    return (reverse ? keys.toReversed() : keys).slice(0, limit).map((key) => ({ key, value: valueOf(key) }))
   }
   for (const next of instructions) {
     if (isSkipped(next, report)) continue
@@ -130,7 +137,8 @@ export function interpret({ id, instructions, throws }: Program, before: Rows): 
     else if (next.type === 'delete') rows.delete(next.key)
     else if (next.type === 'deleteRange') for (const key of keysIn(next.span)) rows.delete(key)
     else if (next.type === 'put') {
-      const { ttlSeconds } = (next.lifetime.keepTtl === true ? rows.get(next.key) : undefined) ?? next.lifetime
+      const keepsTtl = next.lifetime.keepTtl ?? (next.lifetime.ttlSeconds === undefined && readKeys.has(next.key))
+      const { ttlSeconds } = (keepsTtl ? rows.get(next.key) : undefined) ?? next.lifetime
       rows.set(next.key, { value: digestOf(report), ttlSeconds })
     }
   }

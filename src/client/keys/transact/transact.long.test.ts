@@ -140,6 +140,55 @@ clusterTest('a hot key costs one request per function, and spread keys share the
   assert.equal((await view.get('hot'))?.value, -64)
 })
 
+clusterTest(
+  'commits on a hot key are pipelined, each with a revision of its own',
+  async ({ clients: [ann], simulation }) => {
+    const view = numbersOf(ann)
+    const timed = async (call: () => Promise<unknown>): Promise<number> => {
+      const startMs = simulation.nowMs
+      await call()
+      return simulation.nowMs - startMs
+    }
+    const inTurnMs = await timed(async () => {
+      for (let n = 0; n < 200; n++) await view.put('other', n)
+    })
+    const sums: number[] = []
+    const atOnceMs = await timed(async () =>
+      times(200, async () => sums.push(await ann.transact(async (tx) => add(tx, view, 'hot')))),
+    )
+    assert.deepEqual(
+      [new Set(sums).size, (await view.get('hot'))?.value, (await view.get('hot'))?.version],
+      [200, 200, 200],
+    )
+    assert.ok(atOnceMs < inTurnMs / 3, `${atOnceMs} simulated ms, and ${inTurnMs} in turn`)
+  },
+)
+
+clusterTest(
+  'no function commits, returns or throws on a value that was never committed',
+  async ({ clients: [ann] }) => {
+    const view = numbersOf(ann)
+    // The server refuses the tenth commit, which gives a key a lease that does not exist.
+    const refused = ann.with<number>({}).op.put('leased', 0, { lease: 7n })
+    const outcomes = await times(40, async (i) =>
+      ann
+        .transact(async (tx) => {
+          const sum = await add(tx, view, 'hot', i % 10 === 9 ? 1_000 : 1)
+          if (i % 10 === 9) tx.do(ann.txn().do(refused).nested())
+          else if (sum > 1_000 && i > 15) throw new Error('it has seen a refused write')
+          return sum
+        })
+        .catch((error: Error) => (error instanceof SkeinError ? error.code : error.message)),
+    )
+    const sums = outcomes.filter((outcome) => typeof outcome === 'number').toSorted((a, b) => a - b)
+    assert.deepEqual(
+      sums,
+      Array.from({ length: 36 }, (_, n) => n + 1),
+    )
+    assert.equal(outcomes.filter((outcome) => outcome === 'lease-not-found').length, 4)
+  },
+)
+
 clusterTest('functions that insert into the range that they count take turns', async ({ clients: [ann] }) => {
   const view = numbersOf(ann)
   let runs = 0

@@ -22,11 +22,12 @@ import type { CallOptions, Calls } from '../../rpc/index.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts, type Attempted } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
 import type { DirectCalls } from './direct-calls.ts'
-import { LockHolder, type KeyLocks } from './key-locks.ts'
+import { LockHolder, UNCOMMITTED, type KeyLocks, type KeyState } from './key-locks.ts'
 import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
 import { Run, type RunOutcome } from './run.ts'
 import { MAX_LARGE_TXN_ITEMS, MAX_TXN_ITEMS, type Commit, type Proposal, type Store } from './store.ts'
 import type { TransactionFunction } from './types.ts'
+import type { KeyWrite } from './write-buffer.ts'
 
 /** What the transaction functions of one client and space share. */
 export type TransactHost = DeadlineHost &
@@ -47,6 +48,8 @@ const HOLD_MS = { first: 250, longest: 2_000 } as const
 /** After this many conflicts with other clients, the next function of this client gets the locks. */
 const CONFLICTS_PER_HOLD = 8
 const COMMITS_PER_REST = 64
+/** The next commit of a pipeline repeats these in its compares. */
+const MAX_PIPELINED = { keys: 16, valueBytes: 16_384 } as const
 const MAX_NAMED_KEYS = 3
 const OUTAGE_BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
@@ -88,6 +91,8 @@ class TransactCall<R> {
   #lastReads: ReadSet | undefined
   #conflicts = 0
   #outages = 0
+  /** Whether its runs may read and publish uncommitted values. */
+  #mayPipeline: boolean
   /** What has last held the call up. */
   #obstacle: SkeinError | 'contention' | undefined
 
@@ -96,6 +101,7 @@ class TransactCall<R> {
     this.#body = body
     this.#deadline = deadline
     this.#customCommit = commit
+    this.#mayPipeline = commit === undefined && host.store.hasRevisions
     this.#locks = new LockHolder(host.locks, host.world.clock)
   }
 
@@ -188,10 +194,16 @@ class TransactCall<R> {
       await this.#wait(acquired)
     }
     const mayAssume = this.#host.store.hasRevisions && reads.ranges.length === 0
-    if (!mayAssume) return acquired && { type: 'prefetch', keys: reads.keys }
-    const keys = new Map(Array.from(reads.keys, ([name, read]) => [name, this.#locks.latest(name) ?? read]))
+    const draining = mayAssume && this.#mayPipeline ? undefined : this.#locks.drained()
+    if (draining !== undefined) await this.#wait(draining)
+    if (!mayAssume) return (acquired ?? draining) && { type: 'prefetch', keys: reads.keys }
+    const keys = new Map(Array.from(reads.keys, ([name, read]) => [name, this.#latest(name) ?? read]))
     const isStale = [...reads.keys].some(([name, read]) => keys.get(name)?.modRevision !== read.modRevision)
     return isStale ? { type: 'assume', keys } : undefined
+  }
+
+  #latest(name: string): KeyState | undefined {
+    return (this.#mayPipeline ? this.#locks.uncommitted(name) : undefined) ?? this.#locks.latest(name)
   }
 
   async #commit(run: Run, proposal: Proposal<R>): Promise<Verdict<R>> {
@@ -200,10 +212,17 @@ class TransactCall<R> {
     const itemCount = Math.max(proposal.compares.length, proposal.operations.length)
     if (itemCount > maxItems)
       return this.#validated(run, { type: 'threw', error: overLimit(proposal, maxItems, 'invalid-request') })
+    const uncommitted = this.#pipelinedWrites(run)
+    const isPipelined = uncommitted !== undefined || run.reads.hasUncommitted()
     const startMs = world.clock.monotonicMs()
     let revision: number | undefined
     try {
-      revision = await (this.#customCommit ?? store.commit)(proposal)
+      const committing = (this.#customCommit ?? store.commit)({ ...proposal, isPipelined }).then((committed) => {
+        if (committed !== undefined) this.#publish(run, committed, world.clock.monotonicMs() - startMs)
+        return committed
+      })
+      if (uncommitted !== undefined) this.#locks.pipeline(uncommitted, Promise.allSettled([committing]))
+      revision = await committing
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       if (error.retryable) return { type: 'outage', error }
@@ -216,22 +235,37 @@ class TransactCall<R> {
       })
     }
     if (revision === undefined) return { type: 'conflict' }
-    this.#publish(run, revision, world.clock.monotonicMs() - startMs)
     return { type: 'returned', result: proposal.result }
   }
 
+  /** Undefined unless the commit releases its locks early. Only small values without a lease can be compared exactly. */
+  #pipelinedWrites({ reads, writes }: Run): ReadonlyMap<string, KeyState> | undefined {
+    const isPlain = this.#mayPipeline && reads.ranges.length === 0
+    if (!isPlain || writes.keys.size > MAX_PIPELINED.keys || writes.jobKeys.size > 0) return undefined
+    if (!this.#locks.shouldPipeline(writes.keys.keys(), COMMITS_PER_REST)) return undefined
+    const states = new Map<string, KeyState>()
+    for (const [name, write] of writes.keys) {
+      const state = stateAfter(write, UNCOMMITTED)
+      if (state.hasLease || (state.value?.length ?? 0) > MAX_PIPELINED.valueBytes) return undefined
+      states.set(name, state)
+    }
+    return states
+  }
+
   #publish({ writes }: Run, revision: number, latencyMs: number): void {
-    for (const [name, { key, put, keepsTtl }] of writes.keys) {
+    for (const [name, write] of writes.keys) {
       this.#locks.onCommitted(name, latencyMs, COMMITS_PER_REST)
-      if (!this.#host.store.hasRevisions) continue
-      // The kept lease is unknown after a blind write, and the next writer must not remove it.
-      const keepsLease = keepsTtl || put?.ignoreLease === true
-      const hasLease = put !== undefined && (keepsLease || put.lease !== 0n || put.ttlSeconds !== undefined)
-      this.#locks.learn(name, { key, value: put?.value, modRevision: put ? revision : 0, hasLease, revision })
+      if (this.#host.store.hasRevisions) this.#locks.learn(name, stateAfter(write, revision))
     }
   }
 
   async #validated({ reads }: Run, outcome: RunOutcome<R>): Promise<Verdict<R>> {
+    if (reads.hasUncommitted()) {
+      // Only a commit can confirm such values.
+      this.#mayPipeline = false
+      await this.#wait(this.#locks.drained() ?? Promise.resolve())
+      return { type: 'stale', hint: { type: 'prefetch', keys: reads.keys } }
+    }
     this.#locks.release()
     try {
       return (await reads.validate()) ? outcome : { type: 'conflict' }
@@ -271,6 +305,13 @@ class TransactCall<R> {
     const hint = 'Check that the cluster responds, and do slow work before the transaction, or raise timeoutMs.'
     return new SkeinError({ ...timedOut, retryable: true, hint }, { cause: obstacle })
   }
+}
+
+function stateAfter({ key, put, keepsTtl }: KeyWrite, revision: number): KeyState {
+  // The kept lease is unknown after a blind write, and the next writer must not remove it.
+  const keepsLease = keepsTtl || put?.ignoreLease === true
+  const hasLease = put !== undefined && (keepsLease || put.lease !== 0n || put.ttlSeconds !== undefined)
+  return { key, value: put?.value, modRevision: put ? revision : 0, hasLease, revision }
 }
 
 /** Rejections without effect that depend on what the run has written, and so on what it has read. */
