@@ -111,6 +111,23 @@ clusterTest(
   },
 )
 
+clusterTest('packed delayed and grouped jobs keep their own attempts, or get the queue’s', async (scene) => {
+  const [ann] = scene.clients
+  await queueOf(ann).configure({ defaults: { attempts: 2, backoffMs: 0 } })
+  const queue = await packedQueue(ann)
+  for (const [name, place] of Object.entries({ delayed: { delayMs: 100 }, grouped: { group: 'g' } })) {
+    await queue.push(`${name}, default`, place)
+    await queue.push(`${name}, own`, { ...place, attempts: 4 })
+  }
+  assert.equal(await countOf(ann, 'segments'), 4)
+  const attempts: Record<string, number> = {}
+  await workOff(scene, async ({ value }) => {
+    attempts[value] = (attempts[value] ?? 0) + 1
+    throw new Error('no')
+  })
+  assert.deepEqual(attempts, { 'delayed, default': 2, 'delayed, own': 4, 'grouped, default': 2, 'grouped, own': 4 })
+})
+
 clusterTest('a priority overtakes the packed jobs of its group', async ({ clients: [ann] }) => {
   await queueOf(ann).configure(ORDERED)
   const queue = await packedQueue(ann)

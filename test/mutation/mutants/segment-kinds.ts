@@ -10,6 +10,10 @@ const MODEL = {
   file: STORE_TESTS,
   name: 'packed jobs behave like jobs with keys, and their index follows from the keys',
 }
+const ATTEMPTS = {
+  file: CLIENT_TESTS,
+  name: 'packed delayed and grouped jobs keep their own attempts, or get the queue’s',
+}
 
 type Edit = readonly [file: string, text: string, replacement: string]
 
@@ -36,6 +40,16 @@ export const SEGMENT_KIND_MUTANTS: readonly Mutant[] = [
     `${QUEUE}/segments.ts`,
     'kind.dueMs <= clusterMs',
     'kind.dueMs > 0',
+  ]),
+  inTest('due-job-loses-options', 'a delayed job loses its retry options when it is due', ATTEMPTS, [
+    `${QUEUE}/job-record.ts`,
+    'json === NO_OPTIONS ? undefined : utf8(json)',
+    "json !== '' || json === NO_OPTIONS ? undefined : utf8(json)",
+  ]),
+  inTest('grouped-job-ignores-defaults', 'a grouped job does not get the default options of its queue', ATTEMPTS, [
+    `${QUEUE}/job-record.ts`,
+    '...withDefaults(fields, defaults), writes: 0, slot: true',
+    '...withDefaults(fields, defaults && undefined), writes: 0, slot: true',
   ]),
   inScenario('job-stays-in-segment', 'a claimed job stays in its grouped segment', 'invariant job-in-one-place', [
     `${QUEUE}/grouped-segments.ts`,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deleteOp, putOp } from '../../../../test/support/mvcc-requests.ts'
 import { checkCases, type Dice } from '../../../platform/base/cases.testkit.ts'
-import { EMPTY, text } from '../../../platform/base/index.ts'
+import { EMPTY, text, utf8 } from '../../../platform/base/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import { DELETION_MARK_VALUE, EMPTY_WORD, headOfPartition, INDEX_RESPONSE } from '../../../protocol/wire/index.ts'
 import { prefixTerm, successor, wordElement } from '../../../protocol/wire/index.ts'
@@ -142,6 +142,22 @@ test('a search that has buffered stale postings still drops them after their swe
   })
   replica.settle()
   assert.deepEqual(cursors.map(keysOf), [[], [], []])
+})
+
+test('a shard sweeps a tenant whose mark has moved to its child', () => {
+  const replica = replicaWithTenant(20, 5)
+  replica.write([markOf('a')])
+  replica.apply(operationOf(nextBatch(replica, 10) ?? assert.fail()))
+  assert.equal(replica.settle().stale?.length, 1)
+  replica.store.handover.give(utf8('~a/'), replica.engine.writer)
+  assert.deepEqual([replica.settle().stale, replica.entries()], [undefined, []])
+})
+
+test('a build finds a text under a key with dots', () => {
+  const replica = new IndexedReplica({ prefix: EMPTY, fields: ['[each 1]~t/', '[words][v2]notes.text'] })
+  replica.write([putOp('~a/~t/1', JSON.stringify({ 'notes.text': 'aa' }))])
+  replica.settle('build')
+  assert.deepEqual(keysOf(search(replica, 'a', 'aa')), ['~a/~t/1'])
 })
 
 test('a text index skips a write only if its fields are unchanged', () => {
