@@ -1,4 +1,4 @@
-/** The definitions of a sharded space's indexes, through a backup and a restore. */
+/** The definitions of indexes, through a backup and a restore by value. */
 import assert from 'node:assert/strict'
 import { connectClient, words, type Client } from '../../client/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
@@ -87,3 +87,24 @@ operatorTest(
     await assert.rejects(notesOf(restored).of('b').insert({ text: 'stays' }), { code: 'unique-violation' })
   },
 )
+
+operatorTest('a strong space that is restored by value has its indexes and constraints', async (operator) => {
+  const { it, client, save, open, lines } = operator
+  const usersOf = (of: Client) =>
+    of.table<{ email: string; name: string }>('users', { unique: [['email']], indexes: [['name']], search: ['name'] })
+  const viewOf = (of: Client) => of.with<{ n: number }>({ prefix: BINARY })
+  await usersOf(client).insert({ email: 'a', name: 'Ann' })
+  for (const key of ['1', '2']) await viewOf(client).put(key, { n: 1 })
+  await viewOf(client).index(['n']).constrain()
+  await viewOf(client).index(['n']).build()
+  const opened = await open(await save())
+
+  const fresh = createSimCluster(it.simulation, 1, {}, [], 2)
+  await it.until('it has a leader', () => fresh.leader() !== undefined)
+  const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
+  await restored.maintenance.finishUpgrade()
+  await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, 'default')
+  assert.match(lines.join(), /restored by value/)
+  assert.deepEqual(await restored.indexes(), await client.indexes())
+  await assert.rejects(viewOf(restored).put('3', { n: 1 }), { code: 'unique-violation' })
+})

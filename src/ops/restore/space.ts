@@ -2,12 +2,14 @@
 import { codecs, type Client, type SpaceInfo } from '../../client/index.ts'
 import { EMPTY, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
+import type { BackupPair, IndexRecord, SpaceSettings } from '../../protocol/wire/index.ts'
+import { indexIn } from '../../replication/replica/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
 import {
   followTenantDeletions,
   isValuesRecord,
   putMissing,
+  restoreIndex,
   restorePermissions,
   restoreSavedPermissions,
   restoreShardedPairs,
@@ -348,14 +350,18 @@ async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Pro
   reportMissingUsers(missingUsers, output)
 }
 
-/** Writes the leases and each key's latest value as an ordinary client. */
+/** Writes the leases and each key's latest value as an ordinary client, and builds the indexes. */
 async function restoreStrongValues(restore: SpaceRestore, space: Client): Promise<void> {
   const { world, file, onProgress } = restore
+  const indexes: IndexRecord[] = []
   // The file stores keys before the leases that they are attached to.
   await readPairs(world, file.path, async (pairs) => {
     for (const { key, value } of pairs) {
       const found = liveRecordOf(key, value)
       if (found?.type === 'lease') await grant(space, found.lease)
+      const index = indexIn({ key, value })
+      // A restore by value removes nothing, so it drops no index either.
+      if (index !== undefined && index.phase.type !== 'dropped') indexes.push(index)
     }
   })
   const view = space.with({ codec: codecs.bytes })
@@ -382,6 +388,10 @@ async function restoreStrongValues(restore: SpaceRestore, space: Client): Promis
   rejectIfReplaced(file, read)
   if (headers > 0) await writeOnly(isRunHeader)
   if (dueKeys > 0) await writeOnly(isDueKey)
+  // After the keys, since a constraint would reject duplicates that are older than it. No client creates a table's indexes
+  // once its declaration is there.
+  for (const { definition, isUnique } of indexes)
+    await restoreIndex(space, { ...definition, isDropped: false, ...(isUnique === true && { isUnique }) })
 }
 
 async function ensurePaused(space: Client, { queue, settingsKey, pausedBy }: FoundQueue): Promise<void> {

@@ -61,6 +61,27 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
     test: { file: STALE, name: 'a search that has buffered stale postings still drops them after their sweep' },
   },
   {
+    name: 'stale-postings-unswept-after-split',
+    bug: 'a shard waits for ever for the removal of a mark that its child has',
+    edits: [{ file: `${INDEXES}/index-splits.ts`, text: "indexes.beginSweeps('')", replacement: '' }],
+    test: { file: STALE, name: 'a shard sweeps a tenant whose mark has moved to its child' },
+  },
+  {
+    name: 'restore-by-value-loses-constraints',
+    bug: 'a unique index of the backup accepts duplicates after the restore',
+    edits: [
+      {
+        file: 'src/ops/restore/space.ts',
+        text: 'isUnique === true && { isUnique }',
+        replacement: 'isUnique === true && {}',
+      },
+    ],
+    test: {
+      file: 'src/ops/restore/sharded-indexes.long.test.ts',
+      name: 'a strong space that is restored by value has its indexes and constraints',
+    },
+  },
+  {
     name: 'text-index-skips-changed-array',
     bug: 'a text that is reached through an array counts as unchanged',
     edits: [

@@ -32,4 +32,4 @@ export {
   shardedCapture,
   tearIn,
 } from './sharded-space.ts'
-export { encodeIndexes } from './sharded-indexes.ts'
+export { encodeIndexes, restoreIndex } from './sharded-indexes.ts'

@@ -1,5 +1,5 @@
 /** The definitions of a sharded space's indexes in its backup, as JSON. A restore builds their entries again. */
-import type { IndexStatus, ShardedSpace } from '../../../client/index.ts'
+import type { Client, IndexStatus, ShardedSpace } from '../../../client/index.ts'
 import { codecs } from '../../../client/index.ts'
 import { fromLatin1, latin1, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 
@@ -24,15 +24,21 @@ export function encodeIndexes(listed: readonly IndexStatus[]): Uint8Array | unde
   return saved.length === 0 ? undefined : utf8(JSON.stringify(saved))
 }
 
-/** Waits for the builds, because a user who may only read cannot start one. */
 export async function restoreIndexes(space: ShardedSpace, saved: Uint8Array): Promise<void> {
-  for (const { prefix, fields, isDropped, isUnique } of JSON.parse(text(saved)) as readonly SavedIndex[]) {
-    try {
-      const index = space.with({ prefix: fromLatin1(prefix), codec: codecs.json(), perPartition: false }).index(fields)
-      if (isUnique === true && !isDropped) await index.constrain()
-      await (isDropped ? index.drop() : index.build())
-    } catch (error) {
-      if (!(error instanceof SkeinError) || !SKIPPED.has(error.code)) throw error
-    }
+  for (const { prefix, ...index } of JSON.parse(text(saved)) as readonly SavedIndex[])
+    await restoreIndex(space, { ...index, prefix: fromLatin1(prefix) })
+}
+
+/** Waits for the build, because a user who may only read cannot start one. */
+export async function restoreIndex(
+  space: ShardedSpace | Client,
+  { prefix, fields, isDropped, isUnique }: Omit<SavedIndex, 'prefix'> & { readonly prefix: Uint8Array },
+): Promise<void> {
+  try {
+    const index = space.with({ prefix, codec: codecs.json(), perPartition: false }).index(fields)
+    if (isUnique === true && !isDropped) await index.constrain()
+    await (isDropped ? index.drop() : index.build())
+  } catch (error) {
+    if (!(error instanceof SkeinError) || !SKIPPED.has(error.code)) throw error
   }
 }

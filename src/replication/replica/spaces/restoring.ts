@@ -47,6 +47,7 @@ import {
   type RestoreProgress,
   type RestoreRecord,
   INDEX_RECORD,
+  type IndexRecord,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
 import { isBeforeCutover } from '../etcd-mirror.ts'
@@ -115,12 +116,19 @@ export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false
 }
 
 /** Whether a result of `recordToRestore` needs the feature `uniqueIndexes`. */
-export function isUniqueIndex({ key, value }: BackupPair): boolean {
+export const isUniqueIndex = (record: BackupPair): boolean => indexOf(record)?.isUnique === true
+
+/** The index that a backup's record defines. It shares no memory with that record. */
+export function indexIn({ key, value }: BackupPair): IndexRecord | undefined {
+  return indexOf({ key: key.subarray(SPACE_BYTES), value })
+}
+
+function indexOf({ key, value }: BackupPair): IndexRecord | undefined {
   const anySpace = spaceId(0)
   const pair = { key: concatBytes([spaceInterval(anySpace).start, key]), value }
-  if (recordKindOf((laterRecord(anySpace, pair) ?? pair).key) !== 'index') return false
-  const index = INDEX_RECORD.decode(value)
-  return index.ok && index.value.isUnique === true
+  if (recordKindOf((laterRecord(anySpace, pair) ?? pair).key) !== 'index') return undefined
+  const index = INDEX_RECORD.decode(new Uint8Array(value))
+  return index.ok ? index.value : undefined
 }
 
 function isAuthKey(key: Uint8Array): boolean {
