@@ -97,7 +97,8 @@ async function sharesSegmentKinds(today: Client, older: Client): Promise<void> {
   ]
   await ours.push('4', { group: 'g' })
   assert.equal((await today.range({ prefix: 'orders/segments/', countOnly: true })).count, 3)
-  assert.equal((await theirs.get(grouped[0] ?? ''))?.group, 'g')
+  const first = await theirs.get(grouped[0] ?? '')
+  assert.equal(first?.state === 'waiting' && first.group, 'g')
   assert.equal(await theirs.cancel(far[0] ?? ''), true)
   const cancellations = [far[1], far[2], grouped[2], grouped[3]].map((id = '') => theirs.op.cancel(id))
   assert.deepEqual(
