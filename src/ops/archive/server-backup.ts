@@ -248,7 +248,7 @@ class Backup implements ServerBackup {
     const moment = new Date(atMs).toISOString()
     const loss = isInHole
       ? 'The archive had later writes without an image, which are lost'
-      : 'Any later writes are lost'
+      : 'Only writes that had not reached the archive, if any, are lost'
     const message = isHandover
       ? `took over the store in ${target.location} from its last server, with all writes`
       : `restored the store in ${target.location} as it was at ${moment}. ${loss}`

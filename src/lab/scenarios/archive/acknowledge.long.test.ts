@@ -197,6 +197,8 @@ for (const ending of ['stops', 'dies'] as const)
       assert.equal(await textOf(again, 'order'), 'packed')
       assert.equal((await (await again.bucket('photos').get('cat'))?.bytes())?.length, 6_000)
       assert.deepEqual(restoredAs(old), [ending === 'stops'])
+      const message = old.events.find((event) => event.type === 'restored')?.message ?? ''
+      assert.match(message, ending === 'stops' ? /with all writes/ : /Only writes that had not reached the archive/)
       // Only lists of chunks: its own engine is the image.
       assert.ok(downloads.length <= 2, downloads.join())
     }))
