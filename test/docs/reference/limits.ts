@@ -72,10 +72,10 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
   ],
   Queues: [
     ['Delay of a job', days(constant('client/queue/producer/push-options.ts', 'MAX_DELAY_MS'))],
-    ['`timeLimitMs` of a job', days(constant('protocol/wire/queue-flow.ts', 'MAX_TIME_LIMIT_MS'))],
+    ['`timeLimit` of a job', days(constant('protocol/wire/queue-flow.ts', 'MAX_TIME_LIMIT_MS'))],
     ['Result of a job, as JSON', bytes(constant('client/queue/results.ts', 'MAX_RESULT_BYTES'))],
     [
-      '`everyMs` of a schedule (at least a second)',
+      '`every` of a schedule (at least a second)',
       days(constant('client/queue/schedules/schedule.ts', 'MAX_INTERVAL_MS')),
     ],
     ['Steps of a job', count(constant('client/queue/steps/call-checks.ts', 'MAX_STEPS'))],
@@ -88,7 +88,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Value of a stored schedule', bytes(constant('client/queue/schedules/stored.ts', 'MAX_VALUE_BYTES'))],
     ['Bytes in the name of a group', count(constant('protocol/wire/queue-flow.ts', 'MAX_GROUP_BYTES'))],
     ['Window of a queue’s or a group’s rate', days(constant('protocol/wire/queue-flow.ts', 'MAX_WINDOW_MS'))],
-    ['Backoff between attempts, by default (`maxBackoffMs`)', days(constant('client/queue/', 'MAX_BACKOFF_MS'))],
+    ['Backoff between attempts, by default (`maxBackoff`)', days(constant('client/queue/', 'MAX_BACKOFF_MS'))],
     ['`priority` of a job', count(constant('protocol/wire/', 'MAX_PRIORITY'))],
     ['`concurrency` of a worker', count(constant('client/queue/', 'MAX_CONCURRENCY'))],
     ['Queues per space that have metrics', count(constant('storage/mvcc/', 'MAX_QUEUES'))],
