@@ -241,7 +241,7 @@ class TransactCall<R> {
   /** Undefined unless the commit releases its locks early. Only small values without a lease can be compared exactly. */
   #pipelinedWrites({ reads, writes }: Run): ReadonlyMap<string, KeyState> | undefined {
     const isPlain = this.#mayPipeline && reads.ranges.length === 0
-    if (!isPlain || writes.keys.size > MAX_PIPELINED.keys || writes.jobKeys.size > 0) return undefined
+    if (!isPlain || writes.keys.size > MAX_PIPELINED.keys || writes.jobKeys.length > 0) return undefined
     if (!this.#locks.shouldPipeline(writes.keys.keys(), COMMITS_PER_REST)) return undefined
     const states = new Map<string, KeyState>()
     for (const [name, write] of writes.keys) {
