@@ -213,9 +213,7 @@ function optionsOf(seed: number, workload: Workload, server: SimClusterOptions):
   const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, servers - dataServers)
   // By default the founders would wait for the one that is light-minutes away (MEMBER-55), which takes longer than a run.
   const founding = TOPOLOGIES[workload.planet ?? 'lan'].away !== undefined && { foundsByMajority: true }
-  // Half of the single servers are like embedded ones.
-  const hasOutputGate = servers === 1 && drawsOf(seed, 'swarm', 'output-gate').integer(0, 2) === 0
-  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, hasOutputGate, ...founding, ...server }
+  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...founding, ...server }
   // With data servers, half of the seeds have the sparse links of a large cluster.
   return dataServers > 0 && seed % 2 === 0 ? { ...options, tuning: { fullMeshServers: 0, ...server.tuning } } : options
 }

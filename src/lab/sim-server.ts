@@ -2,8 +2,7 @@
 import type { Failure, FailureCode, MemberId, Result } from '../platform/base/index.ts'
 import { startServer } from '../server/index.ts'
 import type { RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
-import { withOutputGate, type OutputGate, type World } from '../platform/world/index.ts'
-import { behindGate } from './gated-observer.ts'
+import type { World } from '../platform/world/index.ts'
 import { createSimMessages, type SimMessages } from './message-faults.ts'
 import { isOwed } from './problems.ts'
 import type { SimBucket } from './scenarios/archive/bucket.ts'
@@ -111,8 +110,6 @@ export interface SimServer {
 export type SimClusterOptions = Partial<ServerOptions> & {
   /** Servers take these zones in turn, by the number in their name. */
   readonly zones?: readonly string[]
-  /** As embedded servers have, so that one without peers runs ahead of its WAL. Default: false. */
-  readonly hasOutputGate?: boolean
 }
 
 export const zoneOf = (name: string, zones: readonly string[]): string | undefined =>
@@ -219,15 +216,9 @@ function begin(server: ServerState): void {
   const settings = settingsOf(server)
   const costFactor = settings.tuning?.load?.costFactor
   const world = costFactor === undefined ? process.world : { ...process.world, cpu: process.cpu.model(costFactor) }
-  const observed = shared.listen(name, world)
-  const gated = shared.options.hasOutputGate === true ? withOutputGate(observed) : undefined
   startServer(
-    gated ?? observed,
-    {
-      ...settings,
-      ...(gated && witnessesBehind(gated.outputGate, settings)),
-      openArchiveTarget: async () => shared.bucket.open(world, name, false),
-    },
+    shared.listen(name, world),
+    { ...settings, openArchiveTarget: async () => shared.bucket.open(world, name, false) },
     (event) => {
       if (event.type === 'removed') {
         // A server that has lost its disk can find that out from the log, if a peer has accepted it at first contact.
@@ -254,20 +245,13 @@ function begin(server: ServerState): void {
   )
 }
 
-function witnessesBehind(gate: OutputGate, { witness, witnessOf }: ServerOptions): Partial<ServerOptions> {
-  return {
-    ...(witness && { witness: behindGate(gate, witness) }),
-    ...(witnessOf && { witnessOf: (...replica) => behindGate(gate, witnessOf(...replica)) }),
-  }
-}
-
 function isFull({ process }: ServerState): boolean {
   return process.disk.capacityBytes !== Number.POSITIVE_INFINITY
 }
 
 function settingsOf(server: ServerState): ServerOptions {
   const { name, shared, beginning } = server
-  const { zones, hasOutputGate: _, ...options } = shared.options
+  const { zones, ...options } = shared.options
   const zone = zones && zoneOf(name, zones)
   const settings: ServerOptions = {
     name,

@@ -77,7 +77,6 @@ import { RARE_MUTANTS } from './mutants/rare.ts'
 import { REGRESSION_MUTANTS } from './mutants/regressions.ts'
 import { REPLICA_MUTANTS } from './mutants/replica.ts'
 import { RESTORE_MUTANTS } from './mutants/restore.ts'
-import { RUNNING_AHEAD_MUTANTS } from './mutants/running-ahead.ts'
 import { SAME_DATA_MUTANTS } from './mutants/same-data.ts'
 import { ZONE_PLACEMENT_MUTANTS } from './mutants/zone-placement.ts'
 import { BULLMQ_MUTANTS } from './mutants/bullmq.ts'
@@ -189,5 +188,4 @@ export const MUTANTS: readonly Mutant[] = [
   ...SAME_DATA_MUTANTS,
   ...SITE_MUTANTS,
   ...MISTAKE_MUTANTS,
-  ...RUNNING_AHEAD_MUTANTS,
 ]

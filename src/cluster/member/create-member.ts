@@ -62,7 +62,6 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
     clocks: () => clocks.votersClocks(),
     distanceTo: (server) => distanceTo(context, server),
     floorRefusal: levels.floorRefusal,
-    isOnlyServer: () => directory.known.length === 0,
     ...historyCallbacks(histories),
     onOutdated: (evidence) => member.lineage.stopOutdated(evidence),
   })

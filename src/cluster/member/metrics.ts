@@ -205,11 +205,6 @@ function addDisk(metrics: Metrics, measured: ServerMeasurements): void {
   )
   metrics.gauge('skein_log_waiting_bytes', 'WAL bytes that are not yet durable.', log.waitingBytes)
   metrics.counter('skein_log_batches_total', 'Batches appended to the WAL.', log.batches)
-  metrics.counter(
-    'skein_log_batches_ahead_total',
-    'WAL batches that were applied during their write.',
-    log.batchesAhead,
-  )
   metrics.counter('skein_log_syncs_total', 'WAL fsyncs.', log.syncs)
   metrics.counter('skein_log_entries_total', 'Entries appended to the WAL.', log.entries)
   metrics.histogram('skein_log_batch_entries', 'Entries per WAL batch.', log.batchEntries)

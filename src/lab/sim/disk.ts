@@ -33,8 +33,6 @@ export interface SimDisk {
    * limits set by active faults.
    */
   capacityBytes: number
-  /** Whether a fault makes overwrites need space. */
-  readonly copiesOnWrite: boolean
   /** @internal Counts the simulated store's files as one of this size: LMDB reuses pages, and needs no room for images. */
   countStoreAs(sizeBytes: () => number): void
   /** Starts a disk fault, and returns a function that heals it. */
@@ -114,9 +112,6 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
     },
     set capacityBytes(bytes) {
       state.ownCapacityBytes = bytes
-    },
-    get copiesOnWrite() {
-      return state.effects.copiesOnWrite()
     },
     get fault() {
       return state.fault

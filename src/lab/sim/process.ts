@@ -182,7 +182,6 @@ export function createSimProcess(
       diskSpace: () => ({
         freeBytes: Math.max(0, disk.capacityBytes - disk.usedBytes),
         sizeBytes: disk.capacityBytes,
-        ...(!disk.copiesOnWrite && { overwritesInPlace: true }),
       }),
       normalizeStack,
       ...(onProbe && { probe: onProbe }),

@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { checkCases, type Dice, type Reach } from '../base/cases.testkit.ts'
 import type { Connection, ConnectionHandlers } from './network.ts'
-import { SharedTickets } from './node/shared-tickets.ts'
 import { adoptEnd, createConnectionEnds } from './node/thread-connection.ts'
 import { createTurns } from './node/turns.ts'
 import { createPrivateNetwork } from './private-network.ts'
@@ -126,7 +125,7 @@ const CASES = { word: 'connection-model', count: 60, reaches }
 
 test('a connection between threads keeps the contract of a socket', async () => {
   const connect: Connect = (near, far, onFail) => {
-    const [turns, ends] = [createTurns(onFail), createConnectionEnds('thread:1', new SharedTickets().cells.buffer)]
+    const [turns, ends] = [createTurns(onFail), createConnectionEnds('thread:1')]
     adoptEnd(ends[0], turns, near)
     adoptEnd(ends[1], turns, far)
     return turns.stop

@@ -17,10 +17,9 @@ export interface DiskFile {
    * Writes `parts` one after another, beginning at byte `offset`. After an error the bytes from `offset` on are
    * undefined. The caller must wait for `done` before it starts another write or datasync of this file, and before it
    * changes `parts`. If the file was opened with `durable`, the bytes are durable at `done`, and any failure except
-   * `disk-full` must be treated like that of a datasync. Such a write may release `ticket` (see `World.tickets`) as soon
-   * as its bytes are durable, before `done`.
+   * `disk-full` must be treated like that of a datasync.
    */
-  write(offset: number, parts: readonly Uint8Array[], done: Done<void>, ticket?: number): void
+  write(offset: number, parts: readonly Uint8Array[], done: Done<void>): void
   /** Reads `length` bytes at `offset`, or fewer if the file ends before. */
   read(offset: number, length: number, done: Done<Uint8Array>): void
   /** Makes all earlier writes and the file size durable (fdatasync). Never retry a failure (architecture rule 6). */

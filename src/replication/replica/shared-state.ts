@@ -1,6 +1,6 @@
 /**
  * Publishes a replica's state for the reads of another thread: see `storage/engine/sharing.ts`. Only applied entries are
- * published, so a reader sees nothing that the archive's gate still holds. What the output gate holds is hidden by its ticket.
+ * published, so a reader sees nothing that is not durable, or that the archive's gate still holds.
  */
 import type { Raft } from '../../raft/index.ts'
 import type { Share } from '../../storage/engine/index.ts'

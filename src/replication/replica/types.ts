@@ -167,8 +167,6 @@ export type ReplicaEnvironment = {
    * unknown.
    */
   readonly distanceTo?: (replica: MemberId) => number | undefined
-  /** Whether the cluster has no other server. Only then may the output gate hold this server's messages. */
-  readonly isOnlyServer?: () => boolean
   /** Called once the WAL has the group. The replica neither votes nor acknowledges anything until `start` is called. */
   readonly beforeStart?: (start: () => void) => void
 }
@@ -420,7 +418,6 @@ export interface Replica {
   onEngineDurable(): void
   /** Lets the log be compacted up to what is applied now, whatever the retention, after the next checkpoint. */
   releaseLog(): void
-  hasLeases(): boolean
   onEnginePressure(underPressure: boolean): void
   /** Call when the WAL's disk becomes full or has space again. */
   onLogFull(full: boolean): void

@@ -48,19 +48,16 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
     if (feeding || refused.length > 0 || retry !== undefined) return
     if (waiting.length === 0 || inFlight.length >= MAX_IN_FLIGHT) return
     feeding = true
-    // A commit may have the effects of entries that the WAL is still writing.
-    world.endOfTurn(() => (world.outputGate === undefined ? submit() : world.outputGate.pass(submit)))
-  }
-
-  const submit = (): void => {
-    feeding = false
-    if (refused.length > 0) return
-    const commit = waiting.shift()
-    if (commit === undefined) return
-    inFlight.push(commit)
-    commit.beganMs = world.clock.monotonicMs()
-    store.commit(commit.write, (result) => settle(commit, result.ok ? undefined : result.error))
-    pump()
+    world.endOfTurn(() => {
+      feeding = false
+      if (refused.length > 0) return
+      const commit = waiting.shift()
+      if (commit === undefined) return
+      inFlight.push(commit)
+      commit.beganMs = world.clock.monotonicMs()
+      store.commit(commit.write, (result) => settle(commit, result.ok ? undefined : result.error))
+      pump()
+    })
   }
 
   const settle = (commit: Commit, failed: Failure | undefined): void => {

@@ -1,11 +1,8 @@
 /**
  * What a server's thread publishes beside its shared memtables: a few words under a sequence lock, and for each bucket
  * of keys the serial number of the last memtable that has written to it.
- *
- * Words that are published behind the output gate carry its ticket. Until that is released, a reader gets the words that
- * they have replaced. Those stay valid within their epoch, because a memtable only grows.
  */
-import { Tickets, type SharedMemory } from '../../platform/world/index.ts'
+import type { SharedMemory } from '../../platform/world/index.ts'
 import { BUCKETS } from './shared-memtable.ts'
 
 /** All that another thread needs to read a shared part. It survives structured cloning. */
@@ -15,8 +12,6 @@ export type SharedLocation = {
   readonly tables: readonly [ArrayBufferLike, ArrayBufferLike]
   readonly path: string
   readonly slot: number
-  /** The memory of the output gate's tickets, if the server has a gate. */
-  readonly tickets?: ArrayBufferLike | undefined
 }
 
 /** How many numbers the owner of a shared part may publish. */
@@ -26,12 +21,9 @@ const OWNER_NUMBERS = 6
 export const WORD = { epoch: 0, isComplete: 1, oldest: 2, fresh: 3, frozenEnd: 4, freshEnd: 5 } as const
 const OWNER = 6
 const WORDS = OWNER + 2 * OWNER_NUMBERS
-/** Where the words from before `TICKET` begin. */
-const EARLIER = WORDS
-const TICKET = 2 * WORDS
-const SEQUENCE = TICKET + 1
-const IS_ENDED = TICKET + 2
-const STAMPS = TICKET + 3
+const SEQUENCE = WORDS
+const IS_ENDED = WORDS + 1
+const STAMPS = WORDS + 2
 
 /** A reader never waits longer for a writer, which may be descheduled. */
 const MAX_SPINS = 200
@@ -46,13 +38,9 @@ export class SharedHeader {
   readonly #shared: Int32Array
   /** That of the copy. It is odd while the writer changes the words. */
   #sequence: number | undefined
-  /** Set if the copy has the earlier words, because this ticket was held. */
-  #heldTicket: number | undefined
-  readonly #tickets: Tickets | undefined
 
-  constructor(memory: SharedMemory, { header: buffer, tickets }: Pick<SharedLocation, 'header' | 'tickets'>) {
+  constructor(memory: SharedMemory, buffer: ArrayBufferLike) {
     this.#memory = memory
-    this.#tickets = tickets && new Tickets(memory, tickets)
     this.#shared = new Int32Array(buffer, 0, STAMPS)
     this.stamps = new Int32Array(buffer, STAMPS * 4)
   }
@@ -63,36 +51,22 @@ export class SharedHeader {
     let isLocked = false
     for (let i = 0; i < WORDS; i++) {
       if (shared[i] === words[i]) continue
-      if (!isLocked) this.#lock()
+      if (!isLocked) this.#memory.add(shared, SEQUENCE, 1)
       isLocked = true
       this.#memory.store(shared, i, words[i] as number)
     }
     if (isLocked) this.#memory.add(shared, SEQUENCE, 1)
   }
 
-  /** The first change under a new ticket keeps the present words, whose ticket is released. */
-  #lock(): void {
-    const shared = this.#shared
-    const ticket = this.#tickets?.newest() ?? 0
-    this.#memory.add(shared, SEQUENCE, 1)
-    if (shared[TICKET] === ticket) return
-    for (let i = 0; i < WORDS; i++) this.#memory.store(shared, EARLIER + i, shared[i] as number)
-    this.#memory.store(shared, TICKET, ticket)
-  }
-
   /** Updates the copy. After `busy` it is garbage. */
   load(): 'unchanged' | 'changed' | 'busy' {
     const [shared, words] = [this.#shared, this.words]
-    const isReleased = this.#heldTicket !== undefined && this.#tickets?.isHeld(this.#heldTicket) !== true
-    if (this.#memory.load(shared, SEQUENCE) === this.#sequence && !isReleased) return 'unchanged'
+    if (this.#memory.load(shared, SEQUENCE) === this.#sequence) return 'unchanged'
     this.#sequence = undefined
     for (let spins = 0; spins < MAX_SPINS; spins++) {
       const sequence = this.#memory.load(shared, SEQUENCE)
       if ((sequence & 1) === 1) continue
-      const ticket = this.#memory.load(shared, TICKET)
-      this.#heldTicket = this.#tickets?.isHeld(ticket) === true ? ticket : undefined
-      const first = this.#heldTicket === undefined ? 0 : EARLIER
-      for (let i = 0; i < WORDS; i++) words[i] = this.#memory.load(shared, first + i)
+      for (let i = 0; i < WORDS; i++) words[i] = this.#memory.load(shared, i)
       if (this.#memory.load(shared, SEQUENCE) !== sequence) continue
       this.#sequence = sequence
       return 'changed'
@@ -114,5 +88,5 @@ export class SharedHeader {
 }
 
 /** For a thread that fails, and so cannot close its engine. */
-export const endSharing = (memory: SharedMemory, location: SharedLocation): void =>
-  new SharedHeader(memory, location).end()
+export const endSharing = (memory: SharedMemory, { header }: SharedLocation): void =>
+  new SharedHeader(memory, header).end()

@@ -44,7 +44,7 @@ export class SharedReader implements EngineReader {
     this.#location = location
     this.#has = has
     this.#openStore = openStore
-    this.#header = new SharedHeader(memory, location)
+    this.#header = new SharedHeader(memory, location.header)
     this.#tables = location.tables.map((buffer) => new SharedMemtable(memory, buffer))
     this.owner = this.#header.owner
   }

@@ -5,8 +5,7 @@
  *
  * Invariants: (1) a batch is published before `applyBatch` returns; (2) the epoch changes before a frozen memtable is
  * committed, and again when it is dropped, so that within one epoch any state of the store plus both memtables is the
- * published state; (3) a share ends before anything but a checkpoint changes the store, and never resumes; (4) while
- * the output gate is shut, readers get the last state that was published before.
+ * published state; (3) a share ends before anything but a checkpoint changes the store, and never resumes.
  */
 import { invariant, type Done } from '../../platform/base/index.ts'
 import type { SharedMemory } from '../../platform/world/index.ts'
@@ -18,7 +17,7 @@ import type { Share, SharedPart } from './types.ts'
 const TABLE_BYTES = 20 * 1_048_576
 const MAX_SHARES = 16
 
-type SharePlace = Pick<SharedLocation, 'path' | 'slot' | 'tickets'> & { readonly memory: SharedMemory }
+type SharePlace = Pick<SharedLocation, 'path' | 'slot'> & { readonly memory: SharedMemory }
 
 class Publisher implements Share {
   readonly location: SharedLocation
@@ -31,12 +30,12 @@ class Publisher implements Share {
   #oldest = 1
   #fresh = 1
 
-  constructor(part: SharedPart, { memory, path, slot, tickets }: SharePlace, onEnd: () => void) {
+  constructor(part: SharedPart, { memory, path, slot }: SharePlace, onEnd: () => void) {
     const header = memory.allocate(SharedHeader.SIZE_BYTES)
     const tables = [memory.allocate(TABLE_BYTES), memory.allocate(TABLE_BYTES)] as const
-    this.location = { header, tables, path, slot, tickets }
+    this.location = { header, tables, path, slot }
     this.#part = part
-    this.#header = new SharedHeader(memory, this.location)
+    this.#header = new SharedHeader(memory, header)
     this.#tables = tables.map((buffer) => new SharedMemtable(memory, buffer))
     this.#onEnd = onEnd
   }

@@ -21,7 +21,6 @@ import type { GroupLog, Segment, BatchPosition } from './group-log.ts'
 import { clearExtentCache, type ExtentCache, readEntries } from './read-entries.ts'
 import { decodeRecords, type LogRecord, recordBytes, writeRecord } from './records.ts'
 import type { RecoveredLog } from './recovery.ts'
-import { RunAhead } from './run-ahead.ts'
 import { Segments } from './segments.ts'
 import type { LogBase, LogEntry, LogOptions, LogWrite, WriteAheadLog } from './types.ts'
 import { type Outcome, Writer } from './writer.ts'
@@ -60,14 +59,7 @@ type Item = {
    * on a full disk.
    */
   readonly compacts: GroupId | undefined
-  /** Whether `done` may be called when the write begins, behind the output gate. */
-  readonly mayRunAhead: boolean
 }
-
-const nothing = (): void => undefined
-
-/** Only a small batch may use the space that is reserved for a full disk. */
-type Batch = { readonly records: readonly LogRecord[]; readonly payloadBytes: number; readonly isSmall: boolean }
 
 export class Log implements WriteAheadLog {
   readonly recovered: WriteAheadLog['recovered']
@@ -79,7 +71,6 @@ export class Log implements WriteAheadLog {
   private readonly writer: Writer
   private readonly cleaner: Cleaner
   private readonly removal: Retry
-  private readonly ahead: RunAhead | undefined
   private queue: Item[] = []
   /** Each waits for the deletion of the segments up to the number `through`, which is 0 until that is chosen. */
   private readonly purges = new Set<{ through: number; readonly done: Done<void> }>()
@@ -132,7 +123,6 @@ export class Log implements WriteAheadLog {
       log: (message) => world.diagnostics.log('warn', 'log-segment-not-removed', { message }),
       report: (result) => this.onReclaim('remove-wal-segments', result),
     })
-    this.ahead = world.outputGate && new RunAhead(world, world.outputGate, options)
     this.nextBatch = found.lastBatch + 1
     this.syncedBatch = found.lastBatch
     this.recordedSynced = found.isMarked ? found.lastBatch : found.lastBatch - 1
@@ -141,7 +131,7 @@ export class Log implements WriteAheadLog {
     this.idle()
   }
 
-  append(writes: readonly LogWrite[], done: () => void, mayRunAhead = false): void {
+  append(writes: readonly LogWrite[], done: () => void): void {
     const records: LogRecord[] = []
     for (const write of writes) {
       this.ends.write(write)
@@ -150,9 +140,7 @@ export class Log implements WriteAheadLog {
       if (entries !== undefined && entries.length > 0) records.push({ type: 'entries', group, entries })
       if (hardState !== undefined) records.push({ type: 'hardState', group, hardState })
     }
-    this.enqueue(records, undefined, done, mayRunAhead)
-    // No follower's message has to go out first, and the sooner the write begins, the more of it overlaps with applying.
-    if (mayRunAhead && this.urgent === 1 && this.ahead?.allows(batchBytes(this.waitingBytes)) === true) this.next()
+    this.enqueue(records, undefined, done)
   }
 
   removeGroup(group: GroupId, done: () => void): void {
@@ -218,17 +206,12 @@ export class Log implements WriteAheadLog {
     if (!result.ok) this.failPurges(result.error)
   }
 
-  private enqueue(
-    records: readonly LogRecord[],
-    compacts: GroupId | undefined,
-    done: () => void,
-    mayRunAhead = false,
-  ): void {
+  private enqueue(records: readonly LogRecord[], compacts: GroupId | undefined, done: () => void): void {
     invariant(this.closing === undefined, 'log-open', 'an append after close')
     let sizeBytes = 0
     for (const record of records) sizeBytes += recordBytes(record)
     invariant(sizeBytes <= MAX_APPEND_BYTES, 'log-append-bounded', () => `${sizeBytes} bytes`)
-    this.queue.push({ records, sizeBytes, done, compacts, mayRunAhead })
+    this.queue.push({ records, sizeBytes, done, compacts })
     this.waitingBytes += sizeBytes
     if (compacts === undefined) this.urgent++
     if (compacts === undefined) this.schedule()
@@ -263,8 +246,8 @@ export class Log implements WriteAheadLog {
    * are written with it.
    */
   private idle(): void {
-    const isEmpty = this.recordedSynced === this.syncedBatch && this.queue.length === 0 && !this.cleaner.isReady
-    if (this.idleSinceMs !== undefined || this.busy || this.full || this.isClosed || isEmpty) return
+    const nothing = this.recordedSynced === this.syncedBatch && this.queue.length === 0 && !this.cleaner.isReady
+    if (this.idleSinceMs !== undefined || this.busy || this.full || this.isClosed || nothing) return
     this.idleSinceMs = this.world.clock.monotonicMs()
     this.marker ??= this.world.clock.setTimer(this.options.markerDelayMs, () => this.onMarker())
   }
@@ -299,37 +282,18 @@ export class Log implements WriteAheadLog {
     const isSmall =
       moved.records.length === 0 && items.every((item) => item.compacts !== undefined || item.records.length === 0)
     const last = this.segments.last
-    const batch = { records, payloadBytes, isSmall }
+    const write = (): void =>
+      this.write(records, payloadBytes, isSmall, (outcome) => {
+        if (outcome === 'full') this.hold(items)
+        else this.durable(items)
+      })
     // A full disk has no room for a new segment, so one is not cut short then.
     const limitBytes = this.full ? this.options.segmentBytes : this.segmentBytes()
-    if (this.writer.isOpen && last !== undefined && last.endBytes < limitBytes && !this.isPurged(last))
-      return this.writeOrRunAhead(batch, items, last)
+    if (this.writer.isOpen && last !== undefined && last.endBytes < limitBytes && !this.isPurged(last)) return write()
     this.rotate((outcome) => {
       if (outcome === 'full') this.hold(items)
-      else this.writeItems(batch, items)
+      else write()
     })
-  }
-
-  private writeItems(batch: Batch, items: readonly Item[], ticket?: number): void {
-    this.write(batch, (outcome) => (outcome === 'full' ? this.hold(items) : this.durable(items)), ticket)
-  }
-
-  private writeOrRunAhead(batch: Batch, items: readonly Item[], segment: Segment): void {
-    const { ahead } = this
-    const sizeBytes = batchBytes(batch.payloadBytes)
-    const lastAppend = items.findLast(({ compacts }) => compacts === undefined)
-    const isWanted = lastAppend !== undefined && items.every((item) => item.mayRunAhead || item.compacts !== undefined)
-    const isPossible = !this.full && this.closing === undefined && this.writer.fits(segment, sizeBytes, batch.isSmall)
-    if (!isWanted || !isPossible || ahead?.allows(sizeBytes) !== true) return this.writeItems(batch, items)
-    // These stand in for the items, also if a full disk requeues them. So no other write can open the gate.
-    const unwritten = items.map((item) => ({
-      ...item,
-      done: item === lastAppend ? ahead.end : nothing,
-      mayRunAhead: false,
-    }))
-    this.writeItems(batch, unwritten, ahead.begin())
-    for (const { done } of items) done()
-    return undefined
   }
 
   private take(): Item[] {
@@ -338,8 +302,6 @@ export class Log implements WriteAheadLog {
     for (; count < this.queue.length; count++) {
       const { sizeBytes } = this.queue[count] as Item
       if (count > 0 && bytes + sizeBytes > MAX_BATCH_BYTES) break
-      // A batch that ran ahead is retried without later appends, which would need more room.
-      if (count > 0 && this.queue[count - 1]?.done === this.ahead?.end) break
       bytes += sizeBytes
     }
     const taken = this.queue.slice(0, count)
@@ -377,7 +339,6 @@ export class Log implements WriteAheadLog {
       this.options.onFull(true)
     }
     this.failPurges(NO_ROOM_TO_PURGE)
-    this.ahead?.onRefused()
     if (this.closing !== undefined) return this.finish()
     this.retry = this.world.clock.setTimer(this.options.fullRetryMs, () => {
       this.retry = undefined
@@ -395,7 +356,7 @@ export class Log implements WriteAheadLog {
     if (early.length === 0 || !this.writer.isOpen) return then()
     const records = early.flatMap((item) => item.records)
     const payloadBytes = early.reduce((sum, item) => sum + item.sizeBytes, 0)
-    this.write({ records, payloadBytes, isSmall: true }, (outcome) => {
+    this.write(records, payloadBytes, true, (outcome) => {
       if (outcome === 'durable') {
         // Count only the compactions still queued: a newer one of the same group may have replaced one during the
         // write.
@@ -423,17 +384,20 @@ export class Log implements WriteAheadLog {
   }
 
   /** Writes one batch with one write and one fdatasync. */
-  private write({ records, payloadBytes, isSmall }: Batch, done: (outcome: Outcome) => void, ticket?: number): void {
+  private write(
+    records: readonly LogRecord[],
+    payloadBytes: number,
+    isSmall: boolean,
+    done: (outcome: Outcome) => void,
+  ): void {
     const segment = this.segments.last as Segment
     const number = this.nextBatch
     const sizeBytes = batchBytes(payloadBytes)
     const bytes = this.encode(this.bufferFor(sizeBytes), 0, number, segment.salt, records)
     const position: BatchPosition = { segment, offset: segment.endBytes, sizeBytes }
     const beganMs = this.world.clock.monotonicMs()
-    const fits = this.writer.fits(segment, sizeBytes, isSmall)
-    const onOutcome = (outcome: Outcome): void => {
+    this.writer.append(segment, bytes, isSmall, (outcome) => {
       if (outcome === 'durable') {
-        if (fits) this.ahead?.onWritten(sizeBytes, this.world.clock.monotonicMs() - beganMs)
         let entries = 0
         for (const record of records) {
           // Applying the records cannot fail: `AppendValidator` checked them before they were written.
@@ -445,8 +409,7 @@ export class Log implements WriteAheadLog {
         this.synced(number, records.length === 0)
       }
       done(outcome)
-    }
-    this.writer.append(segment, bytes, isSmall, onOutcome, ticket)
+    })
   }
 
   private measure(beganMs: number, sizeBytes: number, entries: number): void {
@@ -548,9 +511,6 @@ export class Log implements WriteAheadLog {
         done(err(failure('stopping', 'cannot read entries: the write-ahead log is closed'))),
       )
     const { world, segments, groups, extentCache: kept } = this
-    // The caller may want entries of the batch that ran ahead.
-    if (world.outputGate?.isShut === true)
-      return world.outputGate.pass(() => this.read(group, from, through, maxBytes, done))
     readEntries({ world, segments, groups, kept }, { group, from, through, maxBytes }, done)
   }
 
@@ -560,17 +520,7 @@ export class Log implements WriteAheadLog {
     const { syncs } = this.writer
     const { syncSeconds, batchEntries, batchBytes, waitingBytes } = this
     const sizes = { sizeBytes, segments: list.length, waitingBytes }
-    return {
-      ...sizes,
-      batches,
-      batchesAhead: this.ahead?.batches ?? 0,
-      syncs,
-      entries,
-      full,
-      syncSeconds,
-      batchEntries,
-      batchBytes,
-    }
+    return { ...sizes, batches, syncs, entries, full, syncSeconds, batchEntries, batchBytes }
   }
 
   close(done: () => void): void {
@@ -584,7 +534,6 @@ export class Log implements WriteAheadLog {
 
   /** Closes the WAL's files. Appends still blocked by a full disk are dropped; they were never acknowledged. */
   private finish(): void {
-    this.ahead?.onClosed()
     this.isClosed = true
     this.marker?.cancel()
     this.cleaner.close()

@@ -56,11 +56,8 @@ export interface WriteAheadLog {
    * next batch, up to 8 MiB. On a full disk the batch is retried until there is space (see `onFull`); other disk errors
    * go to `world.fail`. A gap or unknown group throws synchronously. Do not modify `writes` before `done`. The queue is
    * unbounded: callers limit each group's writes, and `stats().waitingBytes` shows the total.
-   *
-   * With `mayRunAhead`, `done` may instead be called when the write begins, even before `append` returns. The World's output gate is then shut until the
-   * write is durable. That is safe only for entries that no other server could replace.
    */
-  append(writes: readonly LogWrite[], done: () => void, mayRunAhead?: boolean): void
+  append(writes: readonly LogWrite[], done: () => void): void
   /**
    * Reads the durable entries [from, through] of a group: the first one, and more while they fit into `maxBytes`. All
    * of them belong to one history, even if entries are replaced during the read. Failure: `compacted` if the log does
@@ -94,8 +91,6 @@ export interface WriteAheadLog {
     readonly sizeBytes: number
     readonly segments: number
     readonly batches: number
-    /** Those that were completed behind the output gate. */
-    readonly batchesAhead: number
     readonly syncs: number
     readonly entries: number
     /** Bytes of appends that are not durable yet. */
@@ -120,10 +115,6 @@ export type LogOptions = {
   readonly segmentBytes: number
   /** The WAL's share of the disk, given its size. A small one also shortens the segments. Default: no limit. */
   readonly budgetBytes?: (sizeBytes: number) => number
-  /** The room on its disk. Default: unlimited. */
-  readonly freeBytes?: () => number
-  /** Whether the server can afford to shut its output gate now. Called as a batch's write begins. Default: true. */
-  readonly mayShutGate?: () => boolean
   /** How long an idle WAL waits before writing the marker that records its last batch as synced. */
   readonly markerDelayMs: number
   /** Interval at which a WAL write is retried while the disk is full. */

@@ -38,22 +38,17 @@ export class Writer {
     return this.file !== undefined
   }
 
-  /** Whether a batch of this size leaves the file's size as it is. */
-  fits(segment: Segment, sizeBytes: number, small: boolean): boolean {
-    return segment.endBytes + sizeBytes + (small ? 0 : this.reserveBytes) <= segment.fileBytes
-  }
-
   /**
    * Appends a batch to `segment`. Only a `small` batch may use the space reserved for a full disk. After the outcome
    * `full` the file has not grown, but the batch may remain in its preallocated space until the next one overwrites it.
    */
-  append(segment: Segment, bytes: Uint8Array, small: boolean, done: (outcome: Outcome) => void, ticket?: number): void {
+  append(segment: Segment, bytes: Uint8Array, small: boolean, done: (outcome: Outcome) => void): void {
     const file = this.file as DiskFile
     const end = segment.endBytes + bytes.length
-    const fits = this.fits(segment, bytes.length, small)
+    const fits = end + (small ? 0 : this.reserveBytes) <= segment.fileBytes
     const parts = fits ? [bytes] : [bytes, this.zerosAfter(end)]
     const fileBytes = fits ? segment.fileBytes : end + (parts[1] as Uint8Array).length
-    const onWritten: Done<void> = (written) => {
+    file.write(segment.endBytes, parts, (written) => {
       if (!written.ok) {
         if (written.error.code !== 'disk-full') return this.fail('log-write-failed', written.error.message)
         this.world.probe?.('log-append-undone')
@@ -68,8 +63,7 @@ export class Writer {
       segment.endBytes = end
       segment.fileBytes = fileBytes
       done('durable')
-    }
-    file.write(segment.endBytes, parts, onWritten, ticket)
+    })
   }
 
   /**

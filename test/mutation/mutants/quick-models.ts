@@ -265,7 +265,7 @@ export const QUICK_MODEL_MUTANTS: readonly Mutant[] = [
     bug: 'a paused reader loses what the other thread wrote before it closed',
     edits: edit(
       'platform/world/node/thread-connection.ts',
-      "type === 'draining' && this.#readableBytes() === 0",
+      "(type === 'draining' && this.#input.sizeBytes === 0)",
       "type === 'draining'",
     ),
     test: testIn('platform/world/connection-model', 'a connection between threads keeps the contract of a socket'),

@@ -43,8 +43,8 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/wal/log.ts',
-        text: "outcome === 'full' ? this.hold(items) : this.durable",
-        replacement: "outcome === 'full' ? this.durable(items) : this.durable",
+        text: "if (outcome === 'full') this.hold(items)\n        else this.durable",
+        replacement: 'this.durable',
       },
     ],
     scenario: 'dense-faults',

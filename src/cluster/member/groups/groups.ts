@@ -29,7 +29,6 @@ export type GroupEnvironment = Omit<
   | 'levels'
   | 'clocks'
   | 'floorRefusal'
-  | 'isOnlyServer'
   | 'distanceTo'
   | 'tasks'
   | 'onWrites'
@@ -75,10 +74,7 @@ export interface Groups {
 }
 
 /** The part of `ReplicaEnvironment` that is the same for all replicas on this server. */
-type SharedEnvironment = Pick<
-  ReplicaEnvironment,
-  'clocks' | 'floorRefusal' | 'isOnlyServer' | 'tasks' | 'onOutdated'
-> & {
+type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'floorRefusal' | 'tasks' | 'onOutdated'> & {
   /** Network distance to another server: 0 for the same machine, 1 for the same zone, otherwise 2. */
   readonly distanceTo: (server: MemberId) => number | undefined
   /** Reports changes in the write availability of a group that this server leads. */

@@ -5,7 +5,7 @@
 import { ok, type Done, type Result } from '../../../platform/base/index.ts'
 import { openEngine, type Engine } from '../../../storage/engine/index.ts'
 import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
-import { withUngatedDisk, type DiskSpace, type World } from '../../../platform/world/index.ts'
+import type { DiskSpace, World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import { memoryBudgetOf } from '../memory-budget.ts'
 import { dirtyBudgetBytes, hasRoomToStage, walBudgetBytes, type DiskUsage } from './disk-budget.ts'
@@ -29,8 +29,6 @@ export type StorageListener = {
   onStagingRefused?(): void
   /** The WAL is about to be purged, so no applied entry should be retained. */
   releaseLog?(): void
-  /** Whether it has a lease, which a client may have to renew while the disk hangs. */
-  hasLeases?(): boolean
 }
 
 export interface Storage {
@@ -91,24 +89,10 @@ export function openStorage(
       for (const listener of listeners) listener.onEngineDurable()
     },
   }
-  const freeBytes = (): number => (opened && diskSpace())?.freeBytes ?? Infinity
-  const logDirectory = `${dataDirectory}/log`
-  /** Kept for the file system's type, which does not change. */
-  let logSpace: DiskSpace | undefined
-  const mayShutGate = (): boolean => {
-    // A copy-on-write file system may refuse a write although it reports free space.
-    logSpace ??= world.diskSpace?.(logDirectory)
-    if (logSpace?.overwritesInPlace !== true) return false
-    // If the write hung, the gate would hold the responses to keep-alives, and clients would lose their locks and jobs.
-    for (const listener of listeners) if (listener.hasLeases?.() === true) return false
-    return true
-  }
   const logOptions = {
-    directory: logDirectory,
+    directory: `${dataDirectory}/log`,
     segmentBytes: tuning?.segmentBytes ?? LIMITS.segmentBytes,
-    freeBytes,
-    mayShutGate,
-    budgetBytes: (sizeBytes: number) => walBudgetBytes(freeBytes(), sizeBytes),
+    budgetBytes: (sizeBytes: number) => walBudgetBytes((opened && diskSpace())?.freeBytes ?? Infinity, sizeBytes),
     markerDelayMs: LIMITS.markerDelayMs,
     fullRetryMs: LIMITS.fullRetryMs,
     onReclaim: (work: string, result: Result<unknown>) => record(work, result),
@@ -131,9 +115,9 @@ export function openStorage(
   }
   openEngineAfterHooks((engine) => {
     if (!engine.ok) return done(engine)
-    openLog(withUngatedDisk(world), logOptions, (log) => {
+    openLog(world, logOptions, (log) => {
       if (!log.ok) return engine.value.close(() => done(log))
-      const reserve = new ReserveFile(withUngatedDisk(world), dataDirectory)
+      const reserve = new ReserveFile(world, dataDirectory)
       const files = { log: archiveHooks?.tapLog(log.value) ?? log.value, engine: engine.value, reserve }
       opened = storageOf(files, events, listeners, diskSpace)
       done(ok(archiveHooks === undefined ? opened : closingAfter(archiveHooks, opened)))

@@ -11,7 +11,6 @@ import {
   type RestoreReport,
 } from '../../../ops/archive/index.ts'
 import { refuse, SkeinError, type Result } from '../../../platform/base/index.ts'
-import { withOutputGate } from '../../../platform/world/index.ts'
 import { startServer } from '../../../server/index.ts'
 import type { SimProcess, Simulation } from '../../sim/simulation.ts'
 import { SimBucket } from './bucket.ts'
@@ -75,7 +74,7 @@ export class Site {
       if (event.type === 'removed') machine.running = undefined
     }
     const started = await this.simulation.call<Result<RunningServer>>((done) =>
-      world.endOfTurn(() => startServer(withOutputGate(world), { ...options, openArchiveTarget }, onEvent, done)),
+      world.endOfTurn(() => startServer(world, { ...options, openArchiveTarget }, onEvent, done)),
     )
     if (started.ok) machine.running = started.value
     return started

@@ -1,7 +1,6 @@
 /** One process of the application, written as the embedding guide says: its start, probe and SIGTERM handler. */
 import { connectClient, type Client } from '../../../client/index.ts'
 import { SkeinError, type Failure } from '../../../platform/base/index.ts'
-import { withOutputGate } from '../../../platform/world/index.ts'
 import { startEmbedded, type EmbeddedServer, type Readiness, type Runtime } from '../../../server/embedded/index.ts'
 import type { OnEvent, StartOptions } from '../../../server/embedded/index.ts'
 import { startServer } from '../../../server/index.ts'
@@ -19,7 +18,7 @@ type State =
 
 const runtimeOf = ({ world }: SimProcess, disk: DiskSize, onLocalRead: (() => void) | undefined): Runtime => ({
   openWorld: () => ({ ...world, ...disk, stop() {} }),
-  startServer: (own, ...rest) => startServer(withOutputGate(own), ...rest),
+  startServer,
   ...(onLocalRead && { localStoresOf: (server) => simulateLocalStores(world, server, onLocalRead) }),
   connect: (options) => connectClient(world, options),
   warn: () => undefined,

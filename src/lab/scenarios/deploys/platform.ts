@@ -145,9 +145,7 @@ export class Platform {
   #diskOf(machine: SimProcess): DiskSize {
     if (!this.rooms.has(machine)) return {}
     const roomBytes = (): number => (this.rooms.get(machine) ?? RESERVE_BYTES) - blobBytesOn(machine.disk)
-    return {
-      diskSpace: () => ({ sizeBytes: DISK_BYTES, freeBytes: RESERVE_BYTES + roomBytes(), overwritesInPlace: true }),
-    }
+    return { diskSpace: () => ({ sizeBytes: DISK_BYTES, freeBytes: RESERVE_BYTES + roomBytes() }) }
   }
 
   /** A client on the first one's machine that calls only these instances. */

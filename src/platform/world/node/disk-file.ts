@@ -25,7 +25,7 @@ export type Settled = (error: NodeJS.ErrnoException | null) => void
 
 /** Writes all of `parts`, beginning at byte `offset`. Calls back once, with the first error. */
 export function writeAll(
-  calls: Pick<FileCalls, 'writev'>,
+  calls: FileCalls,
   fd: number,
   offset: number,
   parts: readonly Uint8Array[],
@@ -153,20 +153,13 @@ export function createDiskFile(path: string, fd: number, opened: Opened, begin: 
     })
   }
 
-  /** Each call of `writeAll` has all the bytes that are left of a single part, so whichever writes them all is the last. */
-  function releasing(ticket: number | undefined, parts: readonly Uint8Array[]): Pick<FileCalls, 'writev'> {
-    const { writevReleasing } = calls
-    if (ticket === undefined || writevReleasing === undefined || !opened.durable || parts.length > 1) return calls
-    return { writev: (...call) => writevReleasing(ticket, ...call) }
-  }
-
   return {
     path,
-    write(offset, parts, done, ticket) {
+    write(offset, parts, done) {
       const settled = exclusively('write', done)
       if (settled === undefined) return
       if (parts.every((part) => part.length === 0)) time().setImmediate(() => settled(null))
-      else if (!opened.durable || opened.syncsItself) writeAll(releasing(ticket, parts), fd, offset, parts, settled)
+      else if (!opened.durable || opened.syncsItself) writeAll(calls, fd, offset, parts, settled)
       else writeThenSync(offset, parts, settled, done)
     },
     read(offset, length, done) {

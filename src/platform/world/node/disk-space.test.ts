@@ -76,16 +76,6 @@ test('a non-FUSE file system’s large bsize is trusted if nothing else is known
   assert.deepEqual(await read(createSpaceReader(nobodyKnows)), { freeBytes: 32 * GIB, sizeBytes: 3200 * GIB })
 })
 
-test('ext4 and XFS overwrite in place, but not Btrfs, ZFS or NFS', async (t) => {
-  const found = []
-  for (const type of [0xef_53, 0x58_46_53_42, 0x91_23_68_3e, 0x2f_c1_2f_c1, 0x69_69]) {
-    answerWith(t, { ...PASSED_ON, type, frsize: 4 * KIB })
-    found.push((await diskSpaceOf('/data'))?.overwritesInPlace === true)
-    t.mock.restoreAll()
-  }
-  assert.deepEqual(found, [true, true, false, false, false])
-})
-
 test('df agrees with the reported size of this disk', { skip: notLinux }, async (t) => {
   const real = fs.statfsSync('.')
   const expected = await diskSpaceOf('.')

@@ -17,8 +17,6 @@ const FRESH_MS = 500
 const USUAL_BLOCK_BYTES = 4096
 /** The statfs magic number of FUSE. Only FUSE may report unrelated `bsize` and `frsize`. */
 const FUSE = 0x65_73_55_46
-/** The magic numbers of ext4, XFS, tmpfs, and overlayfs, which containers put on one of the first two. */
-const IN_PLACE_TYPES: ReadonlySet<number> = new Set([0xef_53, 0x58_46_53_42, 0x01_02_19_94, 0x79_4c_76_30])
 /** Timeout for `df`, which can hang for hours on an unresponsive disk. */
 const DF_TIMEOUT_MS = 10_000
 
@@ -55,12 +53,8 @@ export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, don
     fs.statfs(path, (error, stats: BlockStats) => {
       if (error) return done(undefined)
       const inodes = inodesOf(stats)
-      const traits = {
-        ...(inodes && { inodes }),
-        ...(IN_PLACE_TYPES.has(stats.type) && { overwritesInPlace: true as const }),
-      }
       const report = (blockBytes: number): void =>
-        done({ freeBytes: stats.bavail * blockBytes, sizeBytes: stats.blocks * blockBytes, ...traits })
+        done({ freeBytes: stats.bavail * blockBytes, sizeBytes: stats.blocks * blockBytes, ...(inodes && { inodes }) })
       const { frsize = 0, bsize, blocks } = stats
       if (frsize > 0) return report(frsize)
       if (process.platform !== 'linux' || bsize <= USUAL_BLOCK_BYTES || blocks === 0) return report(bsize)

@@ -10,7 +10,6 @@ import { type Done, utf8 } from '../../base/index.ts'
 import type { DiskFile } from '../index.ts'
 import { startFileThread } from './file-thread.ts'
 import { openNodeWorld } from './index.ts'
-import { SharedTickets } from './shared-tickets.ts'
 import { withoutThreadPool } from './thread-pool.testkit.ts'
 
 function temporary(t: TestContext): string {
@@ -21,14 +20,12 @@ function temporary(t: TestContext): string {
 
 function start(t: TestContext, change = (program: string) => program) {
   const workers: Worker[] = []
-  const tickets = new SharedTickets()
   const thread =
-    startFileThread(tickets, (program) => (workers[0] = new Worker(change(program), { eval: true, execArgv: [] }))) ??
+    startFileThread((program) => (workers[0] = new Worker(change(program), { eval: true, execArgv: [] }))) ??
     assert.fail()
   t.after(() => thread.stop())
   return {
     thread,
-    tickets,
     worker: workers[0] as Worker,
     open: async (path: string) => promisify(thread.open.bind(thread))(path, 'w', 0o600),
     write: promisify(thread.writev.bind(thread)),
@@ -102,7 +99,7 @@ test('calls complete in order with their own results, whether they use shared me
 
 test('the pool takes over if the thread cannot start', async (t) => {
   assert.equal(
-    startFileThread(new SharedTickets(), () => assert.fail('forbidden')),
+    startFileThread(() => assert.fail('forbidden')),
     undefined,
   )
   const path = join(temporary(t), 'file')
@@ -129,18 +126,4 @@ test('the thread frees the bytes of a write without waiting for a garbage collec
   const fd = await open(join(temporary(t), 'file'))
   assert.equal(await write(fd, [new Uint8Array(65_536), new Uint8Array(), utf8('end')], 0), 65_539)
   assert.equal(await close(fd), 0)
-})
-
-test('the thread releases a ticket only after it has written all bytes', async (t) => {
-  const shortWrites = `
-    const { writevSync } = fs
-    fs.writevSync = (fd, [bytes], offset) => writevSync(fd, [bytes.subarray(0, 3)], offset)`
-  const { thread, tickets, open, write } = start(t, (program) => program + shortWrites)
-  const writeReleasing = promisify(thread.writevReleasing ?? assert.fail())
-  const fd = await open(join(temporary(t), 'file'))
-  const ticket = tickets.issue()
-  await write(fd, [utf8('one')], 0)
-  await assert.rejects(writeReleasing(ticket, 999_999, [utf8('one')], 0), { code: 'EBADF' })
-  assert.deepEqual([await writeReleasing(ticket, fd, [utf8('three')], 0), tickets.isHeld(ticket)], [3, true])
-  assert.deepEqual([await writeReleasing(ticket, fd, [utf8('ee')], 3), tickets.isHeld(ticket)], [2, false])
 })

@@ -4,7 +4,6 @@
  */
 import fs from 'node:fs'
 import { Worker } from 'node:worker_threads'
-import type { Tickets } from '../index.ts'
 import { SLOT_PROGRAM, WriteSlot } from './write-slot.ts'
 
 type Callback<T = void> = (error: NodeJS.ErrnoException | null, value: T) => void
@@ -13,8 +12,6 @@ type Callback<T = void> = (error: NodeJS.ErrnoException | null, value: T) => voi
 export interface FileCalls {
   open(path: string, flags: number | string, mode: number, done: Callback<number>): void
   writev(fd: number, parts: readonly Uint8Array[], offset: number, done: Callback<number>): void
-  /** Like `writev`, for a file whose writes are durable when they return. May release `ticket` if all bytes are written. */
-  readonly writevReleasing?: (ticket: number, ...call: Parameters<FileCalls['writev']>) => void
   ftruncate(fd: number, sizeBytes: number, done: Callback): void
   fdatasync(fd: number, done: Callback): void
   fsync(fd: number, done: Callback): void
@@ -27,13 +24,7 @@ export interface FileThread extends FileCalls {
   stop(): void
 }
 
-type Call = {
-  readonly name: Exclude<keyof FileCalls, 'writevReleasing'>
-  readonly args: readonly unknown[]
-  readonly done: Callback<never>
-  readonly ticket?: number
-}
-type WriteArguments = readonly [fd: number, parts: readonly Uint8Array[], offset: number]
+type Call = { readonly name: keyof FileCalls; readonly args: readonly unknown[]; readonly done: Callback<never> }
 /** A call's result, or its error as plain data, because structured cloning drops `code`. */
 type Response = number | undefined | { readonly code: string; readonly message: string }
 
@@ -77,7 +68,7 @@ parentPort.once('message', (memory) => {
 const spawnWorker = (program: string): Worker => new Worker(program, { eval: true, execArgv: [], env: {} })
 
 /** Returns undefined where the runtime does not run such a thread. Calls complete in the order in which they are made. */
-export function startFileThread(tickets: Tickets, spawn: typeof spawnWorker = spawnWorker): FileThread | undefined {
+export function startFileThread(spawn: typeof spawnWorker = spawnWorker): FileThread | undefined {
   // Bun and Deno have no libuv pool, and Deno's threads do not share descriptors.
   if ('bun' in process.versions || 'deno' in process.versions) return undefined
   let worker: Worker
@@ -89,7 +80,7 @@ export function startFileThread(tickets: Tickets, spawn: typeof spawnWorker = sp
   let state: State = { type: 'starting' }
   let cause = 'it was stopped'
   const pending: Call[] = []
-  const slot = new WriteSlot(tickets, complete)
+  const slot = new WriteSlot(complete)
   worker.postMessage(slot.memory, [])
 
   function dispatch(call: Call): void {
@@ -97,7 +88,7 @@ export function startFileThread(tickets: Tickets, spawn: typeof spawnWorker = sp
     if (state.type === 'exited') return process.nextTick(call.done, state.error)
     if (pending.push(call) === 1) worker.ref()
     const mayUseSlot = state.type === 'running' && pending.length === 1 && call.name === 'writev'
-    if (!mayUseSlot || !slot.offer(...(call.args as WriteArguments), call.ticket)) post(worker, call)
+    if (!mayUseSlot || !slot.offer(...(call.args as Parameters<WriteSlot['offer']>))) post(worker, call)
     slot.ring()
   }
 
@@ -128,8 +119,6 @@ export function startFileThread(tickets: Tickets, spawn: typeof spawnWorker = sp
   return {
     open: (path, flags, mode, done) => dispatch({ name: 'open', args: [path, flags, mode], done }),
     writev: (fd, parts, offset, done) => dispatch({ name: 'writev', args: [fd, parts, offset], done }),
-    writevReleasing: (ticket, fd, parts, offset, done) =>
-      dispatch({ name: 'writev', args: [fd, parts, offset], done, ticket }),
     ftruncate: (fd, sizeBytes, done) => dispatch({ name: 'ftruncate', args: [fd, sizeBytes], done }),
     fdatasync: (fd, done) => dispatch({ name: 'fdatasync', args: [fd], done }),
     fsync: (fd, done) => dispatch({ name: 'fsync', args: [fd], done }),
@@ -144,7 +133,7 @@ export function startFileThread(tickets: Tickets, spawn: typeof spawnWorker = sp
 
 function post(worker: Worker, { name, args }: Call): void {
   if (name !== 'writev') return worker.postMessage([name, ...args], [])
-  const [fd, parts, offset] = args as WriteArguments
+  const [fd, parts, offset] = args as Parameters<FileCalls['writev']>
   // Cloning a view would copy the whole buffer behind it.
   const copies = parts.map((part) => new Uint8Array(part))
   const buffers = copies.map(({ buffer }) => buffer)

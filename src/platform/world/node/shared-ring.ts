@@ -34,14 +34,6 @@ export class SharedRing {
     return (Atomics.load(this.#cells, WRITTEN) - Atomics.load(this.#cells, READ)) | 0
   }
 
-  get writePosition(): number {
-    return Atomics.load(this.#cells, WRITTEN)
-  }
-
-  get readPosition(): number {
-    return Atomics.load(this.#cells, READ)
-  }
-
   /** Writes some of `bytes`, and returns how many. After 0, `takeWantsRoom` is true once a read has made room. */
   write(bytes: Uint8Array): number {
     // Set the flag before looking again, or a read in between would go unnoticed.

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import { EventEmitter, once } from 'node:events'
 import { test, type TestContext } from 'node:test'
 import { MessageChannel } from 'node:worker_threads'
 import { streamContract, type Rig } from '../../../../test/support/world-contract.ts'
-import { withOutputGate, type Connection, type ConnectionHandlers } from '../index.ts'
+import type { Connection, ConnectionHandlers } from '../index.ts'
 import { openNodeWorld, startThread } from './index.ts'
 import { createRingMemory, RING_BYTES, SharedRing } from './shared-ring.ts'
 import { routeToThread } from './thread-listeners.ts'
@@ -92,66 +91,4 @@ test('a value of a megabyte does not wait for the reader', async (t) => {
   const { connection } = await dialEcho(t, {})
   connection.write(new Uint8Array(1_000_000))
   assert.equal(connection.bufferedBytes(), 0)
-})
-
-/** A connection through shared memory, whose accepting side is behind an output gate. */
-async function connectToGated(t: TestContext) {
-  const { port1, port2: hostPort } = new MessageChannel()
-  const unroute = routeToThread(port1)
-  const [here, there] = [openNodeWorld({ onFail: assert.fail }), openNodeWorld({ onFail: assert.fail, hostPort })]
-  t.after(() => (here.stop(), there.stop(), unroute()))
-  const { network, outputGate } = withOutputGate(there)
-  const events = new EventEmitter()
-  const received: number[] = []
-  const accept = (connection: Connection): ConnectionHandlers => {
-    events.emit('accepted', connection)
-    return { onData() {}, onDrain() {}, onClose() {} }
-  }
-  const address = await new Promise<string>((resolve) =>
-    network.listen('127.0.0.1:0', {}, accept, (bound) => resolve(bound.ok ? bound.value.address : assert.fail())),
-  )
-  here.network.dial(address, { timeoutMs: 60_000 }, () => ({
-    onData(bytes) {
-      for (const byte of bytes) received.push(byte)
-      events.emit('data')
-    },
-    onDrain() {},
-    onClose: () => void events.emit('close'),
-  }))
-  const [connection] = (await once(events, 'accepted')) as [Connection]
-  return { connection, outputGate, events, received, there }
-}
-
-test('a client reads what was written before the gate shut, and the rest once it opens', async (t) => {
-  const { connection, outputGate, events, received } = await connectToGated(t)
-  for (let round = 0; round < 3; round++) {
-    connection.write(Uint8Array.of(1))
-    outputGate.shut()
-    connection.write(Uint8Array.of(2))
-    connection.write(Uint8Array.of(3))
-    await once(events, 'data')
-    assert.deepEqual(received.splice(0), [1])
-    outputGate.open()
-    await once(events, 'data')
-    assert.deepEqual(received.splice(0), [2, 3])
-  }
-})
-
-test('a server that stops behind its gate closes the connection without the held bytes', async (t) => {
-  const { connection, outputGate, events, received, there } = await connectToGated(t)
-  connection.write(Uint8Array.of(1))
-  outputGate.shut()
-  connection.write(Uint8Array.of(2))
-  there.stop()
-  await once(events, 'close')
-  assert.deepEqual(received, [1])
-})
-
-test('a closed connection delivers all its bytes, although the gate shuts while it flushes', async (t) => {
-  const { connection, outputGate, events, received } = await connectToGated(t)
-  connection.write(new Uint8Array(RING_BYTES + 100))
-  connection.close()
-  outputGate.shut()
-  await once(events, 'close')
-  assert.equal(received.length, RING_BYTES + 100)
 })

@@ -2,9 +2,6 @@
  * A `Connection` between two threads of one process, which spares an embedded client the system calls of TCP. The bytes
  * pass through shared memory. A message port carries none: it keeps the event loop alive as a socket would, and closes
  * when either side does, also if its thread dies.
- *
- * While the server's output gate is shut, its bytes enter the ring behind a mark, which the client passes only once the
- * mark's ticket is released. So a response need not wait for the server's thread to learn of the end of its write.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import { failure, invariant, type Failure } from '../../base/index.ts'
@@ -12,7 +9,6 @@ import type { Address, CertificateRules, Connection, ConnectionHandlers } from '
 import { UNREAD_MS, WRITE_LIMIT_BYTES } from './connection.ts'
 import { requiresCertificate, WITHOUT_TLS } from './peer-certificate.ts'
 import { createRingMemory, SharedRing } from './shared-ring.ts'
-import { SharedTickets } from './shared-tickets.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 import { waitAsync } from './wait-async.ts'
@@ -20,31 +16,23 @@ import { waitAsync } from './wait-async.ts'
 /** One side of a connection. It can be posted to another thread, with `port` in the transfer list. */
 export type ConnectionEnd = {
   readonly address: Address
-  readonly side: typeof CLIENT | typeof SERVER
+  readonly side: 0 | 1
   /** The memory of the ring that each side writes. */
   readonly rings: readonly [SharedArrayBuffer, SharedArrayBuffer]
-  /** For each side a counter on which it waits, and then `IS_RESET` and the mark. */
+  /** For each side a counter on which it waits, and then `IS_RESET`. */
   readonly signals: Int32Array
-  /** The memory of the server's tickets. */
-  readonly tickets: ArrayBufferLike
   readonly port: MessagePort
 }
 
-const CLIENT = 0
-const SERVER = 1
-/** The server's bytes from `MARK_POSITION` on were written under `MARK_TICKET`. */
-const [IS_RESET, MARK_POSITION, MARK_TICKET, SIGNALS] = [2, 3, 4, 5]
+const IS_RESET = 2
 
-export function createConnectionEnds(
-  address: Address,
-  tickets: ArrayBufferLike,
-): readonly [ConnectionEnd, ConnectionEnd] {
+export function createConnectionEnds(address: Address): readonly [ConnectionEnd, ConnectionEnd] {
   const { port1, port2 } = new MessageChannel()
   const rings = [createRingMemory(), createRingMemory()] as const
-  const signals = new Int32Array(new SharedArrayBuffer(SIGNALS * Int32Array.BYTES_PER_ELEMENT))
+  const signals = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT))
   return [
-    { address, side: CLIENT, rings, signals, tickets, port: port1 },
-    { address, side: SERVER, rings, signals, tickets, port: port2 },
+    { address, side: 0, rings, signals, port: port1 },
+    { address, side: 1, rings, signals, port: port2 },
   ]
 }
 
@@ -69,9 +57,7 @@ class ThreadConnection implements Connection {
   readonly localAddress: Address
   readonly remoteAddress: Address
   readonly tlsIdentity = undefined
-  readonly honoursTickets: boolean
   readonly #end: ConnectionEnd
-  readonly #tickets: SharedTickets
   readonly #turns: Turns
   readonly #output: SharedRing
   readonly #input: SharedRing
@@ -86,9 +72,7 @@ class ThreadConnection implements Connection {
 
   constructor(end: ConnectionEnd, turns: Turns) {
     this.localAddress = this.remoteAddress = end.address
-    this.honoursTickets = end.side === SERVER
     this.#end = end
-    this.#tickets = new SharedTickets(end.tickets)
     this.#turns = turns
     this.#output = new SharedRing(end.rings[end.side])
     this.#input = new SharedRing(end.rings[end.side === 0 ? 1 : 0])
@@ -101,7 +85,6 @@ class ThreadConnection implements Connection {
       if (this.#handlers === undefined) return this.reset()
       // The port may have closed already, and then reports that no more.
       if (this.#isPortClosed) this.#turns.later(() => this.#onPortClosed(), undefined)
-      if (this.#end.side === CLIENT) this.#turns.later(this.#pollReleases, undefined)
       return this.#turns.later(this.#poll, undefined)
     }
     // A port reports its closing only while it has a listener for messages.
@@ -171,26 +154,11 @@ class ThreadConnection implements Connection {
   readonly #poll = (): void => {
     const { signals, side } = this.#end
     const seen = Atomics.load(signals, side)
-    if (side === SERVER) this.#turns.promptly(this.#advance)
-    else this.#advance()
+    this.#advance()
     if (this.#state.type === 'closed') return
     const wait = waitAsync(signals, side, seen)
     if (wait.async) void wait.value.then(this.#poll)
     else this.#turns.later(this.#poll, undefined)
-  }
-
-  /** Runs whenever the release of a ticket may have made bytes readable. */
-  readonly #pollReleases = (): void => {
-    if (this.#state.type === 'closed') return
-    const wait = this.#tickets.lookAndWait(this.#advance)
-    if (wait.async) void wait.value.then(this.#pollReleases)
-    else this.#turns.later(this.#pollReleases, undefined)
-    // The connection may have closed during the look, before this wait began.
-    if (this.#isClosed()) this.#tickets.wakeAll()
-  }
-
-  #isClosed(): boolean {
-    return this.#state.type === 'closed'
   }
 
   readonly #advance = (): void => {
@@ -198,28 +166,16 @@ class ThreadConnection implements Connection {
     this.#send()
     const isSent = this.#queue.length === 0
     const { type } = this.#state
-    // A server closes only through its gate. So bytes are still held only if it has failed, and they are dropped.
-    const isDrained = type === 'draining' && this.#readableBytes() === 0
-    if ((type === 'flushing' && isSent) || isDrained) this.#finish(undefined)
+    if ((type === 'flushing' && isSent) || (type === 'draining' && this.#input.sizeBytes === 0)) this.#finish(undefined)
     if (type === 'open' && isSent && this.#wantsDrain) {
       this.#wantsDrain = false
       this.#turns.enter(() => this.#handlers?.onDrain(), undefined)
     }
   }
 
-  /** The order of the loads matters: the mark is at least as new as the bytes that are counted. */
-  #readableBytes(): number {
-    const { signals, side } = this.#end
-    const sizeBytes = this.#input.sizeBytes
-    if (side === SERVER || !this.#tickets.isHeld(Atomics.load(signals, MARK_TICKET))) return sizeBytes
-    // If this position is that of a later mark, the ticket has been released meanwhile.
-    const bytesBeforeMark = (Atomics.load(signals, MARK_POSITION) - this.#input.readPosition) | 0
-    return Math.max(0, Math.min(sizeBytes, bytesBeforeMark))
-  }
-
   /** Reads only what was there at the start, so that a fast sender cannot starve the event loop. */
   #receive(): void {
-    for (let left = this.#readableBytes(); left > 0;) {
+    for (let left = this.#input.sizeBytes; left > 0;) {
       const { type } = this.#state
       if (type === 'closed' || (this.#isPaused && type !== 'flushing')) return
       const bytes = this.#input.read(left)
@@ -233,10 +189,7 @@ class ThreadConnection implements Connection {
   readonly #onData = (bytes: Uint8Array): void => this.#handlers?.onData(bytes)
 
   #send(): void {
-    if (this.#queue.length === 0) return
     const before = this.#queuedBytes
-    // A close has passed the gate, and so have the bytes before it. Under a new ticket, the client would drop them.
-    const ticket = this.#end.side === SERVER && this.#state.type !== 'flushing' ? this.#mark() : undefined
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
       const count = this.#output.write(first)
       this.#queuedBytes -= count
@@ -244,18 +197,7 @@ class ThreadConnection implements Connection {
       else if (count > 0) this.#queue[0] = first.subarray(count)
       else break
     }
-    if (this.#queuedBytes === before) return
-    if (ticket === undefined || !this.#tickets.wakeOnRelease(ticket)) this.#wake(1 - this.#end.side)
-  }
-
-  /** Puts the bytes that follow under the newest ticket, and returns it. Every earlier one is released. */
-  #mark(): number {
-    const { signals } = this.#end
-    const ticket = this.#tickets.newest()
-    if (Atomics.load(signals, MARK_TICKET) === ticket) return ticket
-    Atomics.store(signals, MARK_POSITION, this.#output.writePosition)
-    Atomics.store(signals, MARK_TICKET, ticket)
-    return ticket
+    if (this.#queuedBytes !== before) this.#wake(1 - this.#end.side)
   }
 
   #wake(side: number): void {
@@ -271,9 +213,8 @@ class ThreadConnection implements Connection {
     this.#queuedBytes = 0
     this.#forget()
     this.#end.port.close()
-    // Releases this side's waiters.
+    // Releases this side's waiter.
     this.#wake(this.#end.side)
-    if (this.#end.side === CLIENT) this.#tickets.wakeAll()
     this.#turns.later((why) => this.#handlers?.onClose(why), reason)
   }
 

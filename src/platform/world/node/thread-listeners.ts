@@ -4,21 +4,19 @@
  */
 import { receiveMessageOnPort, type MessagePort } from 'node:worker_threads'
 import type { Address, Connection, ConnectionHandlers } from '../index.ts'
-import type { SharedTickets } from './shared-tickets.ts'
 import { adoptEnd, createConnectionEnds, type ConnectionEnd } from './thread-connection.ts'
 import type { Turns } from './turns.ts'
 
-type Announcement = { readonly address: Address; readonly isListening: boolean; readonly tickets: ArrayBufferLike }
+type Announcement = { readonly address: Address; readonly isListening: boolean }
 type Accept = (connection: Connection) => ConnectionHandlers
 
 /** Offers a listener to the host thread, until the returned function is called. */
 export type OfferListener = (address: Address, accept: Accept) => () => void
 
 /** The worker's side. `port` leads to `routeToThread`. */
-export function acceptFromHost(port: MessagePort, turns: Turns, tickets: SharedTickets): OfferListener {
+export function acceptFromHost(port: MessagePort, turns: Turns): OfferListener {
   const listeners = new Map<Address, Accept>()
-  const announce = (address: Address, isListening: boolean): void =>
-    port.postMessage({ address, isListening, tickets: tickets.cells.buffer } satisfies Announcement, [])
+  const announce = (announcement: Announcement): void => port.postMessage(announcement, [])
   port.on('message', (end: ConnectionEnd) => {
     const accept = listeners.get(end.address)
     if (accept === undefined || turns.stopped) end.port.close()
@@ -27,21 +25,21 @@ export function acceptFromHost(port: MessagePort, turns: Turns, tickets: SharedT
   port.unref()
   return (address, accept) => {
     listeners.set(address, accept)
-    announce(address, true)
+    announce({ address, isListening: true })
     return () => {
       listeners.delete(address)
-      announce(address, false)
+      announce({ address, isListening: false })
     }
   }
 }
 
-/** The addresses on which each of this thread's workers listens, each with the tickets of its World. */
-const threads = new Map<MessagePort, Map<Address, ArrayBufferLike>>()
+/** The addresses on which each of this thread's workers listens. */
+const threads = new Map<MessagePort, Set<Address>>()
 
 /** The host's side. Call the returned function once the worker has exited. */
 export function routeToThread(port: MessagePort): () => void {
   // Bun and Deno keep their sockets: this was tested only on Node.js.
-  if (!('bun' in process.versions || 'deno' in process.versions)) threads.set(port, new Map())
+  if (!('bun' in process.versions || 'deno' in process.versions)) threads.set(port, new Set())
   return () => {
     threads.delete(port)
     port.close()
@@ -54,12 +52,11 @@ export function dialThread(address: Address): ConnectionEnd | undefined {
     // Read here, because a listener for messages might run only after the first dial.
     for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) {
       const announcement = next.message as Announcement
-      if (announcement.isListening) addresses.set(announcement.address, announcement.tickets)
+      if (announcement.isListening) addresses.add(announcement.address)
       else addresses.delete(announcement.address)
     }
-    const tickets = addresses.get(address)
-    if (tickets === undefined) continue
-    const [own, other] = createConnectionEnds(address, tickets)
+    if (!addresses.has(address)) continue
+    const [own, other] = createConnectionEnds(address)
     port.postMessage(other, [other.port])
     return own
   }

@@ -22,8 +22,6 @@ export interface Turns {
   /** Runs `callback(value)` in a later turn of its own. */
   later<T>(callback: (value: T) => void, value: T): void
   readonly endOfTurn: (callback: () => void) => void
-  /** Runs `work`, and then its `endOfTurn` callbacks at once, unless others are pending. That spares an immediate. */
-  promptly(work: () => void): void
   readonly fail: (violation: InvariantViolation) => void
   /** Stops all callbacks and runs those that `onStop` registered. Further calls do nothing. */
   readonly stop: () => void
@@ -107,12 +105,6 @@ export function createTurns(onFail: (violation: InvariantViolation) => void, onT
       if (scheduled) return
       scheduled = true
       time().setImmediate(drain)
-    },
-    promptly(work) {
-      if (scheduled) return work()
-      scheduled = true
-      work()
-      return drain()
     },
     fail,
     stop,

@@ -1,30 +1,23 @@
 /**
  * Shared memory through which the WAL's thread gets one small write, and returns its result. That spares two messages.
  * The thread sleeps on a doorbell in the same memory, which rings for messages too. `SLOT_PROGRAM` is its side.
- * It also releases the write's ticket, if all bytes were written: the file's writes are durable when they return.
  */
-import { TICKET_CELL, type Tickets } from '../index.ts'
 import { waitAsync } from './wait-async.ts'
 
 const SLOT_BYTES = 65_536
 const HEADER_BYTES = 64
 /** Indexes of `cells`: how many calls were made, and whether the slot has a write. */
 const [DOORBELL, IS_BUSY] = [0, 1]
-/** Indexes of `numbers`. `TICKET` is NaN for a write without one. */
-const [FD, LENGTH, OFFSET, WRITTEN, TICKET] = [0, 1, 2, 3, 4]
+/** Indexes of `numbers`. */
+const [FD, LENGTH, OFFSET, WRITTEN] = [0, 1, 2, 3]
 /** In place of the bytes written: the error comes as a message. */
 const FAILED = -1
 
-type SlotMemory = {
-  readonly cells: Int32Array
-  readonly numbers: Float64Array
-  readonly bytes: Uint8Array
-  readonly tickets: Int32Array
-}
+type SlotMemory = { readonly cells: Int32Array; readonly numbers: Float64Array; readonly bytes: Uint8Array }
 
 /** Defines `serve`, which calls `onMessage` for each ring that is not for the slot, until that returns false. */
 export const SLOT_PROGRAM: string = `
-function serve({ cells, numbers, bytes, tickets }, onMessage) {
+function serve({ cells, numbers, bytes }, onMessage) {
   for (let served = 0; ; served = (served + 1) | 0) {
     while (Atomics.load(cells, ${DOORBELL}) === served) Atomics.wait(cells, ${DOORBELL}, served)
     if (Atomics.load(cells, ${IS_BUSY}) === 0) {
@@ -33,10 +26,6 @@ function serve({ cells, numbers, bytes, tickets }, onMessage) {
     }
     const result = perform(['writev', numbers[${FD}], [bytes.subarray(0, numbers[${LENGTH}])], numbers[${OFFSET}]])
     numbers[${WRITTEN}] = typeof result === 'number' ? result : ${FAILED}
-    if (result === numbers[${LENGTH}] && !Number.isNaN(numbers[${TICKET}])) {
-      Atomics.store(tickets, ${TICKET_CELL.released}, numbers[${TICKET}])
-      if (Atomics.exchange(tickets, ${TICKET_CELL.isAwaited}, 0) === 1) Atomics.notify(tickets, ${TICKET_CELL.released})
-    }
     Atomics.store(cells, ${IS_BUSY}, 0)
     Atomics.notify(cells, ${IS_BUSY})
     if (typeof result !== 'number') parentPort.postMessage(result)
@@ -49,15 +38,15 @@ export class WriteSlot {
   readonly #onWritten: (sizeBytes: number) => void
   #isAwaited = false
 
-  constructor(tickets: Tickets, onWritten: (sizeBytes: number) => void) {
+  constructor(onWritten: (sizeBytes: number) => void) {
     const buffer = new SharedArrayBuffer(HEADER_BYTES + SLOT_BYTES)
-    const [cells, numbers] = [new Int32Array(buffer, 0, 2), new Float64Array(buffer, 8, 5)]
-    this.memory = { cells, numbers, bytes: new Uint8Array(buffer, HEADER_BYTES), tickets: tickets.cells }
+    const [cells, numbers] = [new Int32Array(buffer, 0, 2), new Float64Array(buffer, 8, 4)]
+    this.memory = { cells, numbers, bytes: new Uint8Array(buffer, HEADER_BYTES) }
     this.#onWritten = onWritten
   }
 
   /** Returns false if the bytes do not fit. The thread must have completed every earlier call. */
-  offer(fd: number, parts: readonly Uint8Array[], offset: number, ticket: number | undefined): boolean {
+  offer(fd: number, parts: readonly Uint8Array[], offset: number): boolean {
     const { cells, numbers, bytes } = this.memory
     let length = 0
     for (const part of parts) length += part.length
@@ -70,7 +59,6 @@ export class WriteSlot {
     numbers[FD] = fd
     numbers[LENGTH] = length
     numbers[OFFSET] = offset
-    numbers[TICKET] = ticket ?? Number.NaN
     this.#isAwaited = true
     Atomics.store(cells, IS_BUSY, 1)
     // Before the ring, so that the result cannot come first.
