@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- performance [SECTION...] [--write]` prints the tables of docs/performance.md, and with `--write` updates
- * that page after each section. Sections run in separate processes, so one that fails or hangs does not affect the
- * others; the exit code is then 1.
+ * that page after each section, and then the README's figures. Sections run in separate processes, so one that fails or
+ * hangs does not affect the others; the exit code is then 1.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,11 +9,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setupOf, updatePage, type Block } from './page.ts'
+import { updateReadme } from './readme.ts'
 import type { Effort } from './section.ts'
 import { SECTIONS } from './sections.ts'
 
 const CHILD = fileURLToPath(new URL('child.js', import.meta.url))
 const PAGE = new URL('../../../docs/performance.md', import.meta.url)
+const README = new URL('../../../README.md', import.meta.url)
 /** About twice what the longest section takes on two idle cores. */
 const SECTION_LIMIT_MS = 660_000
 
@@ -37,6 +39,8 @@ export async function benchPerformance(wanted: readonly string[], effort: Effort
     )
     process.exitCode = 1
   }
+  if (shouldWrite && blocks.some(({ name }) => name === 'embedded'))
+    writeFileSync(README, updateReadme(readFileSync(README, 'utf8'), readFileSync(PAGE, 'utf8')))
 }
 
 /** Compares with the version of Skein that is built in `directory`. */

@@ -54,13 +54,23 @@ ${others} % of the cores during a section.
 deferred work. The ratio is Skein's rate divided by the first peer's, followed by its range over the rounds.`
 }
 
-/** Replaces the `fresh` sections in the page and keeps its others. `order` lists the names of all sections. */
-export function updatePage(page: string, fresh: readonly Block[], order: readonly string[]): string {
+function generatedRange(page: string): readonly [begin: number, end: number] {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)]
   if (begin < 0 || end < begin) throw new Error(`the page lacks ${BEGIN} or ${END}`)
-  const kept = [...page.slice(begin, end).matchAll(BLOCK)].map(([, conditions = '', markdown = '']): Block =>
+  return [begin, end]
+}
+
+/** Returns the sections of the page's generated part. */
+export function blocksOf(page: string): readonly Block[] {
+  return [...page.slice(...generatedRange(page)).matchAll(BLOCK)].map(([, conditions = '', markdown = '']): Block =>
     Object.assign(JSON.parse(conditions) as Block, { markdown }),
   )
+}
+
+/** Replaces the `fresh` sections in the page and keeps its others. `order` lists the names of all sections. */
+export function updatePage(page: string, fresh: readonly Block[], order: readonly string[]): string {
+  const [begin, end] = generatedRange(page)
+  const kept = blocksOf(page)
   const blocks = order.flatMap((name) => [...fresh, ...kept].find((block) => block.name === name) ?? [])
   const sections = blocks.map(({ markdown, ...conditions }) => `<!-- ${JSON.stringify(conditions)} -->\n\n${markdown}`)
   return page.slice(0, begin) + [BEGIN, setupOf(blocks, 'full'), ...sections, page.slice(end)].join('\n\n')

@@ -1,10 +1,12 @@
-/** Tests how `npm run bench -- performance --write` updates docs/performance.md. */
+/** Tests how `npm run bench -- performance --write` updates docs/performance.md and the README. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { markdownOf, updatePage, type Block } from '../../bench/performance/page.ts'
+import { updateReadme } from '../../bench/performance/readme.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/performance.md', import.meta.url), 'utf8')
+const README = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8')
 const ORDER = ['first', 'second'] as const
 
 function block(name: string, rate: string, othersPercent: number): Block {
@@ -30,4 +32,14 @@ test('rerunning a section replaces it, keeps the others and restates the setup',
 
 test('a page without the markers is rejected', () => {
   assert.throws(() => updatePage('# Performance\n', [], ORDER), /lacks/)
+})
+
+test('the README has the figures of the generated page', () => {
+  assert.equal(updateReadme(README, PAGE), README)
+})
+
+test('a new measurement reaches the README, and a missing one is refused', () => {
+  const remeasured = PAGE.replace(/^\| lone puts .*/m, '| lone puts | 1 | 2 | 0.50 |')
+  assert.match(updateReadme(README, remeasured), /^\| Lone puts a second +\| 1 +\| SQLite: 2 +\|$/m)
+  assert.throws(() => updateReadme(README, PAGE.replace(/^\| lone puts .*\n/m, '')), /"lone puts" was not measured/)
 })
