@@ -24,7 +24,11 @@ describe("PostgreSQL's primary", { skip: missingDatabases(), concurrency: true }
   let ofSpace: readonly string[]
   before(async () => {
     ofSpace = (await freePorts(4)).map((port) => `127.0.0.1:${port}`)
-    cluster = await startCluster(4, (place) => ({ listenSpaces: { databases: ofSpace[place] ?? '' } }))
+    // Patroni may run as another user, and has no key.
+    cluster = await startCluster(4, (place) => ({
+      allowAnonymous: true,
+      listenSpaces: { databases: ofSpace[place] ?? '' },
+    }))
     await using client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
     await client.spaces.create('databases')
   })
