@@ -40,13 +40,18 @@ export async function update<T>(call: UpdateCall<T>): Promise<Updated<T>> {
   const locks = new LockHolder(transactions.locks, transactions.world.clock)
   try {
     const acquired = locks.acquire([], new Set([name]))
-    if (acquired === undefined) return await compareAndSwap(call, deadline, locks, name, undefined)
+    if (acquired === undefined && locks.drained() === undefined)
+      return await compareAndSwap(call, deadline, locks, name, undefined)
     const commitsBefore = locks.commitsOf(name)
     const gaveUp = (): SkeinError =>
       locks.commitsOf(name) > commitsBefore
         ? contended(key, 'this client’s earlier writes to it took until the timeout')
         : stalled(key)
-    await deadline.race(acquired, gaveUp)
+    // A function may have released the lock before its commit has ended.
+    await deadline.race(
+      Promise.resolve(acquired).then(async () => locks.drained()),
+      gaveUp,
+    )
     if (deadline.isNear()) throw gaveUp()
     return await compareAndSwap(call, deadline, locks, name, locks.latest(name))
   } finally {

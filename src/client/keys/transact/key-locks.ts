@@ -135,6 +135,8 @@ export class LockHolder {
   onCommitted(name: string, latencyMs: number, commitsPerRest: number): void {
     const lock = this.#lockOf(name)
     lock.commits++
+    // Its response may overtake those of the pipeline before it.
+    if (this.isHolding()) lock.uncommitted = undefined
     const restMs = extendStreak(lock.streak, latencyMs, commitsPerRest)
     if (restMs > 0 && lock.users > 1) this.#restMs = restMs
   }

@@ -7,7 +7,7 @@ import { failure, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
 import { codecs, type Tx } from '../../index.ts'
 import type { Deadline } from '../deadline.ts'
-import { keyStateOf, LockHolder } from './key-locks.ts'
+import { keyStateOf, LockHolder, UNCOMMITTED } from './key-locks.ts'
 import { MemoryStore, space, table, unconnected } from './memory-store.testkit.ts'
 import { drawProgram, interpret, KEYS, runProgram } from './programs.testkit.ts'
 import { NO_HINT, ReadSet, type Hint } from './read-set.ts'
@@ -64,6 +64,28 @@ test('a run commits only where it would have read the same, and has then its net
       if (!isDeepStrictEqual(actual, expected)) assert.deepEqual(actual, expected)
     }
   })
+})
+
+test('a run on an uncommitted write commits only over exactly that state', async () => {
+  const stored = [
+    table.op.put('a', 1),
+    table.op.put('a', 2),
+    table.op.put('a', 1, { ttlSeconds: 60 }),
+    table.op.delete('a'),
+  ]
+  const commitsOver = async (value: Uint8Array | undefined): Promise<boolean[]> => {
+    const state = keyStateOf(utf8('a'), value && { value, modRevision: UNCOMMITTED, lease: 0n }, UNCOMMITTED)
+    const run = runOn(new MemoryStore(), { type: 'assume', keys: new Map([['a', state]]) })
+    await run.call(async (tx) => tx.get(table, 'a'))
+    const compares = run.reads.compares().map((compare) => ({ compare, space }))
+    return stored.map((operation) => {
+      const memory = new MemoryStore()
+      memory.commit({ compares: [], operations: [operation] })
+      return memory.commit({ compares, operations: [] }) !== undefined
+    })
+  }
+  assert.deepEqual(await commitsOver(utf8('1')), [true, false, false, false])
+  assert.deepEqual(await commitsOver(undefined), [false, false, false, true])
 })
 
 test('no use of a key is mixed with a nested transaction on it, even if the function catches the refusal', async () => {

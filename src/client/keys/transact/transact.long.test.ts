@@ -189,6 +189,41 @@ clusterTest(
   },
 )
 
+clusterTest('an update waits for the pipelined commits on its key', async ({ clients: [ann] }) => {
+  const view = numbersOf(ann)
+  const updates: Promise<unknown>[] = []
+  await times(20, async (i) => {
+    await ann.transact(async (tx) => add(tx, view, 'hot'))
+    if (i < 3) updates.push(view.update('hot', (n = 0) => n + 1, { attempts: 1 }))
+  })
+  await Promise.all(updates)
+  assert.equal((await view.get('hot'))?.value, 23)
+})
+
+clusterTest(
+  'a hot key costs two runs for each function, also with a TTL or a large value',
+  async ({ clients: [ann] }) => {
+    const view = ann.with<{ n: number; padding: string }>({ prefix: 'padded/' })
+    for (const [key, length, options] of [
+      ['plain', 0, {}],
+      ['leased', 0, { ttlSeconds: 600 }],
+      ['large', 800_000, {}],
+    ] as const) {
+      await view.put(key, { n: 0, padding: 'x'.repeat(length) }, options)
+      const [before, count] = [await view.get(key), length === 0 ? 100 : 5]
+      let runs = 0
+      const change = async (tx: Tx): Promise<void> => {
+        const { n = 0, padding = '' } = (await tx.get(view, key)) ?? {}
+        tx.do(view.op.put(key, { n: n + 1, padding }))
+        runs++
+      }
+      await times(count, async () => ann.transact(change))
+      const after = await view.get(key)
+      assert.deepEqual([after?.value.n, after?.lease, runs], [count, before?.lease, 2 * count - 1], key)
+    }
+  },
+)
+
 clusterTest('functions that insert into the range that they count take turns', async ({ clients: [ann] }) => {
   const view = numbersOf(ann)
   let runs = 0
