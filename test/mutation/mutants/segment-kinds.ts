@@ -127,10 +127,13 @@ export const SEGMENT_KIND_MUTANTS: readonly Mutant[] = [
     ['src/client/undo/revert-job.ts', 'name === packedDueKey ?', "name === '' ?"],
   ),
   inTest(
-    'stream-unpaced',
-    'the leader wakes a worker for each job of a stream',
-    { file: STREAM_TESTS, name: 'a stream costs few calls with a worker in another process' },
-    ['src/cluster/member/requests/job-waiters.ts', 'if (delayMs > 0) return', 'if (delayMs < 0) return'],
+    'stream-never-pauses',
+    'a producer paces although other processes claim its jobs',
+    {
+      file: 'src/client/queue/dispatch/push-stream.test.ts',
+      name: 'pacing pauses while other processes claim the jobs of a stream',
+    },
+    [STREAM, 'if (this.#isPacing) this.#unclaimed++', ''],
   ),
   inTest(
     'stream-waits-for-response',

@@ -308,6 +308,7 @@ export class Dispatcher implements EagerTaker {
       const nowMs = session.world.clock.wallMs()
       try {
         const taken = request.settle(results, token)
+        this.eagerTakes.onClaimed(taken.length)
         const terms = { lease, token, sinceMs: nowMs, defaults: session.settings.defaults }
         const claims = taken.map((one) => claimOf(session.records, one, terms))
         return admit(

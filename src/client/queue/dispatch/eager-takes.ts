@@ -81,6 +81,10 @@ export class EagerTakes implements SendListener<Push> {
     return slots
   }
 
+  onClaimed(jobs: number): void {
+    this.#stream.onClaimed(jobs)
+  }
+
   /** Whether `sendBehindPush` may wait beyond this turn. */
   isPacing(): boolean {
     return this.#stream.isPacing()

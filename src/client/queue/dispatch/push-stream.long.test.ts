@@ -1,4 +1,4 @@
-/** Tests how the workers' requests, and the leader's wake-ups, are paced in a stream of awaited pushes. */
+/** Tests how the workers' requests are paced in a stream of awaited pushes. */
 import assert from 'node:assert/strict'
 import type { Client, PushOptions } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
@@ -27,8 +27,7 @@ async function stream(
 /** A round trip takes 2 ms here, so few jobs gather. Without pacing, a push costs at least two calls. */
 const CASES = [
   ['a stream costs few calls with the producer’s own worker', { own: 48, other: 0, mostCalls: 1.4 }],
-  ['a stream costs few calls with workers in two processes', { own: 16, other: 16, mostCalls: 1.9 }],
-  ['a stream costs few calls with a worker in another process', { own: 0, other: 48, mostCalls: 1.6 }],
+  ['a stream costs few calls with workers in two processes', { own: 16, other: 16, mostCalls: 2.3 }],
   ['a stream costs few calls with few slots', { own: 4, other: 4, mostCalls: 2.3 }],
   ['a stream costs few calls with one slot', { own: 1, other: 0, mostCalls: 2.3 }],
 ] as const

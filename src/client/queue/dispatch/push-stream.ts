@@ -12,11 +12,17 @@ import type { Session } from '../session.ts'
 const MIN_PUSHES = 3
 /** A `take` claims up to 16 jobs, which leaves room for two of other producers. */
 const MAX_GATHERED_JOBS = 14
-/** Far below the 50 ms after which the leader wakes a second worker. */
-const MAX_WAIT_MS = 8
+/** Below the 50 ms after which the leader wakes a second worker. */
+const MAX_WAIT_MS = 20
 /** With slower pushes or fewer idle slots, so few jobs would gather that an eager take for each costs less. */
-const MAX_GAP_MS = 4
+const MAX_GAP_MS = 10
 const MIN_ROOM = 8
+/**
+ * Without an eager take, the leader may wake workers in other processes, whose takes and completions share no fsync with a
+ * push. That costs more than pacing saves, so it pauses once they have claimed so many of the stream's jobs.
+ */
+const MAX_LOST_JOBS = 2 * MAX_GATHERED_JOBS
+const PAUSE_MS = 30_000
 
 export class PushStream {
   readonly #world: Session['world']
@@ -30,6 +36,9 @@ export class PushStream {
   /** The pushes since requests were last sent, and the monotonic time of that. */
   #gathered = { jobs: 0, sinceMs: 0 }
   #timer: Timer | undefined
+  /** The paced pushes, less the jobs that this client has claimed since. */
+  #unclaimed = 0
+  #pausedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(world: Session['world']) {
     this.#world = world
@@ -44,12 +53,22 @@ export class PushStream {
     this.#length = this.#awaitsPush ? this.#length + 1 : 0
     this.#awaitsPush = false
     const nowMs = this.#world.clock.monotonicMs()
-    this.#isPacing = this.#length >= MIN_PUSHES && room >= MIN_ROOM && nowMs - this.#pushedMs <= MAX_GAP_MS
+    if (this.#unclaimed > MAX_LOST_JOBS) {
+      this.#unclaimed = 0
+      this.#pausedUntilMs = nowMs + PAUSE_MS
+    }
+    const isStream = this.#length >= MIN_PUSHES && nowMs - this.#pushedMs <= MAX_GAP_MS
+    this.#isPacing = isStream && room >= MIN_ROOM && nowMs >= this.#pausedUntilMs
+    if (this.#isPacing) this.#unclaimed++
     this.#pushedMs = nowMs
     response.then(this.#onResponse, this.#onResponse)
     const isFull = ++this.#gathered.jobs >= Math.min(room, MAX_GATHERED_JOBS)
     const isLate = nowMs - this.#gathered.sinceMs >= MAX_WAIT_MS
     if (!this.#isPacing || isFull || isLate) this.#release()
+  }
+
+  onClaimed(jobs: number): void {
+    this.#unclaimed = Math.max(0, this.#unclaimed - jobs)
   }
 
   /** Calls `send` behind a later push, or when the stream ends. Call it only while `isPacing`. */

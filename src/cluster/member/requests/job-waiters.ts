@@ -1,20 +1,14 @@
 /**
  * Wait queues of idle workers, one per job queue. A new job wakes only the first worker, which avoids a thundering
- * herd. If the job is still unclaimed shortly after, the next worker is woken. In a stream of jobs, a wake-up
- * waits for several (`wake-pacer.ts`).
+ * herd. If the job is still unclaimed shortly after, the next worker is woken.
  */
-import { latin1, memoizeRecent } from '../../../platform/base/index.ts'
+import { latin1 } from '../../../platform/base/index.ts'
 import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
-import { MAX_GATHERED_JOBS, WakePacer } from './wake-pacer.ts'
 
 /** Time for a woken worker to claim its job before the next one is woken. */
 const CLAIM_TIMEOUT_MS = 50
-/** The same for the other jobs that have gathered for that worker, which may have too few slots for them. */
-const GATHERED_TIMEOUT_MS = 12
-/** Many idle workers tend to have a slot or two each, and gain nothing if jobs gather. */
-const MAX_GATHERING_WORKERS = 4
 /**
  * Fallback interval for polling a job queue, since some changes, such as an installed Raft snapshot, send no
  * notification.
@@ -22,8 +16,6 @@ const MAX_GATHERING_WORKERS = 4
 const POLL_MS = 1_000
 const MAX_WOKEN = 100
 const MAX_PACKED = 256
-/** A queue whose pacer is evicted only has to show its stream again. */
-const MAX_PACERS = 1_000
 
 export interface JobWaiters {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. The worker prefetches `spare` packed jobs. */
@@ -33,10 +25,9 @@ export interface JobWaiters {
 
 type WaitQueue = {
   readonly queue: Uint8Array
-  readonly pacer: WakePacer
   /** The waiting workers in order, each with the number of packed jobs that it prefetches. */
   readonly callers: Map<() => void, number>
-  /** The jobs for which a worker was woken, each with the time at which the next is. */
+  /** The jobs for which a worker was woken, and when. */
   woken: Map<string, number>
   /** When its first worker began to wait. */
   readonly sinceMs: number
@@ -48,8 +39,6 @@ export function createJobWaiters(
   replica: Pick<Replica, 'store' | 'timeMs' | 'onJobs'>,
 ): JobWaiters {
   const waitQueues = new Map<string, WaitQueue>()
-  /** They outlast a wait queue, which ends when its last worker is woken. */
-  const pacerOf = memoizeRecent(MAX_PACERS, (_name: string) => new WakePacer())
   let isScheduled = false
 
   const scheduleWake = (): void => {
@@ -63,10 +52,9 @@ export function createJobWaiters(
 
   const wakeWorkers = (waitQueue: WaitQueue): void => {
     const nowMs = world.clock.monotonicMs()
-    const gathered = waitQueue.pacer.isStreaming() ? MAX_GATHERED_JOBS : 0
-    const wanted = Math.max(waitQueue.callers.size, gathered) + waitQueue.woken.size
+    const wanted = waitQueue.callers.size + waitQueue.woken.size
     const spares = [...waitQueue.callers.values()].reduce((sum, spare) => sum + spare, 0)
-    const { items, packed, nextInMs, mayGather } = findReadyJobs(
+    const { items, packed, nextInMs } = findReadyJobs(
       replica,
       waitQueue.queue,
       Math.min(MAX_WOKEN, wanted),
@@ -74,38 +62,25 @@ export function createJobWaiters(
       // The next job's take deletes the keys of finished groups too, so a busy queue needs no take for that alone.
       nowMs - waitQueue.sinceMs >= POLL_MS,
     )
-    const ready = [...packed, ...items]
-    const isGatherable = mayGather === true && waitQueue.callers.size <= MAX_GATHERING_WORKERS
-    const newJobs = isGatherable ? ready.filter((item) => !waitQueue.woken.has(item)).length : 0
-    const wasGathering = waitQueue.pacer.isGathering()
-    const delayMs = waitQueue.pacer.delayMs(newJobs, nowMs)
-    if (delayMs > 0) return wakeLater(waitQueue, Math.min(delayMs, nextInMs))
-    const isForOne = wasGathering && newJobs > 0
-    let isAnyWoken = false
     const woken = new Map<string, number>()
     let prefetched = 0
-    for (const [i, item] of ready.entries()) {
-      const untilMs = waitQueue.woken.get(item)
+    for (const [i, item] of [...packed, ...items].entries()) {
+      const sinceMs = waitQueue.woken.get(item)
       const [[wake, spare = 0] = []] = waitQueue.callers
-      if (untilMs !== undefined && nowMs < untilMs) woken.set(item, untilMs)
-      else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs + CLAIM_TIMEOUT_MS)
-      else if (isForOne && isAnyWoken && untilMs === undefined) woken.set(item, nowMs + GATHERED_TIMEOUT_MS)
+      if (sinceMs !== undefined && nowMs - sinceMs < CLAIM_TIMEOUT_MS) woken.set(item, sinceMs)
+      else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs)
       else if (wake !== undefined) {
         prefetched = spare
-        isAnyWoken = true
-        woken.set(item, nowMs + CLAIM_TIMEOUT_MS)
+        woken.set(item, nowMs)
         waitQueue.callers.delete(wake)
         wake()
       }
     }
     waitQueue.woken = woken
-    return wakeLater(waitQueue, Math.min(POLL_MS, nextInMs, Math.min(...woken.values()) - nowMs))
-  }
-
-  const wakeLater = (waitQueue: WaitQueue, inMs: number): void => {
     waitQueue.timer?.cancel()
     if (waitQueue.callers.size === 0) return void waitQueues.delete(latin1(waitQueue.queue))
-    waitQueue.timer = world.clock.setTimer(Math.max(1, inMs), () => wakeWorkers(waitQueue))
+    const pauseMs = Math.min(woken.size > 0 ? CLAIM_TIMEOUT_MS : POLL_MS, Math.max(1, nextInMs))
+    waitQueue.timer = world.clock.setTimer(pauseMs, () => wakeWorkers(waitQueue))
   }
 
   const stopListening = replica.onJobs(scheduleWake)
@@ -120,14 +95,12 @@ export function createJobWaiters(
       const sinceMs = world.clock.monotonicMs()
       const waitQueue = waitQueues.get(name) ?? {
         queue,
-        pacer: pacerOf(name),
         callers: new Map(),
         woken: new Map(),
         sinceMs,
         timer: undefined,
       }
       waitQueues.set(name, waitQueue)
-      if (waitQueue.callers.size === 0) waitQueue.pacer.onIdle(sinceMs)
       waitQueue.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
       scheduleWake()
       return () => {
@@ -146,14 +119,6 @@ export function createJobWaiters(
   }
 }
 
-type ReadyJobs = {
-  readonly items: readonly string[]
-  readonly packed: readonly string[]
-  readonly nextInMs: number
-  /** Whether all of them were pushed, and no limit applies. Under a limit, a job that waits holds up the next. */
-  readonly mayGather?: boolean
-}
-
 /**
  * Returns up to `most` claimable jobs, the first packed ones that workers may prefetch, and the time until a delayed job
  * is due or a rate allows another start. It applies the same limits as `take`, so that no worker is woken in vain.
@@ -164,7 +129,7 @@ function findReadyJobs(
   limit: number,
   mostPacked: number,
   countsFinishedGroups: boolean,
-): ReadyJobs {
+): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
   if (
@@ -194,7 +159,6 @@ function findReadyJobs(
     items = plan.isUnconstrained ? ungrouped : turns.filter((item) => item !== undefined)
     packed = []
   }
-  const pushed = items.length
   // Only a take parks blocked groups, which may hide runnable ones, and deletes the keys of finished groups.
   const untidy = plan === undefined ? 0 : plan.blocked.length + (countsFinishedGroups ? plan.expired.length : 0)
   if (items.length + packed.length === 0 && untidy > 0) items.push('tidy')
@@ -212,8 +176,7 @@ function findReadyJobs(
     return items.push(latin1(item)) < limit
   })
   const planInMs = plan === undefined ? Infinity : plan.nextMs - timeMs()
-  const mayGather = items.length === pushed && (plan?.isUnconstrained ?? true)
-  return { items, packed, nextInMs: Math.min(nextInMs, planInMs), mayGather }
+  return { items, packed, nextInMs: Math.min(nextInMs, planInMs) }
 }
 
 /** Length of the timestamp prefix of a delayed job's index key. */
