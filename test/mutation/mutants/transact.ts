@@ -209,4 +209,43 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
       name: 'commits on a hot key are pipelined, each with a revision of its own',
     },
   },
+  {
+    name: 'pipeline-never-rests',
+    bug: 'a pipeline leaves other clients no gap',
+    edits: [
+      {
+        file: 'src/client/keys/transact/key-locks.ts',
+        text: ' && streak.length + pipeline.size + 1 < commitsPerRest',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/client/keys/transact/key-locks.test.ts',
+      name: 'the commit that ends a streak is not pipelined, so the key rests behind it',
+    },
+  },
+  {
+    name: 'pipeline-drops-lease',
+    bug: 'a commit on an uncommitted value removes the lease of an equal one',
+    edits: [
+      {
+        file: 'src/client/keys/transact/read-set.ts',
+        text: 'return hasValueWithoutLease(key, value)',
+        replacement: 'return hasValueWithoutLease(key, value).slice(0, 1)',
+      },
+    ],
+    test: {
+      file: 'src/client/keys/transact/run.test.ts',
+      name: 'a run on an uncommitted write commits only over exactly that state',
+    },
+  },
+  {
+    name: 'update-overtakes-pipeline',
+    bug: 'an update starts from a value that commits in flight replace',
+    edits: [{ file: 'src/client/watches/update.ts', text: '.then(async () => locks.drained())', replacement: '' }],
+    test: {
+      file: 'src/client/keys/transact/transact.long.test.ts',
+      name: 'an update waits for the pipelined commits on its key',
+    },
+  },
 ]

@@ -63,3 +63,17 @@ test('the holders of a key share its newest state, until one has a conflict', as
     }
   })
 })
+
+test('the commit that ends a streak is not pipelined, so the key rests behind it', () => {
+  const [all, clock] = [new Map(), manualClock()]
+  const first = new LockHolder(all, clock)
+  first.onCommitted('a', 1, 8)
+  const states = new Map([['a', keyStateOf(Uint8Array.of(97), undefined, -1)]])
+  const pipelined = Array.from({ length: 8 }, () => {
+    const holder = new LockHolder(all, clock)
+    const should = holder.shouldPipeline(['a'], 8)
+    if (should) holder.pipeline(states, new Promise(() => undefined))
+    return should
+  })
+  assert.deepEqual(pipelined, [true, true, true, true, true, true, false, false])
+})
