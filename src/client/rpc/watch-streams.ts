@@ -228,6 +228,8 @@ function created(shared: SharedStream, response: WatchResponse): void {
 function onRejected(shared: SharedStream, watched: WatchState, response: WatchResponse): void {
   const { servers, stream, all } = shared
   const why = rejectionOf(stream.address, response, watched.watcher.create().startRevision)
+  // A server that is cut off cannot tell whether a token or a permission still holds.
+  if (why.code === 'no-leader') return stream.failOver()
   if (mayTryNewToken(servers, watched, why, response)) {
     watched.newTokens++
     return stream.reopen()

@@ -347,6 +347,18 @@ describe('multiplexed watch streams', () => {
     })
   })
 
+  test('a watch that a server without a leader refuses moves to another', async () => {
+    const cancelReason = 'skein: this server knows no leader; as far as it knows, the token has expired: log in again'
+    const serve = (stream: Served, request: WatchRequest): void => {
+      if (stream.server === 'a') stream.answer({ created: true, canceled: true, watchId: -1, cancelReason })
+      else obliging()(stream, request)
+    }
+    await play(serve, async ({ streams, watch }) => {
+      await watch('k').started
+      assert.equal(streams.map(({ server }) => server).join(), 'a,b')
+    })
+  })
+
   test('a rejected or compacted watch does not affect others', async () => {
     const serve = (stream: Served, request: WatchRequest): void => {
       const why = ['', 'no', 'skein: this server has 200000 watches and takes no more']

@@ -61,4 +61,19 @@ export const LIVE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/storage/mvcc/transaction.ts', text: 'if (write.hasOverrun())', replacement: 'if (false)' }],
     test: { file: 'src/storage/mvcc/large-txn.test.ts', name: 'a large transaction is applied in time slices' },
   },
+  {
+    name: 'watch-ends-without-leader',
+    bug: 'a watch fails for good if a server without a leader doubts its token',
+    edits: [
+      {
+        file: 'src/client/rpc/watch-streams.ts',
+        text: "if (why.code === 'no-leader') return stream.failOver()",
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/client/watches/watch-streams.test.ts',
+      name: 'a watch that a server without a leader refuses moves to another',
+    },
+  },
 ]
