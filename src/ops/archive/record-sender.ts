@@ -18,7 +18,8 @@ import { inParallel, resultOf, unlessMissing } from './waits.ts'
 /** A record stays small, because it is also the answer to another server's request. */
 const MAX_INLINE_BYTES = 1024 * 1024
 const READ_BYTES = 256 * 1024
-const PARALLEL_CHUNKS = 4
+/** A request that hangs holds its place for seconds, and a backlog must still shrink while objects are written. */
+const PARALLEL_CHUNKS = 8
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 /** A data server keeps its view of the cluster in these. */
 export const METADATA_FILES: readonly string[] = ['metadata', 'metadata-delta']
