@@ -8,7 +8,6 @@ import { parsePlan } from './faults/plan.ts'
 import { TOPOLOGIES } from './topologies.ts'
 import type { Case, Workload } from './scenario.ts'
 import { scenarioOf } from './scenario-registry.ts'
-import { STEPS } from './scenarios/deploys/steps.ts'
 import { validateMix } from './scenarios/mixed/validate.ts'
 
 /** What is needed to replay a run. */
@@ -101,7 +100,7 @@ export function parseReproducer(text: string): Result<Reproducer> {
   if (typeof scenario !== 'string' || scenarioOf(scenario) === undefined)
     return refuse(`there is no scenario ${JSON.stringify(scenario)}`)
   if (!isCount(seed, 0, Number.MAX_SAFE_INTEGER)) return refuse('seed must be a whole number')
-  const wrong = validateWorkload(workload) ?? validateMix((workload as Workload).mix)
+  const wrong = validateWorkload(workload, scenarioOf(scenario)?.steps ?? []) ?? validateMix((workload as Workload).mix)
   if (wrong !== undefined) return refuse(wrong)
   const faults = parsePlan(plan)
   if (!faults.ok) return faults
@@ -123,7 +122,7 @@ function isSearch(value: unknown): value is ShrinkProgress {
 }
 
 /** Returns why the workload is invalid, or undefined. */
-function validateWorkload(workload: unknown): string | undefined {
+function validateWorkload(workload: unknown, knownSteps: readonly string[]): string | undefined {
   if (typeof workload !== 'object' || workload === null) return 'workload must be an object'
   const { servers, dataServers, clients, durationMs, isHopeless, trustsClocks, planet, only, steps } =
     workload as Record<string, unknown>
@@ -138,8 +137,8 @@ function validateWorkload(workload: unknown): string | undefined {
     return 'workload.trustsClocks must be true or false'
   if (planet !== undefined && !Object.keys(TOPOLOGIES).some((name) => name === planet))
     return `workload.planet must be one of ${Object.keys(TOPOLOGIES).join(', ')}`
-  if (steps !== undefined && !(Array.isArray(steps) && steps.every((step) => Object.hasOwn(STEPS, String(step)))))
-    return `workload.steps must be a list of ${Object.keys(STEPS).join(', ')}`
+  if (steps !== undefined && !(Array.isArray(steps) && steps.every((step) => knownSteps.includes(String(step)))))
+    return `workload.steps must be a list of ${knownSteps.join(', ') || 'no steps in this scenario'}`
   const isList =
     Array.isArray(only) && (only as readonly unknown[]).every((one) => typeof one === 'string' && /:\d+$/.test(one))
   return only === undefined || isList ? undefined : 'workload.only must be a list of operations, each `client:number`'

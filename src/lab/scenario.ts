@@ -46,7 +46,7 @@ export type Workload = {
   readonly trustsClocks?: boolean
   /** What runs in the scenario `mixed`. */
   readonly mix?: Mix
-  /** What the platform does in the scenarios `deploys` and `archive`, in order. */
+  /** What the platform does in a scenario with steps, in order. */
   readonly steps?: readonly string[]
   /** Restricts the run to these operations, each as `client:number`. Default: all. */
   readonly only?: readonly string[]
@@ -100,6 +100,8 @@ export interface Scenario {
   lossOf?(given: Case, run: ScenarioRun): Loss
   /** Minimum cluster size for which the scenario's checks hold. Default: 1. */
   readonly leastServers?: number
+  /** The names that `Workload.steps` may have. */
+  readonly steps?: readonly string[]
   /** Generates the case for a seed. `changes` override the workload before faults are drawn. */
   draw(seed: number, changes?: Partial<Workload>): Case
   run(given: Case, runOptions: ScenarioRunOptions): Promise<ScenarioRun>

@@ -24,6 +24,7 @@ const JOBS_MS = 60_000
 export const ARCHIVE: Scenario = {
   name: 'archive',
   summary: 'a server with continuous backup loses disks, is deployed and copied, and its bucket fails',
+  steps: Object.keys(STEPS),
   draw(seed, changes = {}) {
     const { backup = {} } = optionsOf(seed)
     const possible = Object.keys(STEPS).filter((name) => STEPS[name]?.needs?.({ to: '', ...backup }) !== false)

@@ -206,6 +206,7 @@ function drawSteps(seed: number, servers: number): readonly string[] {
 export const LOCAL_READS: Scenario = {
   name: 'local-reads',
   summary: 'embedded clients read on their own threads through elections, snapshots, restores and stops: linearizably',
+  steps: Object.keys(LOCAL_STEPS),
   draw(seed, changes = {}) {
     const { servers = seed % 4 < 2 ? 1 : 3 } = changes
     const steps = drawSteps(seed, servers)

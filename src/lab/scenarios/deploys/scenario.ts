@@ -27,6 +27,7 @@ const REST_MS = 30_000
 export const DEPLOYS: Scenario = {
   name: 'deploys',
   summary: 'a platform grows, moves, restarts and copies embedded servers: nothing is lost, and ready ones work',
+  steps: Object.keys(STEPS),
   draw(seed, changes = {}) {
     const draws = drawsOf(seed, 'deploys', 'shape')
     const { servers = draws.integer(0, 2) === 0 ? 1 : 3 } = changes
