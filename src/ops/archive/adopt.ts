@@ -9,7 +9,7 @@ import { refuseCluster } from './restore.ts'
 import { archiveNameOf, type ServerArchive } from './server-archive.ts'
 import { revisionAfter, skipEntry } from './skip.ts'
 import type { Candidate } from './succession.ts'
-import { takeOver } from './takeover.ts'
+import { Superseded, takeOver } from './takeover.ts'
 import { resultOf } from './waits.ts'
 import { canAnswerProbes, needsTarget, newWriterId } from './writer-id.ts'
 
@@ -83,7 +83,12 @@ export async function adopt(request: AdoptRequest): Promise<number> {
       return { revision, lastBreak: number + 1, logs: [] }
     }
     const ignore = async (): Promise<void> => undefined
-    await takeOver({ archive, id, role, onRecord: ignore, catchUp: ignore, onWait, prepare }, head)
+    await takeOver({ archive, id, role, onRecord: ignore, catchUp: ignore, onWait, prepare }, head).catch(
+      (error: unknown) => {
+        if (!(error instanceof Superseded)) throw error
+        refuse('contended', `another server has kept writing the archive in ${of.location}`, 'Stop it, and try again.')
+      },
+    )
     return lastMs
   })
 }

@@ -32,6 +32,9 @@ export type Takeover = {
   ) => Promise<Partial<ArchiveState> & Partial<Pick<NewRecord, 'holes'>>>
 }
 
+/** The archive has a newer image, from which the restore must begin again. */
+export class Superseded extends Error {}
+
 /** Throws `data-in-use` if the owner refuses, and `handed-over` when a standby is no longer needed. */
 export async function takeOver(takeover: Takeover, start: Head): Promise<void> {
   const { type } = await new Follower(takeover, start).run()
@@ -121,12 +124,20 @@ class Follower {
     const head = this.#head
     const record = { ...NO_CONTENT, type, writer, state: head.state, ...(type === 'claim' && (await this.#claim())) }
     const winner = await (this.#hasAppended ? archive.append(head, record) : archive.appendFirst(head, record))
-    this.#hasAppended ||= winner.writer === writer
+    const hasWon = winner.writer === writer
+    this.#hasAppended ||= hasWon
+    if (hasWon) await this.#requireUnpruned(head.number + 1)
     await this.#take(winner)
     const hasLostToOwner = type === 'request' && winner.writer === head.state.owner && this.#isWaiting()
     if (!hasLostToOwner || this.#nowMs() - this.#relayedMs < RELAY_EVERY_MS) return
     this.#relayedMs = this.#nowMs()
     await archive.leaveRequest({ owner: head.state.owner, requester: writer })
+  }
+
+  /** A number is also free once its record is pruned, which happens only after the older images are deleted. */
+  async #requireUnpruned(number: number): Promise<void> {
+    const [oldest] = await this.#takeover.archive.images()
+    if (oldest !== undefined && oldest.number > number) throw new Superseded()
   }
 
   async #claim(): Promise<Pick<NewRecord, 'state' | 'holes'>> {

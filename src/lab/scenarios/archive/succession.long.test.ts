@@ -36,6 +36,30 @@ test('a handover waits for an upload that takes longer than a silent writer gets
     assert.equal(await textOf(site.connect(next), 'order'), 'packed')
   }))
 
+for (const handOver of [true, false])
+  test(`a new server that stalls does not take a pruned record for the end of the chain (handOver: ${handOver})`, async () =>
+    onSite({ backup: { handOver, keepMs: 10_000 } }, async (site) => {
+      const { client } = await beginStore(site)
+      const next = site.addMachine()
+      let resume: (() => void) | undefined
+      // It has loaded the whole archive, and looks for the next record.
+      site.bucket.intercept = (method, name, machine) => {
+        const isPoll = method === 'get' && name.includes('/log/') && !site.bucket.files.has(name)
+        if (isPoll && machine === next.process.name) resume ??= next.process.pause()
+        return undefined
+      }
+      const starting = site.launch(next)
+      for (const value of ['packed', 'sent', 'delivered', 'returned']) {
+        await site.simulation.sleep(15_000)
+        await client.put('order', value)
+      }
+      assert.ok(resume)
+      resume()
+      const started = await starting
+      if (handOver) assert.equal(await textOf(site.connect(next), 'order'), 'returned')
+      else assert.equal(started.ok || started.error.code, 'data-in-use')
+    }))
+
 test('a directory that has handed over does not serve while the target is down', async () =>
   onSite({ backup: { handOver: true } }, async (site) => {
     const { machine } = await beginStore(site)
