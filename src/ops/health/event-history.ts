@@ -143,14 +143,19 @@ type Disconnect = { readonly server: string; readonly lastHeardMs: number; reado
 
 function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
   const connected = new Map<string, number>()
+  const started = new Map<string, number>()
   return events.flatMap((event) => {
+    if (event.type === 'started') started.set(event.run, event.atMs)
     if (event.type !== 'away' && event.type !== 'back') return []
-    const { by, server, atMs } = event
-    const pair = JSON.stringify([by, server])
-    if (event.type === 'away')
-      return [{ server, lastHeardMs: event.sinceMs, connectedMs: connected.get(pair) ?? Number.NEGATIVE_INFINITY }]
-    connected.set(pair, atMs)
-    return []
+    const { run, server, atMs } = event
+    const pair = JSON.stringify([run, server])
+    if (event.type === 'back') {
+      connected.set(pair, atMs)
+      return []
+    }
+    // In a large cluster, a peer does not record its first connections. They are no older than its process.
+    const connectedMs = connected.get(pair) ?? started.get(run) ?? Number.NEGATIVE_INFINITY
+    return [{ server, lastHeardMs: event.sinceMs, connectedMs }]
   })
 }
 

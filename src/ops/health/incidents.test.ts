@@ -525,3 +525,14 @@ test('a failed start hides no outage if the heartbeat is lost too', () => {
     30  S2 leads term=3 spaces=1-2`)
   assert.match(report.join(), /For 10 s nothing could be written/)
 })
+
+test('a connection that a restarted peer has not recorded belongs to no earlier incarnation', () => {
+  const [outage] = sentences(`${BEGUN}
+    2 S2 back server=S1
+    15 S1 started alive=6
+    15 S2 started alive=6
+    15 S3 started alive=6
+    15.5 S1 leads term=3 spaces=1-2
+    16.2 S2 away server=S1 since=16`)
+  assert.match(outage ?? '', /^For 9\.5 s nothing could be written/)
+})
