@@ -14,6 +14,7 @@ import {
 } from '../../../platform/base/index.ts'
 import { escapeGroup, isSegmentName, parseBatchName, waitingJobsOf } from '../../../protocol/wire/index.ts'
 import type { EngineReader } from '../../engine/index.ts'
+import { LAB_CHECK_SCAN } from '../dead-intervals.ts'
 import { storedKey, storedValue } from '../version-encoding.ts'
 import { versionInterval, visitLive } from '../versions.ts'
 import { isBackfilling, sectionKey, type IndexedQueue, type Section } from './indexed-queue.ts'
@@ -104,6 +105,7 @@ function keysIn({ reader, space, queue }: CheckedQueue, section: Section): Keys 
   const keys = new Map<string, Uint8Array>()
   const add = (stored: Uint8Array): boolean =>
     keys.set(latin1(storedKey(stored).subarray(start.length)), stored).size > 0
-  const rest = visitLive({ reader }, interval, Number.MAX_SAFE_INTEGER, { left: MAX_STEPS }, add)
+  const scanned = { ...interval, options: LAB_CHECK_SCAN }
+  const rest = visitLive({ reader }, scanned, Number.MAX_SAFE_INTEGER, { left: MAX_STEPS }, add)
   return rest === undefined ? keys : undefined
 }
