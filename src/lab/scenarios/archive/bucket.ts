@@ -131,8 +131,10 @@ export class SimBucket {
     }
     if (request.fields.has('if-none-match') && this.#hasConditionalWrites && files.has(name))
       return problem(412, 'PreconditionFailed')
+    // A stalled server may write a pruned record's number again. That is before the oldest image, and no part of the chain.
+    const isStray = name.includes('/log/') && this.uploads.has(name) && !files.has(name)
     files.set(name, request.body)
-    if (!name.startsWith('skein-probe')) this.uploads.set(name, { bytes: request.body, machine })
+    if (!name.startsWith('skein-probe') && !isStray) this.uploads.set(name, { bytes: request.body, machine })
     return success()
   }
 
