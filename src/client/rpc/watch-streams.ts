@@ -212,7 +212,8 @@ function created(shared: SharedStream, response: WatchResponse): void {
   expectCreated(shared)
   // An unsolicited `created` response is a protocol violation: fail over.
   if (watched === undefined) return stream.failOver()
-  if (!response.canceled) stream.succeeded()
+  // A later watch may still make the stream fail over, which must then back off.
+  if (!response.canceled && creating.length === 0) stream.succeeded()
   if (watched.state === 'closed') {
     if (!response.canceled) sendCancel(shared, response.watchId)
     return

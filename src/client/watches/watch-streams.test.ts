@@ -359,6 +359,21 @@ describe('multiplexed watch streams', () => {
     })
   })
 
+  test('a watch that every server refuses for lack of a leader backs off, although another is established', async () => {
+    const cancelReason = 'skein: this server knows no leader; as far as it knows, the token has expired: log in again'
+    const serve = (stream: Served, request: WatchRequest): void => {
+      const isRefused = request.type === 'create' && text(request.create.key) === 'refused'
+      if (isRefused) stream.answer({ created: true, canceled: true, watchId: -1, cancelReason })
+      else obliging()(stream, request)
+    }
+    await play(serve, async ({ streams, watch, settle }) => {
+      watch('k')
+      watch('refused')
+      await settle(5_000)
+      assert.ok(streams.length > 2 && streams.length < 30, `${streams.length} streams`)
+    })
+  })
+
   test('a rejected or compacted watch does not affect others', async () => {
     const serve = (stream: Served, request: WatchRequest): void => {
       const why = ['', 'no', 'skein: this server has 200000 watches and takes no more']
