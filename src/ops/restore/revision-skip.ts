@@ -3,7 +3,7 @@
  * position, so none may repeat that the lost store, or an earlier restore of it, has issued since the backup.
  */
 import type { Client } from '../../client/index.ts'
-import { refuse, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 
 /** Protects even if the clock is behind. */
 export const MIN_SKIPPED_REVISIONS: number = 1_000_000_000
@@ -25,16 +25,16 @@ export const WITHOUT_SKIP = 'add --keep-revisions, and accept that fencing token
 /** How etcd, a server of 0.11.0 and a cluster in the middle of its upgrade answer. */
 const UNSUPPORTED: readonly string[] = ['unimplemented', 'protocol-error', 'invalid-request']
 
-/** Lets a space that serves clients continue from `revision`, unless it has reached it. */
-export async function skipTo(space: Client, name: string, revision: number): Promise<void> {
+/** Lets a space that serves clients continue from `revision`, unless it has reached it. Resolves with why it cannot. */
+export async function trySkip(space: Client, name: string, revision: number): Promise<Failure | undefined> {
   try {
     await space.maintenance.restore({ type: 'skip', revision })
+    return undefined
   } catch (error) {
     if (!(error instanceof SkeinError) || !UNSUPPORTED.includes(error.code)) throw error
-    refuse(
-      'unimplemented',
-      `cannot skip the revisions of ${name}: ${error.message}`,
-      `Finish the cluster's upgrade first, restore into a new space, or ${WITHOUT_SKIP}`,
-    )
+    return {
+      ...failure('unimplemented', `cannot skip the revisions of ${name}: ${error.message}`),
+      hint: `Finish the cluster's upgrade first, restore into a new space, or ${WITHOUT_SKIP}`,
+    }
   }
 }

@@ -25,7 +25,7 @@ import { backlogOf, type FoundQueue } from './queue-census.ts'
 import { pauseQueue } from './queue-pause.ts'
 import { backlogField, printBacklog } from './queue-report.ts'
 import { findReordered, isDueKey, isRunHeader, restrictedQueueOf } from './queues.ts'
-import { revisionsToSkip, skipTo } from './revision-skip.ts'
+import { revisionsToSkip, trySkip } from './revision-skip.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
 import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
@@ -76,7 +76,12 @@ const digestOf = ({ summary }: SpaceBackup): string => toHex(summary.sha256)
 
 /** Resolves with what `restoreSpace` would do now, and changes nothing. */
 export async function previewSpace(restore: SpaceRestore): Promise<SpacePlan> {
-  return planSpace(requestOf(restore), await observe(restore, await valuesOf(restore), undefined))
+  const { client, source, file, bumpRevision } = restore
+  const plan = planSpace(requestOf(restore), await observe(restore, await valuesOf(restore), undefined))
+  const skips = plan.type === 'values' && file.kind === 'strong' && bumpRevision > 0
+  // Every space has reached revision 1, so this only asks whether the cluster can skip.
+  const reason = skips ? await trySkip(strongSpace(client, source.name), source.name, 1) : undefined
+  return reason === undefined ? plan : { type: 'refused', reason }
 }
 
 /** Rejects if the plan refuses. Resolves with the plan if the space is in use, and so stays as it is. */
@@ -247,7 +252,8 @@ async function beginByValue(restore: SpaceRestore, plan: PlanOf<'values'>): Prom
   if (file.kind === 'strong' && restore.bumpRevision > 0) {
     // Clients may have used the space since the interrupted run's skip, and another would compact their history.
     const skipped = plan.resumes ? restore.bumpRevision : skipOf(restore)
-    await skipTo(strongSpace(client, source.name), source.name, file.summary.revision + skipped)
+    const reason = await trySkip(strongSpace(client, source.name), source.name, file.summary.revision + skipped)
+    if (reason !== undefined) throw new SkeinError(reason)
   }
   if (!plan.resumes) await marker.put()
   else if (!output.json)

@@ -90,6 +90,14 @@ test('sharded indexes and searches agree with their records through splits, besi
   ])
 })
 
+test('a restore by value is refused before the upgrade is finished, as its dry run predicts', async () => {
+  const mix = { workloads: ['lease', 'queries'], operators: ['floor', 'restore'], release: '0.3.0' } as const
+  const drawn = MIXED.draw(701_000_018, { mix: { ...mix, hasUsers: true, sharesDefault: true } })
+  const { problems, tally } = await MIXED.run(drawn, { yieldMacrotask })
+  assert.deepEqual(problems, [])
+  assert.ok((tally['restore refusals'] ?? 0) >= 2, JSON.stringify(tally))
+})
+
 test('tables are refused until the upgrade is finished', async () => {
   await reach({ workloads: ['tables'], operators: ['upgrade'], release: '0.11.0' }, [
     'tables refusals',
