@@ -141,7 +141,8 @@ export async function restoreAndCompare(
   await beforeLoss()
   await cluster.stop()
   await cluster.skein('backup', 'verify', target).catch((error: Error) => soak.fail(error.message))
-  await restoreInto(soak, fresh, { title: 'the backup', args: [target], expected })
+  // A skip would close the notary's tree. The restore of the archives skips.
+  await restoreInto(soak, fresh, { title: 'the backup', args: [target, '--keep-revisions'], expected })
 }
 
 type Restore = {
