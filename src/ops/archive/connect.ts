@@ -71,7 +71,8 @@ export async function connect({ archive, source, local, id, store, isAlone }: Co
     const image = images.find(({ number }) => number >= state.lastBreak)
     const record = { ...NO_CONTENT, type: 'data', writer: id, state, files: image && receiptFor(image) } as const
     const head = await (found === undefined ? archive.append(before, record) : archive.appendFirst(before, record))
-    if (head.writer === id) return { head, sinceHeadMs, images, wasClosed: before.state.isClosed, hasLostArchive }
+    if (head.writer !== id || (await archive.isStray(head))) continue
+    return { head, sinceHeadMs, images, wasClosed: before.state.isClosed, hasLostArchive }
   }
 }
 

@@ -155,7 +155,10 @@ export class RecordLog {
   async #requireLast(): Promise<void> {
     const { archive, id, onForeign } = this.#host
     const [later] = await archive.list('log', this.#head.number + 1, 1)
-    if (later !== undefined && (await archive.record(later.label))?.state.owner !== id) await onForeign(undefined)
+    if (later === undefined) return
+    // The first later record may be a stalled candidate's stray request, which still names this owner.
+    const last = await archive.head(await archive.images())
+    if (last?.state.owner !== id) await onForeign(undefined)
   }
 }
 

@@ -283,6 +283,12 @@ export class ServerArchive {
     return this.append({ number: filler.number, checksum: head.checksum }, record)
   }
 
+  /** Whether a new record is outside the chain. Its number was then free only because a later image let it be pruned. */
+  async isStray({ number, checksum }: Omit<Head, 'state'>): Promise<boolean> {
+    const newest = (await this.images()).at(-1)?.number ?? 0
+    return newest > number && (await this.record(number + 1))?.previous !== checksum
+  }
+
   /** An owner that writes without a pause takes each number before a requester can learn that it is free. */
   async leaveRequest({ owner, requester }: LeftRequest): Promise<void> {
     await this.files.put(this.#requestPath, utf8(`${owner} ${requester}`))

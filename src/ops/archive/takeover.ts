@@ -126,18 +126,12 @@ class Follower {
     const winner = await (this.#hasAppended ? archive.append(head, record) : archive.appendFirst(head, record))
     const hasWon = winner.writer === writer
     this.#hasAppended ||= hasWon
-    if (hasWon) await this.#requireUnpruned(head.number + 1)
+    if (hasWon && (await archive.isStray(winner))) throw new Superseded()
     await this.#take(winner)
     const hasLostToOwner = type === 'request' && winner.writer === head.state.owner && this.#isWaiting()
     if (!hasLostToOwner || this.#nowMs() - this.#relayedMs < RELAY_EVERY_MS) return
     this.#relayedMs = this.#nowMs()
     await archive.leaveRequest({ owner: head.state.owner, requester: writer })
-  }
-
-  /** A number is also free once its record is pruned, which happens only after the older images are deleted. */
-  async #requireUnpruned(number: number): Promise<void> {
-    const [oldest] = await this.#takeover.archive.images()
-    if (oldest !== undefined && oldest.number > number) throw new Superseded()
   }
 
   async #claim(): Promise<Pick<NewRecord, 'state' | 'holes'>> {

@@ -60,6 +60,39 @@ for (const handOver of [true, false])
       else assert.equal(started.ok || started.error.code, 'data-in-use')
     }))
 
+test('a restart that stalls while another server takes over and prunes does not continue the old chain', async () =>
+  onSite({ backup: { keepMs: 10_000 } }, async (site) => {
+    const { machine } = await beginStore(site)
+    site.kill(machine)
+    let resume: (() => void) | undefined
+    let hasReadHead = false
+    // It has read the last record, and is about to append its first.
+    machine.process.disk.fault = (_operation, path) => {
+      if (hasReadHead && path.includes('/archive')) resume ??= machine.process.pause()
+      return undefined
+    }
+    site.bucket.intercept = (method, name, from) => {
+      hasReadHead ||= method === 'get' && name.includes('/log/') && from === machine.process.name
+      return undefined
+    }
+    const starting = site.launch(machine)
+    while (resume === undefined) await site.simulation.sleep(10)
+    const next = site.addMachine()
+    await site.start(next)
+    const client = site.connect(next)
+    for (const value of ['packed', 'sent', 'delivered', 'returned']) {
+      await site.simulation.sleep(15_000)
+      await client.put('order', value)
+    }
+    resume()
+    // The start has stopped waiting for the archive by now.
+    assert.ok((await starting).ok)
+    await assert.rejects(site.connect(machine).maintenance.archived(), { message: /another data directory writes/ })
+    await site.simulation.sleep(1_000)
+    assert.equal(machine.running, undefined)
+    await client.maintenance.archived()
+  }))
+
 test('a directory that has handed over does not serve while the target is down', async () =>
   onSite({ backup: { handOver: true } }, async (site) => {
     const { machine } = await beginStore(site)
