@@ -139,7 +139,13 @@ const HANDSHAKE_SKEW_MS = 250
 const RESTART_SKEW_MS = 2_000
 
 /** A disconnect seen by a peer: when it last heard from `server`, and when the connection had been established. */
-type Disconnect = { readonly server: string; readonly lastHeardMs: number; readonly connectedMs: number }
+type Disconnect = {
+  readonly server: string
+  readonly lastHeardMs: number
+  readonly connectedMs: number
+  /** False if `connectedMs` is only a lower bound. */
+  readonly isDated: boolean
+}
 
 function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
   const connected = new Map<string, number>()
@@ -155,7 +161,7 @@ function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
     }
     // In a large cluster, a peer does not record its first connections. They are no older than its process.
     const connectedMs = connected.get(pair) ?? started.get(run) ?? Number.NEGATIVE_INFINITY
-    return [{ server, lastHeardMs: event.sinceMs, connectedMs }]
+    return [{ server, lastHeardMs: event.sinceMs, connectedMs, isDated: connected.has(pair) }]
   })
 }
 
@@ -171,7 +177,7 @@ function connectionsAtCrashes(events: readonly HistoryEvent[]): readonly Disconn
         if (event.type === 'back') open.set(event.server, event.atMs)
         if (event.type === 'away') open.delete(event.server)
       }
-      return Array.from(open, ([server, connectedMs]) => ({ server, lastHeardMs, connectedMs }))
+      return Array.from(open, ([server, connectedMs]) => ({ server, lastHeardMs, connectedMs, isDated: true }))
     })
   })
 }
@@ -230,9 +236,9 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
       const lastEventMs = runEvents.at(-1)?.atMs ?? 0
       const hasFailedRestarts = started !== undefined && restartsOf(started.run) > restartsOf(run) + 1
       const aliveMs = Math.max(started?.aliveMs ?? (hasFailedRestarts ? 0 : Infinity), lastEventMs + HANDSHAKE_SKEW_MS)
-      const lastSeen = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) => {
+      const lastSeen = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs, isDated }) => {
         // A connection to this process cannot outlast it, even if the next one's start is dated earlier.
-        const isOwnConnection = Number.isFinite(connectedMs) && Number.isFinite(aliveMs) && connectedMs < nextMs
+        const isOwnConnection = isDated && Number.isFinite(aliveMs) && connectedMs < nextMs
         const untilMs = isOwnConnection ? nextMs + RESTART_SKEW_MS : nextMs
         return lastHeardMs < untilMs && lastHeardMs > first.atMs && connectedMs <= aliveMs ? [lastHeardMs] : []
       })

@@ -536,3 +536,11 @@ test('a connection that a restarted peer has not recorded belongs to no earlier 
     16.2 S2 away server=S1 since=16`)
   assert.match(outage ?? '', /^For 9\.5 s nothing could be written/)
 })
+
+test('a first connection that a peer has not recorded does not outlast the next start', () => {
+  const [outage] = sentences(`${BEGUN}
+    15 S1 started alive=6
+    15.5 S1 leads term=3 spaces=1-2
+    16.2 S2 away server=S1 since=16`)
+  assert.match(outage ?? '', /^For 9\.5 s nothing could be written/)
+})
