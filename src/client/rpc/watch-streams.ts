@@ -237,6 +237,7 @@ function onRejected(shared: SharedStream, watched: WatchState, response: WatchRe
   }
   all.delete(watched)
   watched.state = 'closed'
+  if (shared.creating.length === 0 && shared.byId.size > 0) stream.succeeded()
   watched.watcher.onRejected(why)
   closeIfUnused(shared)
 }
