@@ -12,7 +12,8 @@ test('an idle writer writes and lists nothing, and its polls cost under half a d
     const { client } = await beginStore(site)
     const lease = await client.grantLease(3_600)
     await client.put('held', 'yes', { lease: lease.id })
-    await site.simulation.sleep(30_000)
+    // A check of the target follows the last write within a minute.
+    await site.simulation.sleep(90_000)
     const before = { ...site.bucket.requests }
     await site.simulation.sleep(600_000)
     const { get, ...others } = site.bucket.requests
