@@ -26,6 +26,8 @@ export const ARCHIVE_KEY: string = randomBytes(32).toString('hex')
 const PORT = 7701
 const REQUEST_TIMEOUT_MS = 5_000
 const COMMAND_LIMIT_MS = 180_000
+/** A restore or a verification reads the archive of every member that the run has replaced. */
+const READING_LIMIT_MS = 480_000
 const RECOVERY_LIMIT_MS = 90_000
 /** The limit of every check of liveness. */
 export const RETRY_LIMIT_MS = 180_000
@@ -240,7 +242,8 @@ export function createCluster(site: Site, directory: string, token: string, plan
 
 /** Runs a `skein` command. Rejects with a `SkeinError` unless it exits with 0. */
 export function runCommand(args: readonly string[], variables: Readonly<Record<string, string>> = {}): Promise<void> {
-  const options = { env: { ...process.env, ...variables }, timeout: COMMAND_LIMIT_MS }
+  const readsBackup = args[0] === 'restore' || args[1] === 'verify'
+  const options = { env: { ...process.env, ...variables }, timeout: readsBackup ? READING_LIMIT_MS : COMMAND_LIMIT_MS }
   return new Promise((resolve, reject) => {
     const child = execFile(process.execPath, [CLI, ...args], options, (error, stdout, stderr) => {
       if (error === null) return resolve()
