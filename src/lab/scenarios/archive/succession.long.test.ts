@@ -76,7 +76,8 @@ test('a restart that stalls while another server takes over and prunes does not 
       return undefined
     }
     const starting = site.launch(machine)
-    while (resume === undefined) await site.simulation.sleep(10)
+    await site.simulation.sleep(1_000)
+    assert.ok(resume)
     const next = site.addMachine()
     await site.start(next)
     const client = site.connect(next)
