@@ -169,5 +169,5 @@ function wrongSpaceKind(name: string, path: string): Failure {
 }
 
 function noReplicaReachable(name: string): Failure {
-  return failure('no-leader', `cannot forward the call: no server with a replica of the space ${name} is reachable`)
+  return failure('no-leader', `cannot forward the call: ${PHRASE.noReplicaReachable} ${name} is reachable`)
 }

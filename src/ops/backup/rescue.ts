@@ -2,7 +2,8 @@
  * A rescue backup (`--serializable`): all that the survivors of a lost quorum hold. Each space and shard comes from the
  * survivor with its highest revision. The survivors' replicas of an available space converge by anti-entropy.
  */
-import type { SpaceInfo } from '../../client/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import { PHRASE, SkeinError } from '../../platform/base/index.ts'
 import { saveAvailableSpace, shardedSpacesIn } from './formats/index.ts'
 import { rescueObjectCalls } from './rescue-objects.ts'
 import { rescueShards } from './rescue-shards.ts'
@@ -35,7 +36,7 @@ export async function rescueSpaces(
   async function* chunksOf(name: string, usual: SpaceSource): AsyncGenerator<Uint8Array> {
     const shards = sharded.get(name)
     const available = spaces.find((space) => space.name === name && space.kind === 'available')
-    if (available !== undefined) yield* availableReplica(holderOf(survivors, available), available, options)
+    if (available !== undefined) yield* availableReplica(survivors, available, options)
     else if (strong.has(name)) yield* newestReplica(survivors, name, options)
     else if (shards === undefined || (await hasQuorums(survivors, shards))) yield* usual.chunks()
     else yield* rescueShards(survivors, { name, shards }, options)
@@ -46,20 +47,32 @@ export async function rescueSpaces(
   return sources
 }
 
-/** Survivors may not reach each other, so one without a replica cannot forward the call. */
-const holderOf = (survivors: Survivors, { replicas }: SpaceInfo): Survivor =>
-  survivors.find((one) => replicas.some(({ memberId, state }) => memberId === one.memberId && state !== 'joining')) ??
-  survivors[0]
-
 async function* availableReplica(
-  { client }: Survivor,
+  survivors: Survivors,
   space: SpaceInfo,
-  { checksums }: SourceOptions,
+  { checksums, isFromArchives = false }: SourceOptions,
 ): AsyncGenerator<Uint8Array> {
+  // Survivors may not reach each other, so one without a replica cannot forward the call.
+  const holders = survivors.filter((one) =>
+    space.replicas.some(({ memberId, state }) => memberId === one.memberId && state !== 'joining'),
+  )
   // The backup's watch would wait for ever for a replica, whereas a read fails.
-  await client.space(space.name, { kind: 'available' }).counter('probe').get()
-  yield* saveAvailableSpace(checksums, client, space)
+  const probe = async ({ client }: Survivor): Promise<Client> => {
+    await client.space(space.name, { kind: 'available' }).counter('probe').get()
+    return client
+  }
+  const probes = await Promise.allSettled((holders.length > 0 ? holders : [survivors[0]]).map(probe))
+  const serving = probes.find((result) => result.status === 'fulfilled')
+  if (serving !== undefined) return yield* saveAvailableSpace(checksums, serving.value, space)
+  // An archive leaves out a replica that has no write, and without a quorum its member cannot create it again.
+  const mayBeUnwritten = isFromArchives && holders.length > 0
+  for (const { reason } of probes.filter((result) => result.status === 'rejected'))
+    if (!mayBeUnwritten || !lacksReplica(reason)) throw reason
+  return yield* saveAvailableSpace(checksums, survivors[0].client, space, true)
 }
+
+const lacksReplica = (error: unknown): boolean =>
+  error instanceof SkeinError && error.code === 'no-leader' && error.message.includes(PHRASE.noReplicaReachable)
 
 async function* newestReplica(survivors: Survivors, name: string, options: SourceOptions): AsyncGenerator<Uint8Array> {
   const [{ space }] = await newestFirst(survivors, async ({ client }) => {

@@ -9,6 +9,8 @@ import { sessionCapture, type SpaceSource } from './spaces.ts'
 import type { TargetOwner } from './target-owner.ts'
 
 export type SourceOptions = {
+  /** Whether the servers run on directories that were restored from archives. */
+  readonly isFromArchives?: boolean
   readonly checksums: HashFunctions
   /** Takes one server's local state, which works without a quorum. */
   readonly serializable: boolean

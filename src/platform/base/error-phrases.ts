@@ -25,6 +25,7 @@ export const PHRASE = {
   badSpaceName: 'is no name of a space',
   hasOwnUsers: 'is strong, and has users',
   ownerOnly: 'a server without users serves only its owner',
+  noReplicaReachable: 'no server with a replica of the space',
   notInShards: 'has keys, transactions and watches only',
   otherInstance: 'has another instance id',
   ownOtherInstance: 'this server has another instance id',

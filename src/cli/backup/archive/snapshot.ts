@@ -30,6 +30,7 @@ export async function withBackupSource<T>(
   const options: SourceOptions = {
     checksums: nodeChecksums,
     serializable: !isSingleServer(copies),
+    isFromArchives: true,
     format: 'skein',
     servers: async () => [],
     warn: (message) => output.progress(`warning: ${message}`),

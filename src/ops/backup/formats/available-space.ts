@@ -46,6 +46,7 @@ export async function* saveAvailableSpace(
   checksums: HashFunctions,
   client: Client,
   space: SpaceInfo,
+  isEmpty: boolean = false,
 ): AsyncGenerator<Uint8Array> {
   const { name, clusterId } = space
   const encoder = createBackupEncoder(checksums)
@@ -53,7 +54,7 @@ export async function* saveAvailableSpace(
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1 }
   yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level: LEVEL })
   let number = 0
-  for await (const value of client.space(name, { kind: 'available' }).backup.save()) {
+  for await (const value of isEmpty ? [] : client.space(name, { kind: 'available' }).backup.save()) {
     const key = new Uint8Array(8)
     new DataView(key.buffer).setBigUint64(0, BigInt(++number))
     yield encoder.block([{ key, value }])
