@@ -73,9 +73,13 @@ test('zsh parses and loads the script', { skip: missing('zsh') }, () => {
   ])
 })
 
-test('fish offers commands and options', { skip: missing('fish') }, () => {
+test('fish offers commands and options', { skip: missing('fish') }, (t) => {
+  // The script is longer than Linux allows an argument to be.
+  const directory = mkdtempSync(join(tmpdir(), 'skein-completion-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, 'skein.fish'), script('fish'))
   const offers = (line: string): string[] =>
-    run('fish', ['--no-config', '-c', `${script('fish')}\ncomplete -C ${JSON.stringify(line)}`]).map(
+    run('fish', ['--no-config', '-c', `source skein.fish\ncomplete -C ${JSON.stringify(line)}`], directory).map(
       (offer) => offer.split('\t')[0] as string,
     )
   assert.deepEqual(offers('skein st'), ['status'])
