@@ -93,7 +93,8 @@ async function serve(request: Request): Promise<Reading> {
   if (request.type === 'run') {
     for (let i = 0; i < request.times; i++) {
       await operation?.run()
-      if (isCounting && operation?.isCountedAlone === true) await operation.drain()
+      // How many jobs of a stream share a take depends on the machine's speed, which a count of calls must not.
+      if (isCounting) await operation?.drain()
     }
     const { user, system } = process.cpuUsage(before)
     return { calls: {}, cpuMicroseconds: user + system }

@@ -69,7 +69,8 @@ export async function countCalls(application: Application, name: OperationName):
     const each = Object.entries(calls).map(([where, count]): [string, number] => [where, count / OPERATIONS_PER_ROUND])
     rounds.push({ total: Math.round(each.reduce((sum, [, count]) => sum + count, 0)), byFunction: new Map(each) })
   }
-  return rounds.toSorted((a, b) => a.total - b.total)[COUNTED_ROUNDS >> 1] as CallCount
+  // A busy machine only adds calls, as when a push overtakes the last job's completion.
+  return rounds.toSorted((a, b) => a.total - b.total)[0] as CallCount
 }
 
 export type PairedTime = {

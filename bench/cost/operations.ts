@@ -20,8 +20,6 @@ export type Operation = {
   /** Waits for the work that earlier runs have left behind. */
   readonly drain: () => Promise<void>
   readonly stop: () => Promise<void>
-  /** How many delayed jobs share a take depends on the machine's speed, which a count of calls must not. */
-  readonly isCountedAlone?: boolean
 }
 
 const VALUE = 'v'.repeat(256)
@@ -109,7 +107,7 @@ export async function startOperation(
     case 'job-group':
       return jobs(client, name, (number) => ({ group: `tenant-${number % GROUPS}` }))
     case 'job-delay':
-      return { ...jobs(client, name, () => ({ delayMs: 1 })), isCountedAlone: true }
+      return jobs(client, name, () => ({ delayMs: 1 }))
     case 'lone-group':
       return loneGroupedJobs(client)
     default:

@@ -12,9 +12,10 @@ const CALLS: Readonly<Record<OperationName, number>> = {
   page: 8_550,
   put: 1_700,
   transact: 3_320,
-  job: 6_830,
-  'job-id': 9_080,
-  'job-group': 7_940,
+  job: 7_660,
+  'job-id': 9_550,
+  // About 10,100 in most runs. On a busy machine the worker may poll, as in `lone-group`.
+  'job-group': 11_990,
   'job-delay': 10_330,
   'lone-group': 11_740,
 }
