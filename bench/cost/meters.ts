@@ -56,12 +56,12 @@ async function runUntilPolling(application: Application): Promise<void> {
   }
 }
 
-/** The calls of one operation, in client and servers together: those of the median round. */
+/** The calls of one operation, in client and servers together: those of the cheapest round. */
 export async function countCalls(application: Application, name: OperationName): Promise<CallCount> {
   await application.ask({ type: 'start', name })
   await application.ask({ type: 'run', times: 2 * OPERATIONS_PER_ROUND })
   await application.ask({ type: 'read' })
-  if (name === 'lone-group') await runUntilPolling(application)
+  if (name === 'job-group' || name === 'lone-group') await runUntilPolling(application)
   const rounds: CallCount[] = []
   while (rounds.length < COUNTED_ROUNDS) {
     await application.ask({ type: 'run', times: OPERATIONS_PER_ROUND })

@@ -14,8 +14,7 @@ const CALLS: Readonly<Record<OperationName, number>> = {
   transact: 3_320,
   job: 7_660,
   'job-id': 9_550,
-  // About 10,100 in most runs. On a busy machine the worker may poll, as in `lone-group`.
-  'job-group': 11_990,
+  'job-group': 10_110,
   'job-delay': 10_330,
   'lone-group': 11_740,
 }
