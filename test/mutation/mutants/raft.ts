@@ -373,12 +373,12 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-no-op',
-    bug: 'a new leader appends nothing: no reads until a client writes',
+    bug: 'a later leader appends nothing: no reads until a client writes',
     edits: [
       {
         file: ELECTION,
         text: 'appendData(core, [NO_OP])',
-        replacement: 'if (core.term < 0) appendData(core, [NO_OP])',
+        replacement: 'if (core.term <= 2) appendData(core, [NO_OP])',
       },
     ],
     scenario: 'leader',

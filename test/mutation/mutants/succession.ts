@@ -113,6 +113,7 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
         text: 'restorableSerial: () => (this.isRestorable ?',
         replacement: 'restorableSerial: () => (this.isConnected ?',
       },
+      { file: 'src/ops/archive/uploader.ts', text: 'this.isRestorable && !isClosing ?', replacement: '!isClosing ?' },
     ],
     test: {
       file: 'src/lab/scenarios/archive/acknowledge.long.test.ts',

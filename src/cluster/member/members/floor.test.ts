@@ -94,8 +94,11 @@ clusterTest(
     await it.fill(await it.leader(), 5)
     const [upgraded, early, last] = install(it)
     const upgrade = early.configure?.(() => ({ createLinks: earlyLinks, floorLevel: OLD_LEVEL }))
+    const earlier = it.logged.length
     for (const server of [upgraded, early]) server.start()
     await it.simulation.sleep(10_000)
+    // An entry that raises the level would end the link too, but only after the peer has voted.
+    assert.ok(it.logged.slice(earlier).every(({ event }) => event !== 'peer-up'))
     assert.equal(upgraded.running?.status().leader, undefined)
     const refusals = it.logged.filter(({ process, event }) => process === upgraded.name && event === 'peer-refused')
     assert.match(JSON.stringify(refusals.map(({ fields }) => fields)), /version-mismatch.*0\.11\.0/)

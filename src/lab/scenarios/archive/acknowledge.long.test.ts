@@ -94,7 +94,7 @@ test('a restart archives what the crash has left before it shows it', async () =
   onSite(HANDS_OVER, async (site) => {
     const { machine, client } = await beginStore(site)
     site.bucket.isDown = true
-    await codeOf(client.put('order', 'packed'))
+    assert.equal(await codeOf(client.put('order', 'packed')), 'outcome-unknown')
     site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/log/') ? 2_000 : undefined)
     site.bucket.isDown = false
     await site.start(machine)
@@ -168,7 +168,8 @@ test('a successor gets the archive from an owner that writes without a pause', a
     const next = site.addMachine()
     // It never wins a number from the owner.
     site.bucket.intercept = (method, _name, from) => (method === 'put' && from === next.process.name ? 300 : undefined)
-    assert.ok((await timeOf(site, site.start(next))) < 15_000)
+    await Promise.race([site.start(next), site.simulation.sleep(15_000)])
+    assert.ok(next.running)
     const { count } = await site.connect(next).range({ prefix: 'k', countOnly: true })
     assert.ok(count >= (await end()).length)
     assert.deepEqual(restoredAs(next), [true])
