@@ -97,7 +97,7 @@ clusterTest(
     const earlier = it.logged.length
     for (const server of [upgraded, early]) server.start()
     await it.simulation.sleep(10_000)
-    // An entry that raises the level would end the link too, but only after the peer has voted.
+    // A later refusal is not enough: the two must never connect.
     assert.ok(it.logged.slice(earlier).every(({ event }) => event !== 'peer-up'))
     assert.equal(upgraded.running?.status().leader, undefined)
     const refusals = it.logged.filter(({ process, event }) => process === upgraded.name && event === 'peer-refused')
