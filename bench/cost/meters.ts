@@ -69,7 +69,7 @@ export async function countCalls(application: Application, name: OperationName):
     const each = Object.entries(calls).map(([where, count]): [string, number] => [where, count / OPERATIONS_PER_ROUND])
     rounds.push({ total: Math.round(each.reduce((sum, [, count]) => sum + count, 0)), byFunction: new Map(each) })
   }
-  // A busy machine only adds calls, as when a push overtakes the last job's completion.
+  // A round in which a push overtakes the last job's completion has more calls.
   return rounds.toSorted((a, b) => a.total - b.total)[0] as CallCount
 }
 

@@ -13,7 +13,7 @@ const CALLS: Readonly<Record<OperationName, number>> = {
   put: 1_700,
   transact: 3_320,
   job: 7_660,
-  'job-id': 9_550,
+  'job-id': 10_140,
   'job-group': 10_110,
   'job-delay': 10_330,
   'lone-group': 11_740,
