@@ -121,6 +121,51 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'owner-trusts-stray-request',
+    bug: 'a replaced owner judges by the first later record, and acknowledges a write outside the chain',
+    edits: [
+      {
+        file: 'src/ops/archive/record-log.ts',
+        text: 'await archive.head(await archive.images())',
+        replacement: 'await archive.record(later.label)',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/succession.long.test.ts',
+      name: 'an owner that stalls does not take a stray request at a pruned number for the end of the chain',
+    },
+  },
+  {
+    name: 'successor-trusts-pruned-number',
+    bug: 'a stalled successor starts on an old state, beside the running server',
+    edits: [
+      {
+        file: 'src/ops/archive/takeover.ts',
+        text: '(await archive.isStray(winner))',
+        replacement: '(await archive.isStray(winner)) && winner.number < 0',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/succession.long.test.ts',
+      name: 'a new server that stalls does not take a pruned record for the end of the chain (handOver: false)',
+    },
+  },
+  {
+    name: 'restart-trusts-pruned-number',
+    bug: 'a stalled restart continues a chain that another server has pruned',
+    edits: [
+      {
+        file: 'src/ops/archive/connect.ts',
+        text: '(await archive.isStray(head))',
+        replacement: '((await archive.isStray(head)) && head.number < 0)',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/archive/succession.long.test.ts',
+      name: 'a restart that stalls while another server takes over and prunes does not continue the old chain',
+    },
+  },
+  {
     name: 'standby-claims-before-break',
     bug: 'a standby ignores the image of a break, and claims with older data',
     edits: [

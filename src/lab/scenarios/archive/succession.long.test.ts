@@ -94,6 +94,40 @@ test('a restart that stalls while another server takes over and prunes does not 
     await client.maintenance.archived()
   }))
 
+test('an owner that stalls does not take a stray request at a pruned number for the end of the chain', async () =>
+  onSite({ backup: { acknowledge: 'archive', keepMs: 10_000 } }, async (site) => {
+    const { machine } = await beginStore(site)
+    const resume = machine.process.pause()
+    const next = site.addMachine()
+    await site.start(next)
+    const client = site.connect(next)
+    for (const value of ['packed', 'sent', 'delivered', 'returned']) {
+      await site.simulation.sleep(15_000)
+      await client.put('order', value)
+    }
+    const { files, uploads } = site.bucket
+    const [name, request] =
+      [...uploads].find(([name, upload]) => name.includes('/log/') && upload.machine === next.process.name) ??
+      assert.fail()
+    assert.equal(files.has(name), false)
+    // The request, which names the old owner, arrives once more, just after that owner has found its number free.
+    let hasPolled = false
+    site.bucket.intercept = (method, prefix, from) => {
+      if (from !== machine.process.name) return undefined
+      hasPolled ||= method === 'get' && prefix === name
+      if (method !== 'list') return undefined
+      // Its check for lost files would reveal the successor too, so that comes late.
+      if (!hasPolled || !prefix.includes('/log/')) return 1_500
+      files.set(name, request.bytes)
+      return undefined
+    }
+    resume()
+    await site.simulation.sleep(1_000)
+    await assert.rejects(site.connect(machine).put('order', 'lost'))
+    assert.equal(machine.running, undefined)
+    assert.equal(await textOf(client, 'order'), 'returned')
+  }))
+
 test('a directory that has handed over does not serve while the target is down', async () =>
   onSite({ backup: { handOver: true } }, async (site) => {
     const { machine } = await beginStore(site)
