@@ -94,15 +94,13 @@ clusterTest(
   },
 )
 
-clusterTest('only root grants permissions, and only for existing users and available spaces', {}, async (it) => {
+clusterTest('only root grants permissions, and only for existing users and spaces other than default', {}, async (it) => {
   const { spaces, users } = await enable(it, 3)
-  await spaces.create('orders')
   const refused: readonly (readonly [() => Promise<unknown>, string])[] = [
     [async () => spaces.allow('carts', 'eve', 'read'), 'invalid-request'],
     [async () => spaces.allow('carts', 'ann', 'all' as 'read'), 'invalid-request'],
     [async () => spaces.disallow('carts', 'ann'), 'invalid-request'],
     [async () => spaces.allow('cart', 'ann', 'read'), 'space-unknown'],
-    [async () => spaces.allow('orders', 'ann', 'read'), 'space-kind'],
     [async () => spaces.allow('default', 'ann', 'read'), 'space-kind'],
     [async () => spaces.users('default'), 'space-kind'],
     [async () => open(it, ANN).spaces.allow('carts', 'ann', 'read'), 'permission-denied'],

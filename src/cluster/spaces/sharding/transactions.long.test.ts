@@ -93,7 +93,7 @@ clusterTest('a transaction past the limits is refused, and changes nothing', {},
     Array.from({ length: count }, (_, n) => op.put(keyOf(n), ''))
   const refused = [
     [space.txn().do(debit, op.put('zoe/a', '')), { code: 'folders-apart', hint: /acrossPartitions/ }],
-    [base, /at least one key/],
+    [space.txn(ACROSS), /at least one key/],
     [base.do(debit).else(debit), /no else/],
     [base.do(debit, op.get('zoe/a')), /only op.put and op.delete/],
     [base.do(debit, op.put('zoe/a', '', { previous: true })), /only op.put and op.delete/],
