@@ -21,7 +21,9 @@ const PROGRAM = fileURLToPath(new URL('loaded-files-program.js', import.meta.url
 const SERVER_CODE =
   /^src\/(?:storage\/|api\/|objects\/|cluster\/spaces\/|raft\/raft\.ts|server\/start-server\.ts|lab\/|cli\/)/
 /** Each file costs a millisecond or two of the application's start. */
-const MAX_FILES = 30
+const MAX_FILES = { client: 20, withServer: 36 }
+/** The application's thread ends the sharing of memory for local reads. */
+const SHARED_MEMORY = /^src\/storage\/engine\/shared-(?:header|memtable)\.ts$/
 
 /** Runs a server, and returns the source files of what the application's thread has loaded. */
 function modulesLoadedWith(options: { readonly thread?: boolean }): readonly string[] {
@@ -32,7 +34,8 @@ function modulesLoadedWith(options: { readonly thread?: boolean }): readonly str
     const loadedFrom = (folder: string): readonly string[] =>
       loaded.filter((file) => file.startsWith(join(repository(), 'dist', folder)))
     assert.deepEqual(loadedFrom('src'), [])
-    assert.ok(loadedFrom('lib').length <= MAX_FILES, loadedFrom('lib').join('\n'))
+    const maxFiles = options.thread === false ? MAX_FILES.withServer : MAX_FILES.client
+    assert.ok(loadedFrom('lib').length <= maxFiles, loadedFrom('lib').join('\n'))
     return loadedFrom('lib').flatMap((file) => readFileSync(file, 'utf8').match(/(?<=\/\* {2})src\/\S+/g) ?? [])
   } finally {
     rmSync(dataDirectory, { recursive: true, force: true })
@@ -43,7 +46,7 @@ test('the application’s thread loads no server', () => {
   const modules = modulesLoadedWith({})
   assert.ok(modules.includes('src/client/client.ts'))
   assert.deepEqual(
-    modules.filter((path) => SERVER_CODE.test(path)),
+    modules.filter((path) => SERVER_CODE.test(path) && !SHARED_MEMORY.test(path)),
     [],
   )
 })
