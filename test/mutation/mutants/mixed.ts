@@ -236,7 +236,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     seeds,
   },
   {
-    name: 'mixed-archive-omits-synced-replica',
+    name: 'archive-omits-synced-replica',
     bug: 'the archive leaves out an available space whose replica got all its data by a full sync',
     edits: [
       {
@@ -245,9 +245,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
         replacement: 'Math.max(1, this.#founded.get(group) ?? 1)',
       },
     ],
-    scenario,
-    mix: { workloads: ['election', 'notary', 'archive'], operators: ['undo', 'auth', 'restore'] },
-    check: 'archived-is-kept',
-    seeds,
+    test: {
+      file: 'src/lab/scenarios/mixed/archive-copy.long.test.ts',
+      name: 'the archive has an available space whose replica got all its data by a full sync',
+    },
   },
 ]

@@ -137,11 +137,15 @@ test('pruning keeps the chunks of an object that is older than the retention', a
     const { machine, client } = await beginStore(site)
     await client.buckets.create('photos')
     await client.bucket('photos').put('cat', CONTENT)
+    // A repair would upload them again, so the restore alone proves nothing.
+    const deleted: string[] = []
+    site.bucket.intercept = (method, name) => void (method === 'delete' && deleted.push(name))
     for (const value of ['packed', 'sent', 'delivered', 'returned']) {
       await client.put('order', value)
       await site.simulation.sleep(15_000)
     }
-    assert.ok(site.bucket.uploads.size > site.bucket.files.size)
+    assert.ok(deleted.some((name) => name.includes('/log/')))
+    assert.ok(deleted.every((name) => !name.includes('/chunks/')))
     const restored = await replaceMachine(site, machine)
     assert.equal(await (await restored.bucket('photos').get('cat'))?.text(), CONTENT)
   }))

@@ -31,9 +31,6 @@ test('the archive has an available space whose replica got all its data by a ful
     while ((cluster.writesAt(joined.name, 'carts')?.size ?? 0) === 0) await simulation.sleep(100)
     const assertRestores = async (machine: string): Promise<void> => {
       await client.maintenance.archived()
-      // The copy shows its state only if it replays an entry.
-      await client.put('order', machine)
-      await client.maintenance.archived()
       const copy = await restoreMember({ simulation, cluster }, joined, { machine, image: 'oldest' })
       assert.deepEqual(copy?.vectors.get('carts'), cluster.writesAt(joined.name, 'carts'))
     }

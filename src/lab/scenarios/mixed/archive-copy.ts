@@ -71,12 +71,10 @@ export async function restoreMember(
       states.observer(group),
       {
         started: (_self, start) => void applied.set(group, start.applied),
+        recovered: (_index, stored) => void (reader = stored),
         ready() {},
         persisted() {},
-        applied(index, stored) {
-          applied.set(group, index)
-          reader = stored
-        },
+        applied: (index) => void applied.set(group, index),
       },
     ])
   states.record()
