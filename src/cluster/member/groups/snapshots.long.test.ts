@@ -85,10 +85,11 @@ clusterTest('snapshot: a write that it contains and the follower resends is appl
   const [behind] = (await it.followers()) as [SimServer]
   const leader = await it.leader()
   const others = it.cluster.servers.filter((server) => server !== behind)
-  // One-way partition: the follower's forwarded write commits, but it never learns that.
-  for (const { name } of others) it.simulation.partition(name, behind.name, { oneWay: true })
   const { world } = it.simulation.process('stranded')
   const client = connectClient(world, { endpoints: [behind.address], timeoutMs: 20_000, resendWrites: false })
+  await client.put('connected', '')
+  // One-way partition: the follower's forwarded write commits, but it never learns that.
+  for (const { name } of others) it.simulation.partition(name, behind.name, { oneWay: true })
   const answer = client.put('once', 'x').then(
     () => 'answered',
     (error: unknown) => (error instanceof SkeinError ? error.code : 'failed'),
