@@ -3,7 +3,8 @@
  * signals.
  */
 import assert from 'node:assert/strict'
-import { after, before, describe } from 'node:test'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { after, before, describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
 import {
   codecs,
@@ -49,6 +50,9 @@ const picky: Codec<string> = {
     return text(raw)
   },
 }
+
+/** A transaction function may not write directly, so its rival runs outside its context. */
+const asRival = AsyncLocalStorage.snapshot()
 
 const STORIES: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   'a scan is of one revision, each key once and in order, whatever is written meanwhile': async (client) => {
@@ -230,22 +234,16 @@ const STORIES: Readonly<Record<string, (client: Client) => Promise<unknown>>> = 
     await json.put('d', { deep: [1, null, 'ü'] })
     return [codes, nothing.code, (await json.get('d'))?.value]
   },
-  'transact: a hot key, a range with a phantom, and a job': async (client) => {
+  'transact: a hot key, and a range with a phantom': async (client) => {
     const seats = client.with<number>({ prefix: 'seat/' })
-    const bookings = client.queue<number>('bookings')
     const next = async (tx: Tx): Promise<void> => tx.do(seats.op.put('n', ((await tx.get(seats, 'n')) ?? 0) + 1))
     await Promise.all(Array.from({ length: 12 }, async () => client.transact(next)))
     await client.transact(async (tx) => {
       const { length } = await tx.range(seats, { reverse: true, limit: 5 })
-      if (length === 1) await seats.put('phantom', 0)
-      tx.do(bookings.op.push(length))
+      if (length === 1) await asRival(async () => seats.put('phantom', 0))
+      tx.do(seats.op.put('counted', length))
     })
-    const job = await bookings.take()
-    await job.transact(async (tx) => {
-      if ((await tx.get(seats, 'phantom')) === 0) await seats.delete('phantom')
-      await next(tx)
-    })
-    return [job.value, (await seats.get('n'))?.value, await bookings.size()]
+    return [(await seats.get('counted'))?.value, (await seats.get('n'))?.value]
   },
   'update: many at once, none lost': async (client) => {
     const counts = client.with({ codec: codecs.json<number>(), prefix: 'count/' })
@@ -382,7 +380,7 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
     'codec-failed',
     { deep: [1, null, 'ü'] },
   ],
-  'transact: a hot key, a range with a phantom, and a job': [2, 13, 0],
+  'transact: a hot key, and a range with a phantom': [2, 12],
   'update: many at once, none lost': [12, 'contended', true],
   'a view of everything, from and to, and deletion': [
     ['b="b"', 'ba="ba"'],
@@ -420,6 +418,19 @@ describe('the client API', () => {
   })
 
   testScenarios(STORIES, EXPECTED, () => client)
+
+  test('job.transact runs again after a conflict, and completes its job once', async () => {
+    const [rooms, bookings] = [client.with<number>({ prefix: 'room/' }), client.queue<number>('bookings')]
+    await rooms.put('free', 2)
+    await bookings.push(1)
+    const job = await bookings.take()
+    await job.transact(async (tx) => {
+      const free = (await tx.get(rooms, 'free')) ?? 0
+      if (free === 2) await asRival(async () => rooms.put('free', 5))
+      tx.do(rooms.op.put('free', free - job.value))
+    })
+    assert.deepEqual([(await rooms.get('free'))?.value, await bookings.size()], [4, 0])
+  })
 
   testScenariosOnEtcd(STORIES, EXPECTED, (endpoints) => connectClient(world, { endpoints }))
 })

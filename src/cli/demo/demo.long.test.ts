@@ -66,7 +66,7 @@ test('during a partition both sides write to an available space, and one side to
 
 test('a sharded space exceeds the per-server quota and survives the loss of a server', SLOW, async () => {
   const steps = await runDemo('wide')
-  const made = steps.find((step) => 'parts' in step)
+  const made = steps.find((step) => 'most' in step)
   assert.ok(Number(made?.['most']) < Number(made?.['shards']))
   const filled = steps.find((step) => 'quotaBytes' in step)
   assert.ok(Number(filled?.['sizeBytes']) >= 4 * Number(filled?.['quotaBytes']))
