@@ -84,7 +84,7 @@ clusterTest('a watch on a deleted sharded space reports the deletion, not a miss
   await root.users.disable()
 })
 
-clusterTest('clients that predate sharding see no shards in the space list', FOUR, async (it) => {
+clusterTest('a client that predates sharding gets no list of spaces, which it would misread', FOUR, async (it) => {
   await it.leader()
   const client = clientOf(it)
   await client.spaces.createSharded('users', { splits: ['m/'] })
@@ -93,10 +93,6 @@ clusterTest('clients that predate sharding see no shards in the space list', FOU
   const calls = createCalls(it.simulation.process('older').world, { endpoints })
   // Version 0.2.0 sends an empty request.
   const rpc = { path: SPACE_PATHS.list, message: EMPTY, writes: false, decode: SPACES_RESPONSE.decode }
-  const { spaces } = await calls.call(rpc, undefined)
-  assert.deepEqual(
-    spaces.map(({ name }) => name),
-    ['default', 'orders', 'users'],
-  )
+  await assert.rejects(calls.call(rpc, undefined), { code: 'invalid-request', message: /upgrade this client/ })
   assert.equal((await client.spaces.list()).length, 4)
 })
