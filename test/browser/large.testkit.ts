@@ -55,14 +55,14 @@ async function fillKeys(client: Client): Promise<void> {
 
 /** Writes dead-letter jobs directly, because 5,000 real failures would take minutes. */
 async function fillQueue(client: Client): Promise<void> {
-  const records = client.with({ codec: codecs.json(), prefix: 'mails/' })
+  const records = client.with({ codec: codecs.json() })
   const failedMs = Date.now()
   await putAll(client, LARGE.deadJobs, (i) => {
     const id = `${String(i + 1).padStart(16, '0')}-${String(i).padStart(16, 'a')}`
     const why = { attempts: 10, backoffMs: 1_000, backoffFactor: 2, writes: 0, tries: 10, failedMs: failedMs - i * 977 }
     return [
-      records.op.put(`dead/${id}`, { to: `customer-${i}@example.com` }),
-      records.op.put(`why/${id}`, { ...why, error: ERRORS[i % ERRORS.length] }),
+      records.op.put(`mails/dead/${id}`, { to: `customer-${i}@example.com` }),
+      records.op.put(`mails/why/${id}`, { ...why, error: ERRORS[i % ERRORS.length] }),
     ]
   })
   const mails = client.queue('mails', codecs.json())
