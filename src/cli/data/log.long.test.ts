@@ -86,7 +86,7 @@ describe('skein log and skein undo', () => {
     for (const since of ['5', 'yesterday', '2026-13-45', '1y', '-1h']) {
       const { code, stderr } = await skein(['log', '--since', since, ...at])
       assert.equal(code, 3, since)
-      assert.match(stderr, /--since needs a duration such as 30m, 1h or 2d/)
+      assert.match(stderr, since === '2026-13-45' ? /does not exist/ : /--since needs a duration such as 30m, 1h or 2d/)
     }
   })
 })
