@@ -94,26 +94,30 @@ clusterTest(
   },
 )
 
-clusterTest('only root grants permissions, and only for existing users and spaces other than default', {}, async (it) => {
-  const { spaces, users } = await enable(it, 3)
-  const refused: readonly (readonly [() => Promise<unknown>, string])[] = [
-    [async () => spaces.allow('carts', 'eve', 'read'), 'invalid-request'],
-    [async () => spaces.allow('carts', 'ann', 'all' as 'read'), 'invalid-request'],
-    [async () => spaces.disallow('carts', 'ann'), 'invalid-request'],
-    [async () => spaces.allow('cart', 'ann', 'read'), 'space-unknown'],
-    [async () => spaces.allow('default', 'ann', 'read'), 'space-kind'],
-    [async () => spaces.users('default'), 'space-kind'],
-    [async () => open(it, ANN).spaces.allow('carts', 'ann', 'read'), 'permission-denied'],
-    [async () => open(it, ANN).spaces.users('carts'), 'permission-denied'],
-    [async () => open(it).spaces.users('carts'), 'authentication-failed'],
-  ]
-  for (const [call, code] of refused) assert.equal(await codeOf(call()), code)
-  await spaces.allow('carts', 'ann', 'read')
-  await spaces.delete('carts')
-  await spaces.create('carts', { kind: 'available' })
-  assert.deepEqual(await spaces.users('carts'), [], 'a space that is made again begins without users')
-  await users.disable()
-})
+clusterTest(
+  'only root grants permissions, and only for existing users and spaces other than default',
+  {},
+  async (it) => {
+    const { spaces, users } = await enable(it, 3)
+    const refused: readonly (readonly [() => Promise<unknown>, string])[] = [
+      [async () => spaces.allow('carts', 'eve', 'read'), 'invalid-request'],
+      [async () => spaces.allow('carts', 'ann', 'all' as 'read'), 'invalid-request'],
+      [async () => spaces.disallow('carts', 'ann'), 'invalid-request'],
+      [async () => spaces.allow('cart', 'ann', 'read'), 'space-unknown'],
+      [async () => spaces.allow('default', 'ann', 'read'), 'space-kind'],
+      [async () => spaces.users('default'), 'space-kind'],
+      [async () => open(it, ANN).spaces.allow('carts', 'ann', 'read'), 'permission-denied'],
+      [async () => open(it, ANN).spaces.users('carts'), 'permission-denied'],
+      [async () => open(it).spaces.users('carts'), 'authentication-failed'],
+    ]
+    for (const [call, code] of refused) assert.equal(await codeOf(call()), code)
+    await spaces.allow('carts', 'ann', 'read')
+    await spaces.delete('carts')
+    await spaces.create('carts', { kind: 'available' })
+    assert.deepEqual(await spaces.users('carts'), [], 'a space that is made again begins without users')
+    await users.disable()
+  },
+)
 
 clusterTest('a watch outlives its auth token, but closes when read permission is revoked', {}, async (it) => {
   const root = await enable(it, 3)

@@ -105,11 +105,10 @@ function dueAfter(
   most: number,
   packed: Map<Uint8Array, () => Uint8Array>,
 ): readonly Uint8Array[] {
-  const { queues, queue } = context
   const items: Uint8Array[] = []
   let previous: Uint8Array = EMPTY
   // A segment's entry follows those of the jobs that were extracted from it, although its own jobs may precede them.
-  for (const item of queues.page(queue, 'due', from, most + (queue.seesKinds ? MAX_SEGMENT_JOBS : 0))) {
+  for (const item of dueItemsFrom(context, from, most)) {
     const timeAndName = item.subarray(0, SEGMENT_DUE_BYTES)
     if (items.length >= most && compareBytes(timeAndName, previous) !== 0) break
     previous = timeAndName
@@ -121,6 +120,14 @@ function dueAfter(
     }
   }
   return items.toSorted(compareBytes).slice(0, most)
+}
+
+/** One item more than `most` usually shows that the page is complete, so the others are read only on demand. */
+function* dueItemsFrom({ queues, queue }: QueueWrite, from: Uint8Array, most: number): Generator<Uint8Array> {
+  const first = queues.page(queue, 'due', from, most + (queue.seesKinds ? 1 : 0))
+  yield* first
+  const last = first[most]
+  if (last !== undefined) yield* queues.page(queue, 'due', concatBytes([last, Uint8Array.of(0)]), MAX_SEGMENT_JOBS - 1)
 }
 
 function waitingAfter(context: QueueWrite, after: Uint8Array, limit: number): readonly Listed[] {
