@@ -135,7 +135,7 @@ describe('the page of a run', { skip: missing('chromium') }, () => {
     const told = page.locator('.whole li button')
     const texts = (await told.allInnerTexts()).map((text) => text.replaceAll(/\s+/g, ' '))
     assert.equal(texts.length, 3, texts.join('\n'))
-    assert.match(texts[0] ?? '', /^0\.[56]\d s S\d was killed\./)
+    assert.match(texts[0] ?? '', /^0\.[56]\d s .*S\d led and was killed\./)
     assert.match(texts[1] ?? '', /^1 0\.60 s crash: /)
     assert.match(texts[2] ?? '', /^2 \d\.\d\d s linearizable: <b>k1<\/b>/)
     await told.nth(1).click()

@@ -184,16 +184,16 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     const one = await start(t, first, members, asMember, (event) => void events.push(event))
     await start(t, second, members, asMember)
     const guest = await start(t, third, members, asGuest)
-    await until(() => one.status().leader !== undefined)
-    await one.client.put('k', 'v')
     const refusals = (): readonly string[] =>
       events.flatMap((event) => (event.type === 'peer-refused' ? [event.reason.message] : []))
     await until(() => refusals().some((why) => /certificate "guest" .* none of the allowed names/.test(why)))
-    assert.equal(guest.status().leader, undefined)
+    // The first election needs every founder.
+    assert.deepEqual([one.status().leader, guest.status().leader], [undefined, undefined])
     await guest.stop()
 
     const back = await start(t, third, members, asMember)
     await until(() => back.status().leader !== undefined)
+    await one.client.put('k', 'v')
   })
 
   test('etcdctl also gets the reason', { skip: missing('etcdctl') }, async (t) => {

@@ -263,9 +263,3 @@ for (const [seed, planet, fault, what] of [
     const { problems, faults } = await runScenario(scenario, given, { yieldMacrotask })
     assert.deepEqual([problems, faults], [[], { [fault.kind]: 1 }])
   })
-
-test('a batched queue runs where its cluster can reach the feature level', () => {
-  // This seed draws five servers, one of them on Mars, and a queue that is switched to batched.
-  const planetOf = (scenario: string): unknown => scenarioOf(scenario)?.draw(47_000_010).workload.planet
-  assert.deepEqual([planetOf('queue'), planetOf('set')], ['lan', 'mars'])
-})
