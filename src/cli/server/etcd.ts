@@ -80,12 +80,14 @@ async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings 
   const options = [
     `--data ${quote(target)} --name ${quote(name)} --cluster ${quote(`${name}=${address}`)}`,
     ...(token === '' ? [] : [`--cluster-token=${quote(token)}`]),
+    // No write is turned back, and watches must resume at their revision.
+    '--keep-revisions',
   ].join(' ')
   // With `--wal-dir`, suggest a snapshot: a restore from the data directory needs the WAL to check that no write is
   // missing.
   const snapshot = join(source, 'snapshot.db')
   const hint = values.get('wal-dir')
-    ? `Save a snapshot of that etcd (etcdctl snapshot save ${quote(snapshot)}), stop it, restore the snapshot, and ${restart}: ${commandLine(`restore ${quote(snapshot)} ${options}`)}`
+    ? `Stop the writers, save a snapshot of that etcd (etcdctl snapshot save ${quote(snapshot)}), stop it, restore the snapshot, and ${restart}: ${commandLine(`restore ${quote(snapshot)} ${options}`)}`
     : `Stop that etcd, take its data over, and ${restart}: ${commandLine(`restore ${quote(source)} ${options}`)}`
   return refuse('data-mismatch', message, hint)
 }
