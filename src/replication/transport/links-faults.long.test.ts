@@ -90,6 +90,8 @@ test('half open: a peer that restarts before detection replaces its old connecti
     lost.process.crash({ silent: true })
     run(5)
     const since = left.heard.length
+    // A member asks the connected process for its mark, which resets a dead connection.
+    left.onSecondProcess = () => void left.send(lost, 'control', 'are you there?')
     lost.restart()
     until(() => a.isUp(b) && b.isUp(a), 150)
     // The other side may hear the end of a connection before its beginning.

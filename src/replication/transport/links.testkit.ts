@@ -36,6 +36,7 @@ export interface Member {
   readonly frames: { readonly from: string; readonly lane: Lane; readonly frame: Uint8Array }[]
   /** How long the member takes to store an instance id. If it is undefined, it never finishes. */
   persistMs: number | undefined
+  onSecondProcess?: () => void
   /** Called with each frame before it is noted. */
   onFrame: ((from: MemberId, lane: Lane, frame: Uint8Array) => void) | undefined
   onDrain: ((peer: MemberId, lane: Lane) => void) | undefined
@@ -178,6 +179,13 @@ export function createCluster(
               done(true)
             })
           },
+          lineage: () => ({
+            lastMarkOf: () => new Uint8Array(),
+            lacks: () => false,
+            onDispute() {},
+            onOutdatedPeer() {},
+            onSecondProcess: () => member.onSecondProcess?.(),
+          }),
           onUnknownPeer: () => false,
           onRemoved() {},
           onInstanceChanged: (by) => void member.heard.push(`changed by ${nameOf(by)}`),
