@@ -42,7 +42,9 @@ test(
         await write(server, space)
         if (await isDone()) return
       }
-      assert.fail(`the write to ${space} at server ${server + 1} is never done`)
+      assert.fail(
+        `the write to ${space} at server ${server + 1} is never done: ${await cell(server, space).innerText()}`,
+      )
     }
 
     await page.getByRole('button', { name: 'Cut 1 | 2' }).click()

@@ -6,7 +6,7 @@ import { render, type JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Login } from '../login.tsx'
 import { usePolledRequest } from '../poll.ts'
-import { BREAK_SPACES, type BreakCommand, type BreakServer, type BreakState } from '../../../src/protocol/wire/index.ts'
+import { type BreakCommand, type BreakServer, type BreakState } from '../../../src/protocol/wire/index.ts'
 import { openBrowserWorld } from '../world.ts'
 import { createClients, type Kind } from './clients.ts'
 import { Diagram } from './diagram.tsx'
@@ -39,13 +39,19 @@ type RowProps = {
   readonly server: BreakServer
   readonly does: (command: BreakCommand) => void
   /** Called with the space that requires authentication. */
-  readonly onClosed: (kind: Kind) => void
+  readonly onClosed: () => void
 }
 
 function Row({ server, does, onClosed }: RowProps): JSX.Element {
   const { name, state, address } = server
   const note = (kind: Kind): JSX.Element => (
-    <Note client={clients.of(address, kind)} server={name} kind={kind} onClosed={() => onClosed(kind)} />
+    <Note
+      client={clients.of(address, kind)}
+      server={name}
+      kind={kind}
+      // A refusal from before the login may arrive after it.
+      onClosed={(refused) => refused === clients.of(address, kind) && onClosed()}
+    />
   )
   const button = (what: 'kill' | 'pause' | 'start', label: string): JSX.Element => (
     <button
@@ -73,7 +79,7 @@ function Row({ server, does, onClosed }: RowProps): JSX.Element {
 function Page(): JSX.Element {
   const { value: state, problem, refresh } = usePolledRequest(async () => sendCommand({ do: 'look' }), [], PACE)
   const [refusal, setRefusal] = useState('')
-  const [closed, setClosed] = useState<Kind>()
+  const [isClosed, setClosed] = useState(false)
   const does = (command: BreakCommand): void => {
     sendCommand(command)
       .then(() => setRefusal(''))
@@ -109,14 +115,13 @@ function Page(): JSX.Element {
           </button>
         )}
       </div>
-      {closed !== undefined && (
+      {isClosed && (
         <Login
-          key={closed}
-          to={closed === 'available' ? 'the cluster' : `the space ${BREAK_SPACES.strong}`}
+          to="the cluster"
           login={async (user) => {
             const addresses = state.servers.map(({ address }) => address)
-            await clients.login(addresses, closed, user)
-            setClosed(undefined)
+            await clients.login(addresses, user)
+            setClosed(false)
           }}
         />
       )}
@@ -133,7 +138,7 @@ function Page(): JSX.Element {
             </thead>
             <tbody>
               {state.servers.map((server) => (
-                <Row key={server.name} server={server} does={does} onClosed={setClosed} />
+                <Row key={server.name} server={server} does={does} onClosed={() => setClosed(true)} />
               ))}
             </tbody>
           </table>

@@ -1,6 +1,6 @@
 /** Shows one server's value of the demo key in one space, with a button that writes through that server. */
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { formatDuration } from '../../../src/ops/health/index.ts'
 import { SkeinError, text } from '../../../src/platform/base/index.ts'
 import type { Client } from '../../../src/client/index.ts'
@@ -19,8 +19,8 @@ type Props = {
   readonly client: Client
   readonly server: string
   readonly kind: Kind
-  /** Called if the server requires authentication. */
-  readonly onClosed: () => void
+  /** Called if the server requires authentication, with the client that it has refused. */
+  readonly onClosed: (refused: Client) => void
 }
 
 /** A serializable read, which shows this server's replica even if it is stale. */
@@ -45,10 +45,12 @@ function refusal(code: string, time: string, server: string): string {
 }
 
 export function Note({ client, server, kind, onClosed }: Props): JSX.Element {
-  const { value, problem, refresh } = usePolledRequest(async () => read(client, kind), [client, kind], PACE)
-  useEffect(() => {
-    if (needsLogin(problem)) onClosed()
-  }, [problem])
+  const poll = async (): Promise<readonly string[]> =>
+    read(client, kind).catch((error: unknown) => {
+      if (needsLogin(error)) onClosed(client)
+      throw error
+    })
+  const { value, problem, refresh } = usePolledRequest(poll, [client, kind], PACE)
   const [outcome, setOutcome] = useState('')
   const [isWriting, setWriting] = useState(false)
   const writeHere = async (): Promise<void> => {
