@@ -33,10 +33,7 @@ type Parts = {
     signal: AbortSignal,
   ): ReturnType<Client['buckets']['listObjects']>
   publicUrl(object: { readonly bucket: string; readonly key: string }): string
-  downloadUrl(
-    buckets: Pick<Client['buckets'], 'presign'>,
-    object: { readonly bucket: string; readonly key: string },
-  ): Promise<string>
+  downloadUrl(cluster: object, object: { readonly bucket: string; readonly key: string }): Promise<string>
   prettyPrintJson(json: string): string
   editableText(bytes: Uint8Array): string | undefined
   diffLines(before: string, after: string): readonly Line[]
@@ -156,11 +153,12 @@ test('all objects of a folder can be shown despite the server’s page limit', a
 
 test('an object whose path browsers would normalise is not downloaded, and a command is suggested', async () => {
   const buckets = { presign: async () => Promise.resolve('/signed') }
+  const cluster = { servers: [], client: () => ({ buckets }) }
   for (const key of ['..', './a', 'a/../b', 'a/.']) {
     const isAdvice = (error: Error) =>
       error.message.startsWith(`type skein object get photos/${key} FILE instead, because`)
     assert.throws(() => parts.publicUrl({ bucket: 'photos', key }), isAdvice)
-    await assert.rejects(parts.downloadUrl(buckets, { bucket: 'photos', key }), isAdvice)
+    await assert.rejects(parts.downloadUrl(cluster, { bucket: 'photos', key }), isAdvice)
   }
 })
 

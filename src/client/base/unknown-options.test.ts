@@ -140,7 +140,7 @@ clusterTest('a call that returns a promise rejects, and another throws', async (
     'buckets.quota': () => client.buckets.quota(bad),
     'buckets.restoring': () => client.buckets.restoring(bad),
     'buckets.versions': () => client.buckets.versions('photos', bad),
-    'buckets.keepVersions': () => client.buckets.keepVersions('photos', true, bad),
+    'buckets.keepVersions': () => client.buckets.keepVersions('photos', 'off', bad),
     'buckets.makePublic': () => client.buckets.makePublic('photos', bad),
     'buckets.makePrivate': () => client.buckets.makePrivate('photos', bad),
     'buckets.listObjects': () => client.buckets.listObjects('photos', bad),

@@ -12,6 +12,8 @@ const LIBRARY = new URL(`../../../src/index${import.meta.url.slice(-3)}`, import
 test('temporary stores are apart, and have all kinds of spaces', async (t) => {
   const [one, other] = [Skein.open({ temporary: true }), Skein.open({ temporary: true, thread: false })]
   t.after(async () => Promise.all([one.stop(), other.stop()]))
+  // On a busy machine, a start can outlast a call's timeout.
+  await Promise.all([one.start(), other.start()])
   await one.client.table('notes').insert({ text: 'a' })
   assert.deepEqual([await one.client.table('notes').count(), await other.client.table('notes').count()], [1, 0])
   await one.client.spaces.createSharded('app', { splits: ['~m/'] })
