@@ -18,18 +18,18 @@ test('objects of any name round-trip, and deleting a folder spares its siblings'
     rmSync(folder, { recursive: true })
   })
   await client.buckets.create('photos')
-  const bucket = async (...words: string[]): Promise<string> => {
-    const ran = await skein(['bucket', ...words, '--endpoints', cluster.endpoints.join()])
+  const object = async (...words: string[]): Promise<string> => {
+    const ran = await skein(['object', ...words, '--endpoints', cluster.endpoints.join()])
     assert.deepEqual([ran.code, ran.stderr], [0, ''], words.join(' '))
     return ran.stdout
   }
   const path = join(folder, 'cat.txt')
   writeFileSync(path, 'meow')
   const names = ['2026/ü&+<x> %41.txt', '2026/a//b', '2026/line\nfeed', '2026-notes', 'cat.txt']
-  for (const name of names) await bucket('put', path, `photos/${name}`)
+  for (const name of names) await object('put', path, `photos/${name}`)
   for (const [at, name] of names.entries()) {
     const copy = join(folder, `copy-${at}`)
-    await bucket('get', `photos/${name}`, copy)
+    await object('get', `photos/${name}`, copy)
     assert.equal(readFileSync(copy, 'utf8'), 'meow')
   }
   const keysIn = (lines: string): string[] =>
@@ -39,11 +39,11 @@ test('objects of any name round-trip, and deleting a folder spares its siblings'
       .filter(Boolean)
       .map((line) => JSON.parse(line) as { key?: string; folder?: string })
       .map(({ key, folder: inner }) => key ?? inner ?? '')
-  assert.deepEqual(keysIn(await bucket('ls', 'photos', '--json')), ['2026/', '2026-notes', 'cat.txt'])
-  assert.deepEqual(keysIn(await bucket('ls', 'photos', '--recursive', '--json')).sort(), [...names].sort())
-  assert.match(await bucket('ls', 'photos/2026/'), / {2}photos\/2026\/line\\nfeed$/m)
-  await bucket('rm', 'photos/2026', '--recursive')
-  await bucket('rm', 'photos/cat.txt')
-  assert.deepEqual(keysIn(await bucket('ls', 'photos', '--json')), ['2026-notes'])
+  assert.deepEqual(keysIn(await object('list', 'photos', '--json')), ['2026/', '2026-notes', 'cat.txt'])
+  assert.deepEqual(keysIn(await object('list', 'photos', '--recursive', '--json')).sort(), [...names].sort())
+  assert.match(await object('list', 'photos/2026/'), / {2}photos\/2026\/line\\nfeed$/m)
+  await object('delete', 'photos/2026', '--recursive')
+  await object('delete', 'photos/cat.txt')
+  assert.deepEqual(keysIn(await object('list', 'photos', '--json')), ['2026-notes'])
   assert.deepEqual(await client.accessKeys.list(), [])
 })

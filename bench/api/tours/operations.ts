@@ -68,6 +68,7 @@ export const START: Tour = {
   size: 500,
   async embedded({ size, read, directory }) {
     const skein = Skein.open({ dataDirectory: directory })
+    await skein.start()
     await (await storeTickets(skein.client, ticketsOf(size))).index(['status']).build()
     await skein.stop()
     const get = (options: string) => () =>

@@ -54,6 +54,8 @@ clusterTest(
     const share = await diskWrites(it, async (key) => client.put(key, 'value'))
     assert.ok(share < 0.9, `${share} in default`)
     await client.spaces.create('orders')
+    // A write from before the election does not show the client who leads.
+    await client.space('orders').put('elected', '')
     // The timer grid of spaces must not delay the last write.
     for (let i = 0; i < 5; i++) {
       const ofSpace = await diskWrites(it, async (key) => client.space('orders').put(key, 'value'))
