@@ -9,7 +9,7 @@ import { buildSync } from 'esbuild'
 import { buildOf } from '../../src/cli/lab/build-id.ts'
 import { repository } from '../architecture/sources.ts'
 
-const MAX_FILES = 1_050
+const MAX_FILES = 1_100
 const MAX_BYTES = 19_500_000
 const COMMAND = 'dist/src/cli/main.js'
 
@@ -37,7 +37,7 @@ function node(...words: readonly string[]): string {
   return stdout
 }
 
-test('the package has at most 1,050 files and 19.5 MB', () => {
+test('the package has at most 1,100 files and 19.5 MB', () => {
   assert.ok(packed.files.length <= MAX_FILES, `${packed.files.length} files`)
   assert.ok(packed.unpackedSize <= MAX_BYTES, `${packed.unpackedSize} bytes`)
 })

@@ -121,7 +121,7 @@ describe('skein doctor', () => {
     }
   })
 
-  test('a wrong cluster key is a single finding, also remotely, and clears once it is fixed', async () => {
+  test('a wrong cluster key is the first finding, also remotely, and clears once it is fixed', async () => {
     const directory = temporaryDirectory()
     const first = await freePortRange(3)
     const address = (i: number): string => `127.0.0.1:${first + i}`
@@ -145,7 +145,8 @@ describe('skein doctor', () => {
     const ask = async (): Promise<string> => telling(await doctor(endpoints)).join()
     try {
       for (const server of servers) await server.line(/^serving/)
-      await untilTrue('the key is named', async () => (await ask()) === 'authentication-failed S3')
+      // The first election needs every founder.
+      await untilTrue('the key is named', async () => (await ask()) === 'authentication-failed S3,no-leader')
       const { stdout } = await skein(['doctor', ...endpoints])
       assert.match(stdout, /S3 has another cluster key than S1 and S2\./)
       servers[2]?.child.kill('SIGTERM')
