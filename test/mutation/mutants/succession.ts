@@ -147,7 +147,7 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/lab/scenarios/archive/succession.long.test.ts',
-      name: 'a new server that stalls does not take a pruned record for the end of the chain (handOver: false)',
+      name: 'a new server that stalls does not take a pruned record for the end of the chain',
     },
   },
   {

@@ -36,8 +36,11 @@ test('a handover waits for an upload that takes longer than a silent writer gets
     assert.equal(await textOf(site.connect(next), 'order'), 'packed')
   }))
 
-for (const handOver of [true, false])
-  test(`a new server that stalls does not take a pruned record for the end of the chain (handOver: ${handOver})`, async () =>
+for (const [name, handOver] of [
+  ['a successor that stalls does not take a pruned record for the end of the chain', true],
+  ['a new server that stalls does not take a pruned record for the end of the chain', false],
+] as const)
+  test(name, async () =>
     onSite({ backup: { handOver, keepMs: 10_000 } }, async (site) => {
       const { client } = await beginStore(site)
       const next = site.addMachine()
@@ -58,7 +61,8 @@ for (const handOver of [true, false])
       const started = await starting
       if (handOver) assert.equal(await textOf(site.connect(next), 'order'), 'returned')
       else assert.equal(started.ok || started.error.code, 'data-in-use')
-    }))
+    }),
+  )
 
 test('a restart that stalls while another server takes over and prunes does not continue the old chain', async () =>
   onSite({ backup: { keepMs: 10_000 } }, async (site) => {
