@@ -38,7 +38,7 @@ function sentence({ servers, links }: BreakState): string {
 type RowProps = {
   readonly server: BreakServer
   readonly does: (command: BreakCommand) => void
-  /** Called with the space that requires authentication. */
+  /** Called if the server requires authentication. */
   readonly onClosed: () => void
 }
 
