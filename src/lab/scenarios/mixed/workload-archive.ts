@@ -159,10 +159,11 @@ function checkHoldings(
     tally.chunks++
     if (!copy.chunks.includes(chunk)) lacks(`the chunk ${chunk}`)
   }
-  for (const [space, restored] of copy.vectors)
-    for (const [actor, count] of before.vectors.get(space) ?? []) {
+  for (const [space, held] of before.vectors)
+    for (const [actor, count] of held) {
       tally.vectors++
       const kept = Math.min(count, after.vectors.get(space)?.get(actor) ?? 0)
-      if ((restored.get(actor) ?? 0) < kept) lacks(`write ${kept} of actor ${actor.toString(16)} in ${space}`)
+      const restored = copy.vectors.get(space)?.get(actor) ?? 0
+      if (restored < kept) lacks(`write ${kept} of actor ${actor.toString(16)} in ${space}`)
     }
 }
