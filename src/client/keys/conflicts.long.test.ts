@@ -3,7 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../index.ts'
-import { besideWriter, callNamed, CONTENDED_CALLS, latenciesOf, withCrowd } from './contended-calls.testkit.ts'
+import {
+  besideWriter,
+  callNamed,
+  CONTENDED_CALLS,
+  latenciesOf,
+  withCrowd,
+  type Crowd,
+} from './contended-calls.testkit.ts'
 
 const TIMEOUT_MS = 10_000
 /** A round trip of this client takes longer than the writer beside it waits, so it loses every attempt. */
@@ -44,7 +51,43 @@ test('a busy counter starves no client that is further away', async (t) =>
     await besideWriter(crowd, add, 0, async () => add(crowd.clients[0], 0))
     const tookMs = crowd.simulation.nowMs - startMs
     t.diagnostic(`${Math.round(tookMs)} ms`)
-    assert.ok(tookMs < 4_000, `${tookMs} ms`)
+    assert.ok(tookMs < 2_500, `${tookMs} ms`)
+  }))
+
+/** The simulated times at which `lanes` calls of the first client run their function, while they always lose. */
+async function losingRuns(crowd: Crowd, lanes: number, durationMs: number): Promise<readonly number[]> {
+  const numbers = numbersOf(crowd.clients[0])
+  const runsMs: number[] = []
+  const add = async (): Promise<void> =>
+    numbers.transact(async (tx) => {
+      runsMs.push(crowd.simulation.nowMs)
+      tx.do(numbers.op.put('n', increment(await tx.get(numbers, 'n'))))
+    })
+  crowd.delayFirst(5)
+  const put = async (client: Client, n: number) => numbersOf(client).put('n', n)
+  const { adding, lostMs } = await besideWriter(crowd, put, 1, async () => {
+    const started = Promise.all(Array.from({ length: lanes }, add))
+    await crowd.simulation.sleep(durationMs)
+    return { adding: started, lostMs: [...runsMs] }
+  })
+  await adding
+  return lostMs
+}
+
+const gapsOf = (timesMs: readonly number[]): number[] => timesMs.slice(1).map((ms, i) => ms - (timesMs[i] ?? 0))
+
+test('the wait for a client’s own lock does not lengthen a backoff', async () =>
+  withCrowd(2, async (crowd) => {
+    const longestMs = Math.max(...gapsOf(await losingRuns(crowd, 5, 2_500)))
+    // An attempt takes about 25 ms, and is followed by five slots at most.
+    assert.ok(longestMs < 200, `${longestMs} ms`)
+  }))
+
+test('a call that has lost many times backs off less', async () =>
+  withCrowd(2, async (crowd) => {
+    const lateMs = gapsOf(await losingRuns(crowd, 1, 2_500)).slice(16)
+    assert.ok(lateMs.length > 10)
+    assert.ok(Math.max(...lateMs) < 80, lateMs.join())
   }))
 
 test('a rate limit compares what it has read after its backoff', async () =>

@@ -48,4 +48,37 @@ export const CONFLICT_MUTANTS: readonly Mutant[] = [
     edits: [{ file: UPDATES, text: 'if (restMs > 0)', replacement: 'if (restMs > 1e9)' }],
     test: testNamed('a busy counter starves no client that is further away'),
   },
+  {
+    name: 'conflict-without-aging',
+    bug: 'a call that has lost for long sleeps through the rests of a busy key',
+    edits: [{ file: LOOP, text: 'const CONFLICTS_UNTIL_AGED = 16', replacement: 'const CONFLICTS_UNTIL_AGED = 1e9' }],
+    test: testNamed('a call that has lost many times backs off less'),
+  },
+  {
+    name: 'conflict-backs-off-for-its-queueing',
+    bug: 'a function that has queued behind a loser commits its stale read, and backs off for the whole wait',
+    edits: [
+      {
+        file: 'src/client/keys/transact/transact.ts',
+        text: '&& isForgotten)',
+        replacement: '&& isForgotten && !mayAssume)',
+      },
+    ],
+    test: testNamed('the wait for a client’s own lock does not lengthen a backoff'),
+  },
+  {
+    name: 'conflict-streak-ends-with-its-lock',
+    bug: 'a pipeline whose transactions end together never rests its key',
+    edits: [
+      {
+        file: 'src/client/keys/transact/key-locks.ts',
+        text: 'newLock(lock.streak)',
+        replacement: 'newLock(newStreak())',
+      },
+    ],
+    test: {
+      file: 'src/client/keys/transact/key-locks.test.ts',
+      name: 'a streak continues if all its transactions end together, and is dropped when the key is idle',
+    },
+  },
 ]

@@ -77,3 +77,18 @@ test('the commit that ends a streak is not pipelined, so the key rests behind it
   })
   assert.deepEqual(pipelined, [true, true, true, true, true, true, false, false])
 })
+
+test('a streak continues if all its transactions end together, and is dropped when the key is idle', () => {
+  const [all, clock] = [new Map(), manualClock()]
+  const commitTogether = (count: number): boolean[] => {
+    const holders = Array.from({ length: count }, () => new LockHolder(all, clock))
+    for (const holder of holders) holder.onCommitted('a', 1, 8)
+    const pipelined = holders.map((holder) => holder.shouldPipeline(['a'], 8))
+    for (const holder of holders) holder.close()
+    return pipelined
+  }
+  assert.deepEqual(commitTogether(4), [true, true, true, true])
+  assert.deepEqual(commitTogether(3), [false, false, false])
+  clock.advance(10)
+  assert.equal(all.size, 0)
+})

@@ -48,8 +48,22 @@ type KeyLock = {
   readers: Set<Promise<void>> | undefined
 }
 
-/** By key in Latin-1. A lock exists only while a transaction uses its key. */
+/** A pipeline's transactions often end together. Their successors must continue the streak, or the key would never rest. */
+const STREAK_KEPT_MS = 2
+
+/** By key in Latin-1. A lock exists only while a transaction uses its key, or briefly longer during a streak. */
 export type KeyLocks = Map<string, KeyLock>
+
+const newLock = (streak: Streak): KeyLock => ({
+  users: 0,
+  commits: 0,
+  streak,
+  latest: undefined,
+  pipeline: new Set(),
+  uncommitted: undefined,
+  writer: undefined,
+  readers: undefined,
+})
 
 /** One transaction's use of the locks. It must be closed. */
 export class LockHolder {
@@ -176,23 +190,24 @@ export class LockHolder {
 
   close(): void {
     this.release()
-    for (const [name, lock] of this.#used) if (--lock.users === 0) this.#all.delete(name)
+    for (const [name, lock] of this.#used) if (--lock.users === 0) this.#retire(name, lock)
     this.#used.clear()
+  }
+
+  #retire(name: string, lock: KeyLock): void {
+    this.#all.delete(name)
+    if (lock.commits < 2) return
+    const idle = newLock(lock.streak)
+    this.#all.set(name, idle)
+    this.#clock.setTimer(STREAK_KEPT_MS, () => {
+      if (this.#all.get(name) === idle && idle.users === 0) this.#all.delete(name)
+    })
   }
 
   #lockOf(name: string): KeyLock {
     const used = this.#used.get(name)
     if (used !== undefined) return used
-    const lock = this.#all.get(name) ?? {
-      users: 0,
-      commits: 0,
-      streak: newStreak(),
-      latest: undefined,
-      pipeline: new Set(),
-      uncommitted: undefined,
-      writer: undefined,
-      readers: undefined,
-    }
+    const lock = this.#all.get(name) ?? newLock(newStreak())
     lock.users++
     this.#all.set(name, lock)
     this.#used.set(name, lock)

@@ -135,7 +135,8 @@ test('concurrent functions are strictly serializable, and commit at most once', 
       return checkCall(rig, host, program, reach)
     }
     await rig.simulation.runAsync(async () => Promise.all(dice.list(5, 9, call)))
-    for (const { locks } of hosts) assert.equal(locks.size, 0, 'a lock ends with its last user')
+    await rig.simulation.runAsync(async () => rig.simulation.sleep(10))
+    for (const { locks } of hosts) assert.equal(locks.size, 0, 'a lock ends soon after its last user')
   })
 })
 

@@ -197,6 +197,9 @@ class TransactCall<R> {
     const draining = mayAssume && this.#mayPipeline ? undefined : this.#locks.drained()
     if (draining !== undefined) await this.#wait(draining)
     if (!mayAssume) return (acquired ?? draining) && { type: 'prefetch', keys: reads.keys }
+    // A transaction ahead has had a conflict. This commit would fail too, and back off for as long as it has queued.
+    const isForgotten = [...reads.keys.keys()].some((name) => this.#latest(name) === undefined)
+    if (acquired !== undefined && isForgotten) return { type: 'prefetch', keys: reads.keys }
     const keys = new Map(Array.from(reads.keys, ([name, read]) => [name, this.#latest(name) ?? read]))
     const isStale = [...reads.keys].some(([name, read]) => keys.get(name)?.modRevision !== read.modRevision)
     return isStale ? { type: 'assume', keys } : undefined
