@@ -183,17 +183,23 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     const [asMember, asGuest] = [as('member'), as('guest')]
     const one = await start(t, first, members, asMember, (event) => void events.push(event))
     await start(t, second, members, asMember)
-    const guest = await start(t, third, members, asGuest)
+    // The first election needs every founder.
+    const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-tls-data-'))
+    const founder = await start(t, third, members, { ...asMember, dataDirectory })
+    await founder.client.put('k', 'founded')
+    await founder.stop()
+
+    const guest = await start(t, third, members, { ...asGuest, dataDirectory })
     const refusals = (): readonly string[] =>
       events.flatMap((event) => (event.type === 'peer-refused' ? [event.reason.message] : []))
     await until(() => refusals().some((why) => /certificate "guest" .* none of the allowed names/.test(why)))
-    // The first election needs every founder.
-    assert.deepEqual([one.status().leader, guest.status().leader], [undefined, undefined])
+    await one.client.put('k', 'without the third')
+    assert.equal(guest.status().leader, undefined)
     await guest.stop()
 
-    const back = await start(t, third, members, asMember)
-    await until(() => back.status().leader !== undefined)
-    await one.client.put('k', 'v')
+    const back = await start(t, third, members, { ...asMember, dataDirectory })
+    t.after(() => rmSync(dataDirectory, { recursive: true, force: true }))
+    assert.equal(await read(back.client), 'without the third')
   })
 
   test('etcdctl also gets the reason', { skip: missing('etcdctl') }, async (t) => {
