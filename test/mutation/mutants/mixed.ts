@@ -250,4 +250,19 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       name: 'the archive has an available space whose replica got all its data by a full sync',
     },
   },
+  {
+    name: 'mixed-archive-omits-available-spaces',
+    bug: 'a cut leaves out the replicas that have no founding entries, such as those of available spaces',
+    edits: [
+      {
+        file: 'src/ops/archive/cutter.ts',
+        text: 'if (index >= tap.firstCompleteIndex(group))',
+        replacement: 'if (index >= (tap.firstCompleteIndex(group) || Infinity))',
+      },
+    ],
+    scenario,
+    mix: { workloads: ['election', 'notary', 'archive'], operators: ['undo', 'auth', 'restore'] },
+    check: 'archived-is-kept',
+    seeds,
+  },
 ]
