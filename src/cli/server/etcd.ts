@@ -87,7 +87,7 @@ async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings 
   // missing.
   const snapshot = join(source, 'snapshot.db')
   const hint = values.get('wal-dir')
-    ? `Stop the writers, save a snapshot of that etcd (etcdctl snapshot save ${quote(snapshot)}), stop it, restore the snapshot, and ${restart}: ${commandLine(`restore ${quote(snapshot)} ${options}`)}`
+    ? `Stop all clients, watchers too, save a snapshot of that etcd (etcdctl snapshot save ${quote(snapshot)}), stop it, restore the snapshot, and ${restart}: ${commandLine(`restore ${quote(snapshot)} ${options}`)}`
     : `Stop that etcd, take its data over, and ${restart}: ${commandLine(`restore ${quote(source)} ${options}`)}`
   return refuse('data-mismatch', message, hint)
 }
