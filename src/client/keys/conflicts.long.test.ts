@@ -85,9 +85,24 @@ test('the wait for a client’s own lock does not lengthen a backoff', async () 
 
 test('a call that has lost many times backs off less', async () =>
   withCrowd(2, async (crowd) => {
-    const lateMs = gapsOf(await losingRuns(crowd, 1, 2_500)).slice(16)
+    const lateMs = gapsOf(await losingRuns(crowd, 1, 4_000)).slice(32)
     assert.ok(lateMs.length > 10)
     assert.ok(Math.max(...lateMs) < 80, lateMs.join())
+  }))
+
+test('a client that commits in batches starves no other', async (t) =>
+  withCrowd(2, async (crowd) => {
+    const add = callNamed('transact')
+    // The last commit of a batch then ends the streak.
+    const addEight = async (client: Client) => Promise.all(Array.from({ length: 8 }, async () => add(client, 0)))
+    crowd.delayFirst(1)
+    await besideWriter(crowd, addEight, 0, async () => {
+      const startMs = crowd.simulation.nowMs
+      for (let i = 0; i < 2; i++) await add(crowd.clients[0], 0).then(async () => crowd.simulation.sleep(100))
+      const tookMs = crowd.simulation.nowMs - startMs
+      t.diagnostic(`${Math.round(tookMs)} ms`)
+      assert.ok(tookMs < 3_000, `${tookMs} ms`)
+    })
   }))
 
 test('a rate limit compares what it has read after its backoff', async () =>

@@ -23,8 +23,11 @@ export type ConflictPolicy = {
 const MIN_SLOT_MS = 4
 /** The backoff soon stops growing, or the call that has waited longest would be the least likely to win. */
 const MAX_SLOTS = 5
-/** Aging: a call that has lost this often backs off for one slot only, or it would miss most rests of a busy key. */
-const CONFLICTS_UNTIL_AGED = 16
+/**
+ * Aging: a call that has lost this often backs off for one slot only, or it would miss most rests of a busy key. Slow
+ * attempts suggest overload, which more of them would worsen.
+ */
+const AGING = { conflicts: 32, maxAttemptMs: 50 } as const
 const MAX_BACKOFF_MS = 400
 
 /** Repeats `attempt` until it has a result or throws. Rejects with `contended` if the time or the attempts run out. */
@@ -51,7 +54,8 @@ export async function retryConflicts<T>(policy: ConflictPolicy, attempt: () => P
 /** A slot is as long as the lost attempt, so clients spread out further on a slow network or a busy server. */
 function backoffWindowMs(conflicts: number, attemptMs: number): number {
   const slotMs = Math.max(MIN_SLOT_MS, attemptMs)
-  const slots = conflicts >= CONFLICTS_UNTIL_AGED ? 1 : Math.min(conflicts, MAX_SLOTS)
+  const isAged = conflicts >= AGING.conflicts && attemptMs <= AGING.maxAttemptMs
+  const slots = isAged ? 1 : Math.min(conflicts, MAX_SLOTS)
   return Math.min(MAX_BACKOFF_MS, slotMs * slots)
 }
 

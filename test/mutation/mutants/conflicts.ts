@@ -51,7 +51,7 @@ export const CONFLICT_MUTANTS: readonly Mutant[] = [
   {
     name: 'conflict-without-aging',
     bug: 'a call that has lost for long sleeps through the rests of a busy key',
-    edits: [{ file: LOOP, text: 'const CONFLICTS_UNTIL_AGED = 16', replacement: 'const CONFLICTS_UNTIL_AGED = 1e9' }],
+    edits: [{ file: LOOP, text: 'conflicts: 32,', replacement: 'conflicts: 1e9,' }],
     test: testNamed('a call that has lost many times backs off less'),
   },
   {
@@ -67,13 +67,25 @@ export const CONFLICT_MUTANTS: readonly Mutant[] = [
     test: testNamed('the wait for a client’s own lock does not lengthen a backoff'),
   },
   {
+    name: 'conflict-rest-ends-with-its-batch',
+    bug: 'the next batch of transactions does not wait for the rest that the last one began',
+    edits: [
+      {
+        file: 'src/client/keys/transact/key-locks.ts',
+        text: 'return remove()',
+        replacement: 'return remove()\n    lock.writer = undefined',
+      },
+    ],
+    test: testNamed('a client that commits in batches starves no other'),
+  },
+  {
     name: 'conflict-streak-ends-with-its-lock',
     bug: 'a pipeline whose transactions end together never rests its key',
     edits: [
       {
         file: 'src/client/keys/transact/key-locks.ts',
-        text: 'newLock(lock.streak)',
-        replacement: 'newLock(newStreak())',
+        text: 'lock.commits < 2',
+        replacement: 'lock.commits < 1e9',
       },
     ],
     test: {

@@ -9,7 +9,7 @@
  * has sent its commit (early lock release). The next one runs on the uncommitted value, and its commit compares that value.
  */
 import { invariant } from '../../../platform/base/index.ts'
-import type { Clock } from '../../../platform/world/index.ts'
+import type { Clock, Timer } from '../../../platform/world/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { breakStreak, extendStreak, newStreak, type Streak } from '../streaks.ts'
 
@@ -46,24 +46,15 @@ type KeyLock = {
   /** The end of the queue: its last writer, and the readers behind that. Each resolves when it has released the lock. */
   writer: Promise<void> | undefined
   readers: Set<Promise<void>> | undefined
+  /** Runs while it has no users. */
+  removal: Timer | undefined
 }
 
-/** A pipeline's transactions often end together. Their successors must continue the streak, or the key would never rest. */
+/** A pipeline's transactions often end together. Their successors must continue its streak and await its rest. */
 const STREAK_KEPT_MS = 2
 
 /** By key in Latin-1. A lock exists only while a transaction uses its key, or briefly longer during a streak. */
 export type KeyLocks = Map<string, KeyLock>
-
-const newLock = (streak: Streak): KeyLock => ({
-  users: 0,
-  commits: 0,
-  streak,
-  latest: undefined,
-  pipeline: new Set(),
-  uncommitted: undefined,
-  writer: undefined,
-  readers: undefined,
-})
 
 /** One transaction's use of the locks. It must be closed. */
 export class LockHolder {
@@ -195,19 +186,29 @@ export class LockHolder {
   }
 
   #retire(name: string, lock: KeyLock): void {
-    this.#all.delete(name)
-    if (lock.commits < 2) return
-    const idle = newLock(lock.streak)
-    this.#all.set(name, idle)
-    this.#clock.setTimer(STREAK_KEPT_MS, () => {
-      if (this.#all.get(name) === idle && idle.users === 0) this.#all.delete(name)
-    })
+    const remove = (): void => void this.#all.delete(name)
+    if (lock.commits < 2) return remove()
+    lock.latest = undefined
+    lock.uncommitted = undefined
+    lock.removal = this.#clock.setTimer(this.#restMs + STREAK_KEPT_MS, remove)
   }
 
   #lockOf(name: string): KeyLock {
     const used = this.#used.get(name)
     if (used !== undefined) return used
-    const lock = this.#all.get(name) ?? newLock(newStreak())
+    const lock = this.#all.get(name) ?? {
+      users: 0,
+      commits: 0,
+      streak: newStreak(),
+      latest: undefined,
+      pipeline: new Set(),
+      uncommitted: undefined,
+      writer: undefined,
+      readers: undefined,
+      removal: undefined,
+    }
+    lock.removal?.cancel()
+    lock.removal = undefined
     lock.users++
     this.#all.set(name, lock)
     this.#used.set(name, lock)
