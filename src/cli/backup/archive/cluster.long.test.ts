@@ -54,3 +54,34 @@ test('one command restores a lost cluster, even with the archive of a removed me
   assert.deepEqual(await seen(s3Client(fresh.address, accessKey), 'photos'), objects)
   assert.ok((await fresh.client.put('order', 'shipped')).revision > revision + 1_000_000)
 })
+
+test('a restore brings back the spaces that only data servers had', async (t) => {
+  const { path, run, serve } = labOf(t)
+  const target = path('target')
+  await run(['keygen', path('cluster-key')])
+  const key = ['--cluster-key-file', path('cluster-key')]
+  const shared = [...key, '--backup-to', target, '--voters', '1']
+  await run(['backup', 'init', target])
+  const voter = await serve('S1', shared)
+  const servers = [voter]
+  for (const name of ['S2', 'S3']) {
+    const address = `127.0.0.1:${await freePortRange(1)}`
+    servers.push(await serve(name, ['--name', name, '--listen', address, '--join', voter.address, ...shared], address))
+  }
+  await run(['member', 'drain', 'S1', '--endpoints', voter.address])
+  const { client } = voter
+  await client.spaces.create('shop', { replicas: 2 })
+  await client.spaces.create('carts', { kind: 'available', replicas: 2 })
+  const listed = (await run(['space', 'list', '--endpoints', voter.address])).stdout
+  for (const space of ['shop', 'carts']) assert.match(listed, new RegExp(`^${space} (?!.*S1).*S[23]`, 'm'))
+  await client.space('shop').put('order', 'paid')
+  await client.space('carts', { kind: 'available' }).counter('items').add(3)
+  await client.maintenance.archived()
+  await Promise.all(servers.map(async (server) => server.stop('SIGKILL')))
+
+  await run(['backup', 'verify', target])
+  const fresh = await serve('fresh', [...key, '--cluster-token', 'again'])
+  await run(['restore', target, '--whole-cluster', '--replicas', '1', '--endpoints', fresh.address])
+  assert.equal(await valueOf(fresh.client.space('shop'), 'order'), 'paid')
+  assert.equal(await fresh.client.space('carts', { kind: 'available' }).counter('items').get(), 3)
+})

@@ -80,7 +80,9 @@ export async function restoreMember(
   states.record()
   const alone = { ...world, network: createPrivateNetwork((callback) => world.endOfTurn(callback)) }
   const options = { name, dataDirectory: DATA, listen: address, join: [address], clusterKey: SIM_CLUSTER_KEY, engine }
-  const observed = { ...options, insecure: true, witness: witnessOf(HOME_GROUP), witnessOf }
+  // A data server may have no Raft group at all.
+  const metadataWitness = (_index: number, _records: EngineReader, stored: EngineReader): void => void (reader = stored)
+  const observed = { ...options, insecure: true, witness: witnessOf(HOME_GROUP), witnessOf, metadataWitness }
   await resultOf<RunningServer>((done) => world.endOfTurn(() => startServer(alone, observed, () => undefined, done)))
   await simulation.sleep(REPLAY_MS)
   const vectors = new Map<string, ReadonlyMap<bigint, number>>()
