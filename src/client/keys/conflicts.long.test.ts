@@ -58,10 +58,11 @@ test('a busy counter starves no client that is further away', async (t) =>
 async function losingRuns(crowd: Crowd, lanes: number, durationMs: number): Promise<readonly number[]> {
   const numbers = numbersOf(crowd.clients[0])
   const runsMs: number[] = []
-  const add = async (): Promise<void> =>
+  const add = async (_: unknown, lane: number): Promise<void> =>
     numbers.transact(async (tx) => {
       runsMs.push(crowd.simulation.nowMs)
-      tx.do(numbers.op.put('n', increment(await tx.get(numbers, 'n'))))
+      const [count] = await Promise.all([tx.get(numbers, 'n'), tx.get(numbers, `only-read-by-${lane}`)])
+      tx.do(numbers.op.put('n', increment(count)))
     })
   crowd.delayFirst(5)
   const put = async (client: Client, n: number) => numbersOf(client).put('n', n)
@@ -87,7 +88,9 @@ test('a call that has lost many times backs off less', async () =>
   withCrowd(2, async (crowd) => {
     const lateMs = gapsOf(await losingRuns(crowd, 1, 4_000)).slice(32)
     assert.ok(lateMs.length > 10)
-    assert.ok(Math.max(...lateMs) < 80, lateMs.join())
+    // An attempt, and a part of one slot.
+    const longestMs = Math.max(...lateMs)
+    assert.ok(longestMs > 40 && longestMs < 80, lateMs.join())
   }))
 
 test('a client that commits in batches starves no other', async (t) =>

@@ -92,3 +92,30 @@ test('a streak continues if all its transactions end together, and is dropped wh
   clock.advance(10)
   assert.equal(all.size, 0)
 })
+
+test('a key that has had a conflict is not pipelined after a moment without transactions', () => {
+  const [all, clock] = [new Map(), manualClock()]
+  const loser = new LockHolder(all, clock)
+  for (let i = 0; i < 2; i++) loser.onCommitted('a', 1, 64)
+  loser.forget()
+  loser.close()
+  const [first, second] = [new LockHolder(all, clock), new LockHolder(all, clock)]
+  second.track('a')
+  assert.equal(first.shouldPipeline(['a'], 64), false)
+})
+
+test('one waiter is enough for a rest, which is short even after a commit that waited for a failover', async () => {
+  const [all, clock] = [new Map(), manualClock()]
+  const [holder, waiter] = [new LockHolder(all, clock), new LockHolder(all, clock)]
+  let isGranted = false
+  void holder.acquire([], new Set(['a']))
+  void waiter.acquire([], new Set(['a']))?.then(() => (isGranted = true))
+  holder.onCommitted('a', 5_000, 1)
+  holder.close()
+  const isGrantedAfter = async (ms: number): Promise<boolean> => {
+    clock.advance(ms)
+    await yieldMacrotask()
+    return isGranted
+  }
+  assert.deepEqual([await isGrantedAfter(499), await isGrantedAfter(1)], [false, true])
+})

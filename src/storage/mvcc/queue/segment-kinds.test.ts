@@ -375,14 +375,15 @@ test('older commands see every segment as ready, and the first new one files res
 
 test('a page of delayed jobs has packed and extracted ones in order', () => {
   const queue = new TestQueue('kinds', AUTOMATIC)
-  const jobs = numbered(9)
+  const jobs = numbered(10)
   queue.run([delayedOp(jobs, 2_000)])
-  for (const job of ['j3', 'j5', 'j6', 'j7']) assert.ok(queue.act(packedOp('extract', [queue.id(job)])).isChanged)
+  for (const job of ['j1', 'j3', 'j4', 'j5', 'j6', 'j7', 'j8'])
+    assert.ok(queue.act(packedOp('extract', [queue.id(job)])).isChanged)
   assert.deepEqual(
     listed(queue, 'due'),
     jobs.map((job) => queue.id(job)),
   )
-  assert.deepEqual(ask(queue, 'count'), { isChanged: false, waiting: 0, held: 0, delayed: 5, groups: [] })
+  assert.deepEqual(ask(queue, 'count'), { isChanged: false, waiting: 0, held: 0, delayed: 3, groups: [] })
 })
 
 test('an export gives delayed and grouped jobs the keys that a client would', () => {
