@@ -79,7 +79,7 @@ const gapsOf = (timesMs: readonly number[]): number[] => timesMs.slice(1).map((m
 
 test('the wait for a client’s own lock does not lengthen a backoff', async () =>
   withCrowd(2, async (crowd) => {
-    const longestMs = Math.max(...gapsOf(await losingRuns(crowd, 5, 2_500)))
+    const longestMs = Math.max(...gapsOf(await losingRuns(crowd, 10, 6_000)))
     // An attempt takes about 25 ms, and is followed by five slots at most.
     assert.ok(longestMs < 200, `${longestMs} ms`)
   }))
