@@ -7,7 +7,7 @@ import { isConnected } from '../member/index.ts'
 import { ok, type MemberId } from '../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../platform/tasks/index.ts'
 import { encodeMemberChange, MIN_SCALING_VOTERS, slotOf } from '../../protocol/wire/index.ts'
-import { NEWCOMER_ABANDONED_MS } from '../../replication/replica/index.ts'
+import { hasFewVoters, NEWCOMER_ABANDONED_MS } from '../../replication/replica/index.ts'
 import { planHomeGroup, spareVoter } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
@@ -62,17 +62,20 @@ export function healHomeGroup(
     const voters = sites
       .filter(({ server }) => config.voters.includes(server) && !replaced.has(server))
       .map((site) => Object.assign({}, site, { awayMs: downtime.awayMs(site.server) }))
+    // Without a failure margin, a member that was only announced must not keep the vote from a data server.
+    const patienceMs = (hasStarted: boolean): number =>
+      hasStarted || !hasFewVoters(membership) ? NEWCOMER_ABANDONED_MS : CONNECT_TIMEOUTS * electionTimeoutMs
+    const newcomers = members.filter(
+      ({ id, joining, replaces, instance }) =>
+        joining && replaces === undefined && downtime.awayMs(id) < patienceMs(instance !== undefined),
+    )
     const spare = hasTooMany ? spareVoter(voters, member.self) : undefined
     const change =
       spare !== undefined
         ? ({ type: 'unseat', id: spare } as const)
         : planHomeGroup({
             voters,
-            voting: members.filter(
-              (member) =>
-                member.role === 'voter' ||
-                (member.joining && member.replaces === undefined && downtime.awayMs(member.id) < NEWCOMER_ABANDONED_MS),
-            ).length,
+            voting: members.filter((one) => one.role === 'voter' || newcomers.includes(one)).length,
             candidates: sites
               .filter(({ server }) => kinds.has(server))
               .map((site) => Object.assign({ isStandby: kinds.get(site.server) === 'standby' }, site)),

@@ -183,4 +183,34 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
       name: 'a lost voter turns one data server into a home server, and no isolated one',
     },
   },
+  {
+    name: 'unstarted-member-keeps-its-seat',
+    bug: 'the leader refuses a data server the vote for which a member was announced that never starts',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-rules.ts',
+        text: 'countVoting(known, { config, isAbandoned })',
+        replacement: 'countVoting(known, health)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/metadata/data-servers.long.test.ts',
+      name: 'two voters do not wait for a third that has never started',
+    },
+  },
+  {
+    name: 'two-voters-await-an-unstarted-member',
+    bug: 'a member that was announced and never started leaves the cluster without a failure margin for a minute',
+    edits: [
+      {
+        file: 'src/cluster/spaces/home-group-healer.ts',
+        text: 'patienceMs(instance !== undefined)',
+        replacement: 'patienceMs(true)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/metadata/data-servers.long.test.ts',
+      name: 'two voters do not wait for a third that has never started',
+    },
+  },
 ]

@@ -76,6 +76,18 @@ clusterTest('a server joins while a voter is down, and is promoted once that is 
   assert.equal(it.count('became-home-server'), 1)
 })
 
+clusterTest('two voters do not wait for a third that has never started', THREE_AND_TWO, async (it) => {
+  const { home, data } = await started(it)
+  const leader = await it.leader()
+  const client = connect(it, leader)
+  await it.simulation.sleep(2_000)
+  await client.memberAdd({ peerUrls: ['http://never:2379'], isLearner: false })
+  const removed = home.find((server) => server !== leader) as SimServer
+  await client.memberRemove(idOf(removed))
+  it.lose(removed)
+  await it.until('a data server votes', () => data.some(votes), 10_000)
+})
+
 clusterTest('a server that joins waits however long the cluster has no leader', THREE_AND_TWO, async (it) => {
   const { home, data } = await started(it)
   for (const server of [...home, data[0]]) server.crash({ keepWrites: true, silent: false })

@@ -142,9 +142,13 @@ function seat(
   health: Health,
 ): Result<ConfigChange> {
   const { config, self } = health
+  // An announced member may never start, and the proposer has waited for it.
+  const isAbandoned = (other: MemberId): boolean =>
+    health.isAbandoned?.(other) === true ||
+    (known.records.get(other)?.instance === undefined && !health.isActive(other))
   const isNeeded =
     replaces === undefined
-      ? countVoting(known, health) < (known.wantedVoters ?? wanted)
+      ? countVoting(known, { config, isAbandoned }) < (known.wantedVoters ?? wanted)
       : config.voters.includes(replaces) &&
         replaces !== self &&
         [...known.records].every(
