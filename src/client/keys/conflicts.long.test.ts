@@ -54,6 +54,20 @@ test('a busy counter starves no client that is further away', async (t) =>
     assert.ok(tookMs < 2_500, `${tookMs} ms`)
   }))
 
+test('a busy counter leaves other clients a gap after a streak of commits', async () =>
+  withCrowd(2, async ({ clients: [client], simulation, delayFirst }) => {
+    delayFirst(10)
+    const latenciesMs: number[] = []
+    for (let i = 0; i < 260; i++) {
+      const startMs = simulation.nowMs
+      await client.counter('visits').add()
+      latenciesMs.push(simulation.nowMs - startMs)
+    }
+    // A commit takes about 25 ms, and the first call also connects and reads.
+    const rested = latenciesMs.flatMap((ms, i) => (i > 0 && ms > 90 ? [i] : []))
+    assert.deepEqual(rested, [256])
+  }))
+
 /** The simulated times at which `lanes` calls of the first client run their function, while they always lose. */
 async function losingRuns(crowd: Crowd, lanes: number, durationMs: number): Promise<readonly number[]> {
   const numbers = numbersOf(crowd.clients[0])

@@ -1,8 +1,6 @@
 /** Smoke test: runs the first seeds of the long scenarios. The other `*.long.test.ts` files run more. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { runScenario, SCENARIOS as ALL } from '../index.ts'
 import { passSeeds } from './seeds.testkit.ts'
 
 /** Per scenario, the number of seeds and the minimum responses for a meaningful run. */
@@ -33,11 +31,3 @@ for (const [scenario, [count, least]] of Object.entries(SCENARIOS))
       shows: ({ answered }, seed) => assert.ok(answered >= least, `seed ${seed}: only ${answered} answers`),
     })
   })
-
-test('application: no queue is batched before the upgrade is finished', async () => {
-  const scenario = ALL.find(({ name }) => name === 'application') ?? assert.fail()
-  // The number of the seed decides both: odd ones begin at an older feature level.
-  const given = { ...scenario.draw(3, { servers: 3, planet: 'lan', durationMs: 1_000 }), plan: [] }
-  const { problems } = await runScenario(scenario, given, { yieldMacrotask })
-  assert.deepEqual(problems, [])
-})

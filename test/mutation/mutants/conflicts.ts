@@ -46,7 +46,7 @@ export const CONFLICT_MUTANTS: readonly Mutant[] = [
     name: 'conflict-counter-never-rests',
     bug: 'the client that is nearest to the leader keeps a counter for ever',
     edits: [{ file: UPDATES, text: 'if (restMs > 0)', replacement: 'if (restMs > 1e9)' }],
-    test: testNamed('a busy counter starves no client that is further away'),
+    test: testNamed('a busy counter leaves other clients a gap after a streak of commits'),
   },
   {
     name: 'conflict-without-aging',
@@ -76,7 +76,10 @@ export const CONFLICT_MUTANTS: readonly Mutant[] = [
         replacement: 'return remove()\n    lock.writer = undefined',
       },
     ],
-    test: testNamed('a client that commits in batches starves no other'),
+    test: {
+      file: 'src/client/keys/transact/key-locks.test.ts',
+      name: 'the next batch awaits the rest that the last one began',
+    },
   },
   {
     name: 'conflict-streak-ends-with-its-lock',

@@ -105,15 +105,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'lab-batches-below-level',
-    bug: 'a scenario asks for a batched queue in a cluster whose upgrade is unfinished',
-    edits: [{ file: 'src/lab/scenarios/queue.ts', text: 'seed % 6 === 0', replacement: 'seed % 3 === 0' }],
-    test: {
-      file: 'src/lab/scenarios/first-seeds.long.test.ts',
-      name: 'application: no queue is batched before the upgrade is finished',
-    },
-  },
-  {
     name: 'lab-ignores-late-joiner',
     bug: 'the lab checks a cluster while a server still asks to join it',
     edits: [

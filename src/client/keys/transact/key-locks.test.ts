@@ -119,3 +119,17 @@ test('one waiter is enough for a rest, which is short even after a commit that w
   }
   assert.deepEqual([await isGrantedAfter(499), await isGrantedAfter(1)], [false, true])
 })
+
+test('the next batch awaits the rest that the last one began', async () => {
+  const [all, clock] = [new Map(), manualClock()]
+  const [earlier, last, next] = [new LockHolder(all, clock), new LockHolder(all, clock), new LockHolder(all, clock)]
+  earlier.onCommitted('a', 10, 2)
+  void last.acquire([], new Set(['a']))
+  last.onCommitted('a', 10, 2)
+  for (const holder of [earlier, last]) holder.close()
+  clock.advance(30)
+  const acquired = next.acquire([], new Set(['a']))
+  assert.notEqual(acquired, undefined)
+  clock.advance(10)
+  await acquired
+})

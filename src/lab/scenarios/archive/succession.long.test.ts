@@ -25,15 +25,18 @@ test('a directory is refused if only one of its spaces is behind the archive', a
   }))
 
 test('a handover waits for an upload that takes longer than a silent writer gets', async () =>
-  onSite({ backup: { handOver: true } }, async (site) => {
+  onSite({ backup: { handOver: true, acknowledge: 'disk' } }, async (site) => {
     const { client } = await beginStore(site)
     await client.buckets.create('photos')
     site.bucket.intercept = (method, name) => (method === 'put' && name.includes('/chunks/') ? 12_000 : undefined)
     await client.bucket('photos').put('cat', new Uint8Array(300_000))
-    await client.put('order', 'packed')
+    const { revision } = await client.put('order', 'packed')
     const next = site.addMachine()
     await site.start(next)
-    assert.equal(await textOf(site.connect(next), 'order'), 'packed')
+    const successor = site.connect(next)
+    assert.equal(await textOf(successor, 'order'), 'packed')
+    assert.equal((await (await successor.bucket('photos').get('cat'))?.bytes())?.length, 300_000)
+    assert.ok((await successor.put('order', 'sent')).revision < revision + 100, 'a handover skips no revisions')
   }))
 
 for (const [name, handOver] of [
