@@ -1,7 +1,7 @@
 /** A client's last write to an available space wins, whichever servers it uses. */
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
-import { clientOf } from './available-replicas.testkit.ts'
+import { cartsAt, clientOf, isolate } from './available-replicas.testkit.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 async function open(it: ClusterTest): Promise<{ readonly client: Client; readonly carts: AvailableSpace }> {
@@ -54,6 +54,25 @@ clusterTest('a client’s last write wins during a rolling restart', {}, async (
   }
   client.close()
   assert.deepEqual(wrong, [])
+})
+
+clusterTest('a stopping server waits briefly for peers that lack its last write', {}, async (it) => {
+  const { client } = await open(it)
+  const [stopping, staying] = await it.followers()
+  assert.ok(stopping && staying)
+  const carts = cartsAt(it, stopping.name)
+  await carts.counter('items').add(1)
+  await it.simulation.sleep(1_000)
+  const heal = isolate(it, stopping.name)
+  await carts.counter('items').add(1)
+  stopping.stop()
+  await it.simulation.sleep(700)
+  assert.ok(stopping.up)
+  heal()
+  await it.until('the server has stopped', () => !stopping.up)
+  assert.equal(await cartsAt(it, staying.name).counter('items').get(), 2)
+  stopping.start()
+  client.close()
 })
 
 clusterTest('a client’s last write wins after failover to a lagging server', {}, async (it) => {

@@ -57,7 +57,10 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
         replacement: 'revision + 0 * SKIPPED_REVISIONS',
       },
     ],
-    test: { file: STEPS, name: 'an archive keeps its promises in the step lose-disk' },
+    test: {
+      file: 'src/lab/scenarios/archive/running.long.test.ts',
+      name: 'a restore drops the history, and undo works on later writes; a handover keeps it',
+    },
   },
   {
     name: 'archive-restores-later-cut',

@@ -50,7 +50,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/spaces/available-own-writes.long.test.ts',
-      name: 'a client’s last write wins during a rolling restart',
+      name: 'a stopping server waits briefly for peers that lack its last write',
     },
   },
   {

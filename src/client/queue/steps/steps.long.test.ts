@@ -436,6 +436,7 @@ const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): read
   [/a called job.continue,/, async (job) => job.step('a', async () => job.continue(1))],
   [/with its offset/, async (job) => job.sleepUntil('a', '2030-01-01T09:00')],
   [/not soon/, async (job) => job.sleep('a', 'soon' as never)],
+  [/not soon/, async (job) => job.transact(async () => job.sleep('a', 'soon' as never))],
   [/not Invalid Date/, async (job) => job.sleep('a', new Date(Number.NaN))],
   // @ts-expect-error -- the type refuses it too.
   [/returned false/, async (job) => job.waitFor('a', async (tx) => (await tx.get(data, 'a')) === 1, { timeout: '1d' })],
