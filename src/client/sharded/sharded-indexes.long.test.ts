@@ -167,7 +167,8 @@ clusterTest('transactions and unique fields hold within a partition key, and ref
   await split(scene, 's/')
   await assert.rejects(usersOf('z').put('2', user), { code: 'unique-violation' })
   const across = desk.txn({ acrossPartitions: true }).do(usersOf('a').op.put('2', user), usersOf('z').op.delete('1'))
-  await assert.rejects(across.commit(), { code: 'invalid-request', message: /unique/ })
+  // The client's own refusal, which also protects a store whose servers do not know the constraint yet.
+  await assert.rejects(across.commit(), { code: 'invalid-request', message: /cannot check the unique fields/ })
 })
 
 clusterTest('a live query across shards converges through a split', async (scene) => {
