@@ -17,10 +17,6 @@ const UNIQUE_MODEL = {
   file: 'src/client/keys/unique/model.long.test.ts',
   name: 'a commit is rejected exactly if a put that runs would make a new duplicate',
 }
-const MIXED = {
-  file: 'src/lab/scenarios/mixed/features.long.test.ts',
-  name: 'unique names stay unique, and merged pages agree with their records, beside a restore',
-}
 const CURSORS = inQueries('a cursor belongs to its index and fixed fields, but not to its bounds')
 
 export const QUERY_MUTANTS: readonly Mutant[] = [
@@ -111,7 +107,7 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
     name: 'unique-guards-one-side',
     bug: 'a guard misses the holders whose keys follow its own',
     edits: [{ file: GUARDS, text: '{ from: own.to, to: all.to }', replacement: '{ from: own.to, to: own.to }' }],
-    test: MIXED,
+    test: UNIQUE_MODEL,
   },
   {
     name: 'unique-ignores-own-puts',
@@ -143,7 +139,10 @@ export const QUERY_MUTANTS: readonly Mutant[] = [
         replacement: 'hasEntries(claim, own, 0, revision)',
       },
     ],
-    test: inUnique('of the writers that race for a value, exactly one gets it'),
+    test: {
+      file: 'src/client/keys/unique/unique.long.test.ts',
+      name: 'a value that moves to a third record during a transfer is not given twice',
+    },
   },
   {
     name: 'unique-blocks-edit-of-duplicate',
