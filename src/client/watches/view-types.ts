@@ -27,7 +27,7 @@ export type ViewOptions<T> = {
   readonly keepUnknownFields?: boolean
   /**
    * Lists of fields whose values no two records may share, such as `[['email'], ['tenant', 'name']]`. A write of any
-   * client that would repeat one rejects with `unique-violation`. Each list is an index. Experimental. Default: those of the
+   * client that would repeat one rejects with `unique-violation`. Each list is an index. Default: those of the
    * enclosing view, which always apply.
    */
   readonly unique?: readonly (readonly NoInfer<IndexedField<T>>[])[]

@@ -17,7 +17,7 @@ export type WordsOptions<Filter extends string = string> = {
 }
 
 /**
- * Indexes the words of some fields for `search`. The first field counts most in `best`. Experimental.
+ * Indexes the words of some fields for `search`. The first field counts most in `best`.
  *
  * ```ts
  * const found = await users.index([words(['name'])]).where().search('ann le').best({ limit: 10 })
