@@ -205,8 +205,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: COMMANDS,
-      name: 'one space or bucket of an earlier moment returns into the running store, and all into a copy',
+      file: 'src/cli/backup/archive/single-server.long.test.ts',
+      name: 'a restore to a time pauses the queues, and its directory replaces the store after adopt',
     },
   },
 ]
