@@ -4,7 +4,6 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const START = 'src/lab/scenarios/archive/start.long.test.ts'
 const RUNNING = 'src/lab/scenarios/archive/running.long.test.ts'
 const STEPS = 'src/lab/scenarios/archive/steps.long.test.ts'
-const COMMANDS = 'src/cli/backup/archive/single-server.long.test.ts'
 
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
