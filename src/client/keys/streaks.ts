@@ -12,6 +12,8 @@ export type Streak = {
 /** With fewer, rests would delay the calls on a key that is shared, but not saturated. */
 const LIMIT_AFTER_CONFLICT = 16
 const REST_LATENCIES = 4
+/** Pipelined commits share a round trip. If each counted in full, their key would rest for half of the time. */
+const MAX_COUNTED_AS_ONE = 4
 const MAX_REST_MS = 500
 
 export const newStreak = (): Streak => ({ length: 0, limit: Infinity })
@@ -21,9 +23,9 @@ export function breakStreak(streak: Streak): void {
   streak.limit = LIMIT_AFTER_CONFLICT
 }
 
-/** Counts a commit, and returns how long the key rests after it: usually 0. */
-export function extendStreak(streak: Streak, latencyMs: number, maxLength: number): number {
-  streak.length++
+/** Counts one of `inFlight` commits, and returns how long the key rests after it: usually 0. */
+export function extendStreak(streak: Streak, latencyMs: number, maxLength: number, inFlight = 1): number {
+  streak.length += 1 / Math.min(inFlight, MAX_COUNTED_AS_ONE)
   if (streak.length < Math.min(streak.limit, maxLength)) return 0
   streak.length = 0
   streak.limit *= 2

@@ -225,6 +225,17 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'pipeline-rests-half-the-time',
+    bug: 'a hot key rests after every few round trips of a pipeline',
+    edits: [
+      { file: 'src/client/keys/transact/key-locks.ts', text: 'Math.max(1, lock.pipeline.size)', replacement: '1' },
+    ],
+    test: {
+      file: 'src/client/keys/transact/key-locks.test.ts',
+      name: 'commits that share a round trip lengthen a streak as one, up to four of them',
+    },
+  },
+  {
     name: 'pipeline-drops-lease',
     bug: 'a commit on an uncommitted value removes the lease of an equal one',
     edits: [

@@ -133,3 +133,17 @@ test('the next batch awaits the rest that the last one began', async () => {
   clock.advance(10)
   await acquired
 })
+
+test('commits that share a round trip lengthen a streak as one, up to four of them', () => {
+  const states = new Map([['a', keyStateOf(Uint8Array.of(97), undefined, -1)]])
+  const commitsUntilRest = (inFlight: number): number => {
+    const [all, clock] = [new Map(), manualClock()]
+    const holder = new LockHolder(all, clock)
+    for (let i = 0; i < inFlight; i++) holder.pipeline(states, new Promise(() => undefined))
+    for (let commits = 1; ; commits++) {
+      holder.onCommitted('a', 1, 4)
+      if (all.get('a').streak.length === 0) return commits
+    }
+  }
+  assert.deepEqual([0, 1, 2, 4, 16].map(commitsUntilRest), [4, 4, 8, 16, 16])
+})

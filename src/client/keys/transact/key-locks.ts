@@ -142,7 +142,7 @@ export class LockHolder {
     lock.commits++
     // Its response may overtake those of the pipeline before it.
     if (this.isHolding()) lock.uncommitted = undefined
-    const restMs = extendStreak(lock.streak, latencyMs, commitsPerRest)
+    const restMs = extendStreak(lock.streak, latencyMs, commitsPerRest, Math.max(1, lock.pipeline.size))
     if (restMs > 0 && lock.users > 1) this.#restMs = restMs
   }
 
