@@ -33,7 +33,10 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
         replacement: 'identity.foundedLevel === 0 &&',
       },
     ],
-    test: { file: LIFE_CYCLE, name: 'ready can wait for the feature level, and says for whom' },
+    test: {
+      file: 'src/cluster/member/members/identity.test.ts',
+      name: 'a founder remembers across a restart at which level its cluster began',
+    },
   },
   {
     name: 'empty-majority-serves',

@@ -123,6 +123,16 @@ test('unconfirmed founders and a due handover are remembered after the rise to t
   assert.deepEqual(risen, [false, true, true, false])
 })
 
+test('a founder remembers across a restart at which level its cluster began', () => {
+  const { open, save } = rig()
+  const first = open()
+  assert.ok(first.ok)
+  save({ ...first.value, foundedLevel: MAX_SUPPORTED_LEVEL })
+  const second = open()
+  assert.ok(second.ok)
+  assert.equal(second.value.foundedLevel, MAX_SUPPORTED_LEVEL)
+})
+
 test('a truncated or modified identity file is detected and not replaced', () => {
   const { world, open, read, write } = rig()
   const first = open()
