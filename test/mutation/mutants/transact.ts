@@ -232,7 +232,7 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/keys/transact/key-locks.test.ts',
-      name: 'commits that share a round trip lengthen a streak as one, up to four of them',
+      name: 'quick commits that share a round trip lengthen a streak as one, up to four of them',
     },
   },
   {

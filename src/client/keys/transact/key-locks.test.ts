@@ -134,16 +134,19 @@ test('the next batch awaits the rest that the last one began', async () => {
   await acquired
 })
 
-test('commits that share a round trip lengthen a streak as one, up to four of them', () => {
+test('quick commits that share a round trip lengthen a streak as one, up to four of them', () => {
   const states = new Map([['a', keyStateOf(Uint8Array.of(97), undefined, -1)]])
-  const commitsUntilRest = (inFlight: number): number => {
+  const commitsUntilRest = (inFlight: number, latencyMs: number): number => {
     const [all, clock] = [new Map(), manualClock()]
     const holder = new LockHolder(all, clock)
     for (let i = 0; i < inFlight; i++) holder.pipeline(states, new Promise(() => undefined))
     for (let commits = 1; ; commits++) {
-      holder.onCommitted('a', 1, 4)
+      holder.onCommitted('a', latencyMs, 4)
       if (all.get('a').streak.length === 0) return commits
     }
   }
-  assert.deepEqual([0, 1, 2, 4, 16].map(commitsUntilRest), [4, 4, 8, 16, 16])
+  const countsAt = (latencyMs: number) => [0, 1, 2, 4, 16].map((inFlight) => commitsUntilRest(inFlight, latencyMs))
+  assert.deepEqual(countsAt(1), [4, 4, 8, 16, 16])
+  assert.deepEqual(countsAt(25), [4, 4, 8, 8, 8])
+  assert.deepEqual(countsAt(500), [4, 4, 4, 4, 4])
 })
