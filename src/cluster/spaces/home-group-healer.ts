@@ -58,7 +58,13 @@ export function healHomeGroup(
       .filter(({ server, isIsolated }) => isIsolated !== true || kinds.get(server) !== 'data')
     // A server that has just connected has not announced its zone yet, and would seem to be in a new one.
     if (sites.some(({ server, awayMs }) => awayMs === 0 && !served.hasSite(server))) return ended()
-    const replaced = new Set<MemberId | undefined>(members.map(({ replaces }) => replaces))
+    // A replacement that was only announced must not keep a lost voter from being healed.
+    const successors = members.filter(({ id, replaces, instance }) => {
+      if (replaces === undefined) return false
+      const isMissing = instance === undefined && downtime.awayMs(id) >= NEWCOMER_ABANDONED_MS
+      return !isMissing || downtime.awayMs(replaces) < replaceAfterMs
+    })
+    const replaced = new Set<MemberId | undefined>(successors.map(({ replaces }) => replaces))
     const voters = sites
       .filter(({ server }) => config.voters.includes(server) && !replaced.has(server))
       .map((site) => Object.assign({}, site, { awayMs: downtime.awayMs(site.server) }))

@@ -199,6 +199,21 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'unstarted-replacement-blocks-healing',
+    bug: 'a lost voter is never healed if its announced replacement does not start',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-rules.ts',
+        text: '(other.replaces !== replaces || isAbandoned(memberId))',
+        replacement: 'other.replaces !== replaces',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/metadata/data-servers.long.test.ts',
+      name: 'a lost voter is healed although its announced replacement never starts',
+    },
+  },
+  {
     name: 'two-voters-await-an-unstarted-member',
     bug: 'a member that was announced and never started leaves the cluster without a failure margin for a minute',
     edits: [

@@ -343,3 +343,52 @@ clusterTest('the replacement of a data server can be undone until the new one st
   while ((await ids()).includes(oldId)) await it.simulation.sleep(500)
   assert.equal((await ids()).length, 5)
 })
+
+/** Announces `N1` and removes a follower, which leaves two voters. */
+async function announceThenRemove(it: ClusterTest, removes = true): Promise<readonly SimServer[]> {
+  const { home, data } = await started(it)
+  const leader = await it.leader()
+  const client = connect(it, leader)
+  await it.simulation.sleep(2_000)
+  await client.memberAdd({ peerUrls: ['http://N1:2379'] })
+  if (removes) {
+    const removed = home.find((server) => server !== leader) as SimServer
+    await client.memberRemove(idOf(removed))
+    it.lose(removed)
+  } else await client.maintenance.setVoters(4)
+  return data
+}
+
+clusterTest(
+  'two voters wait a moment for an announced member',
+  { servers: 5, server: { voterCount: 3 } },
+  async (it) => {
+    const data = await announceThenRemove(it)
+    await it.simulation.sleep(3_000)
+    const joined = it.cluster.join('N1')
+    await it.until('it votes', () => votes(joined))
+    assert.ok(data.every(isData))
+  },
+)
+
+clusterTest('three voters wait a minute for an announced member', THREE_AND_TWO, async (it) => {
+  const data = await announceThenRemove(it, false)
+  await it.simulation.sleep(50_000)
+  assert.ok(data.every(isData))
+  await it.until('a data server votes', () => data.some(votes))
+})
+
+clusterTest('a lost voter is healed although its announced replacement never starts', HEALING, async (it) => {
+  const { home, data } = await started(it)
+  const leader = await it.leader()
+  const lost = home.find((server) => server !== leader) as SimServer
+  await it.simulation.sleep(2_000)
+  lost.crash()
+  it.lose(lost)
+  await connect(it, leader).memberAdd({ peerUrls: ['http://N1:2379'], replaces: idOf(lost) })
+  await it.until('a data server votes', () => data.some(votes), 120_000)
+  const late = it.cluster.join('N1')
+  await it.until('the late replacement votes', () => votes(late))
+  const client = connect(it, leader)
+  while ((await client.memberList()).members.some(({ id }) => id === idOf(lost))) await it.simulation.sleep(500)
+})

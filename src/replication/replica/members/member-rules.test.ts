@@ -176,3 +176,24 @@ test('a sole voter keeps its vote until its replicas have moved', () => {
     })
   }
 })
+
+test('a standby gets the vote of a newcomer only if that is abandoned, or unstarted and silent', () => {
+  const isSeated = (newcomer: { hasStarted: boolean; isActive: boolean; isAbandoned: boolean }): boolean => {
+    const records = new Map([
+      [ONE, recordOf('S1')],
+      [TWO, recordOf('S2')],
+      [SUCCESSOR, recordOf('S4', { kind: 'standby' })],
+      [NEXT, recordOf('', { joining: true, instance: newcomer.hasStarted ? new Uint8Array(16) : undefined })],
+    ])
+    const [known, health] = replacementInProgress({ voters: [ONE, TWO], learners: [SUCCESSOR, NEXT], records })
+    return planChange({ type: 'seat', id: SUCCESSOR, replaces: undefined, voters: 3 }, known, {
+      ...health,
+      isActive: (id) => id !== NEXT || newcomer.isActive,
+      isAbandoned: (id) => id === NEXT && newcomer.isAbandoned,
+    }).ok
+  }
+  assert.equal(isSeated({ hasStarted: false, isActive: false, isAbandoned: false }), true)
+  assert.equal(isSeated({ hasStarted: false, isActive: true, isAbandoned: false }), false)
+  assert.equal(isSeated({ hasStarted: true, isActive: false, isAbandoned: false }), false)
+  assert.equal(isSeated({ hasStarted: true, isActive: false, isAbandoned: true }), true)
+})

@@ -152,7 +152,8 @@ function seat(
       : config.voters.includes(replaces) &&
         replaces !== self &&
         [...known.records].every(
-          ([memberId, other]) => other.replaces !== replaces && (memberId !== replaces || !other.joining),
+          ([memberId, other]) =>
+            (other.replaces !== replaces || isAbandoned(memberId)) && (memberId !== replaces || !other.joining),
         )
   if (!allows('seat', stateOf(id, known, config)) || !isNeeded)
     return err(
