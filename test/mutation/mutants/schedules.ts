@@ -79,7 +79,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/client/queue/schedules/declare.long.test.ts',
-      name: 'the newest of releases that start at once wins, also after interrupted ones',
+      name: 'a slow older release changes nothing after a newer one has overtaken it',
     },
   },
   {

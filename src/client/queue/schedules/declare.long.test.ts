@@ -36,6 +36,22 @@ clusterTest('declare removes only what it has declared, and a lower version noth
   assert.equal(await namesOf(queue), 'changed,digest,own', 'a name that it has given up is not its own')
 })
 
+clusterTest('a slow older release changes nothing after a newer one has overtaken it', async (scene) => {
+  const { simulation, cluster, clients } = scene
+  for (const { name } of cluster.servers) {
+    const link = simulation.link('ann', name)
+    link.profile = { ...link.profile, minMs: 100, typicalMs: 110, tailChance: 0 }
+  }
+  for (let round = 0; round < 12; round++) {
+    const [older, newer] = [clients[0].queue<string>(`q${round}`), clients[1].queue<string>(`q${round}`)]
+    await Promise.all([
+      older.schedules.declare(setOf('a', 'b'), { version: 1 }),
+      simulation.sleep(50 * round).then(async () => newer.schedules.declare(setOf('b', 'c'), { version: 2 })),
+    ])
+    assert.equal(await namesOf(newer), 'b,c', `round ${round}`)
+  }
+})
+
 clusterTest('the newest of releases that start at once wins, also after interrupted ones', async (scene) => {
   const { simulation, clients } = scene
   for (let round = 0; round < 30; round++) {
