@@ -121,7 +121,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     const untilRefused = async (client: Client, reason: RegExp): Promise<void> => {
       const attempt = async (): Promise<string | undefined> => read(client).catch(({ message }: Error) => message)
       let said = await attempt()
-      for (const endMs = Date.now() + 120_000; said === 'v' && Date.now() < endMs; said = await attempt());
+      for (const endMs = Date.now() + 45_000; said === 'v' && Date.now() < endMs; said = await attempt());
       assert.match(said ?? '', reason)
     }
 

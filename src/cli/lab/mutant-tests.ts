@@ -7,7 +7,8 @@ import { fileURLToPath } from 'node:url'
 /** `file` is relative to the repository root, and `name` is the test's title. */
 export type NamedTest = { readonly file: string; readonly name: string }
 
-const MAX_TEST_MS = 120_000
+/** Longer than the two minutes for which tests wait for a condition, so that they report their own failure. */
+const MAX_TEST_MS = 300_000
 
 /** A test's result: `late` if its file timed out before the test finished, `missing` if the file has no such test. */
 export type Verdict = 'passed' | 'failed' | 'late' | 'missing'
