@@ -4,10 +4,6 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const CALLS = 'src/client/keys/indexes/indexes.long.test.ts'
 const HASHES = 'src/cluster/member/groups/hash-check.long.test.ts'
 const MODEL = { file: 'src/storage/mvcc/indexes/model.long.test.ts', name: 'queries agree with a plain model' }
-const MIXED = {
-  file: 'src/lab/scenarios/mixed/features.long.test.ts',
-  name: 'indexes and live queries agree with their records beside an undo and a restore',
-}
 const PHANTOMS = {
   file: CALLS,
   name: 'a transaction sees its own writes, and no phantoms',
@@ -98,7 +94,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replacement: 'const entry of []',
       },
     ],
-    test: MIXED,
+    test: { file: 'src/storage/mvcc/indexes/model.long.test.ts', name: 'queries agree with a plain model' },
   },
   {
     name: 'index-allows-phantom',

@@ -172,7 +172,7 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/server/embedded/open/open.ts',
         text: 'if (stopping.aborted || ',
-        replacement: 'if ((stopping.aborted && !isInRequest) || ',
+        replacement: 'if (stopping.aborted && isInRequest) return;\nif (stopping.aborted || ',
       },
     ],
     test: {
