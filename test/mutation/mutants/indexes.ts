@@ -94,7 +94,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
         replacement: 'const entry of []',
       },
     ],
-    test: { file: 'src/storage/mvcc/indexes/model.long.test.ts', name: 'queries agree with a plain model' },
+    test: MODEL,
   },
   {
     name: 'index-allows-phantom',

@@ -109,7 +109,7 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'mixed',
     mix: { workloads: ['queue'], operators: [] },
-    check: 'queue-starved',
+    check: 'queue-prefixes',
     seeds: 200,
     needs: ({ seed }) => hasDeadlines(seed),
   },

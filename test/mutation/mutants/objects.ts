@@ -30,7 +30,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
         replacement: "invocation === '' && head?.invocation === invocation",
       },
     ],
-    ...found('version-history', 30),
+    ...found('lock', 30),
   },
   {
     name: 'files-late-write-counts',
