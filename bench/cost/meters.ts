@@ -69,7 +69,7 @@ export async function countCalls(application: Application, name: OperationName):
     const each = Object.entries(calls).map(([where, count]): [string, number] => [where, count / OPERATIONS_PER_ROUND])
     rounds.push({ total: Math.round(each.reduce((sum, [, count]) => sum + count, 0)), byFunction: new Map(each) })
   }
-  // A round in which a push overtakes the last job's completion has more calls.
+  // A round in which a timer fires has more calls.
   return rounds.toSorted((a, b) => a.total - b.total)[0] as CallCount
 }
 

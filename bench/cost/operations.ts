@@ -36,21 +36,26 @@ function jobs(client: Library.Client, name: string, optionsOf: (number: number) 
   const queue = client.queue<{ number: number }>(name)
   const unfinished = new Set<number>()
   const events = new EventEmitter()
+  let [number, completed] = [0, 0]
   const worker = queue.work(
     async ({ value }) => {
       if (!unfinished.delete(value.number)) events.emit('error', new Error(`job ${value.number} ran twice`))
-      if (unfinished.size === 0) events.emit('idle')
     },
-    { concurrency: 48 },
+    {
+      concurrency: 48,
+      // Not the handler's end: the next push would race the completion, and the machine's speed would decide the count.
+      onEvent({ type }) {
+        if (type === 'completed' && ++completed === number) events.emit('idle')
+      },
+    },
   )
-  let number = 0
   return {
     async run() {
       unfinished.add(++number)
       return queue.push({ number }, { ...RETRIES, ...optionsOf(number) })
     },
     async drain() {
-      if (unfinished.size > 0) await once(events, 'idle')
+      if (completed < number) await once(events, 'idle')
     },
     stop: async () => worker.stop(),
   }

@@ -12,10 +12,10 @@ const CALLS: Readonly<Record<OperationName, number>> = {
   page: 8_550,
   put: 1_700,
   transact: 3_320,
-  job: 7_660,
-  'job-id': 10_140,
-  'job-group': 10_110,
-  'job-delay': 10_330,
+  job: 8_990,
+  'job-id': 11_430,
+  'job-group': 11_600,
+  'job-delay': 10_970,
   'lone-group': 11_740,
 }
 const SLACK = 1.1
