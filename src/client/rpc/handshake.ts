@@ -15,6 +15,7 @@ import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http
 import type { Address, World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'
 import { classifyStatus } from './error-status.ts'
+import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 
 /** The server's `Describe` response; undefined if it is not Skein. */
 export type ServerIdentity = DescribeResponse | undefined
@@ -41,7 +42,7 @@ export type HandshakeOptions = {
 
 /** Runs the handshake and calls `done` once. Returns false, without calling it, if there is no free stream. */
 export function handshake(
-  world: World,
+  { clock }: World,
   transport: Transport,
   { address, timeoutMs, metadata, onSilent }: HandshakeOptions,
   done: (result: HandshakeResult) => void,
@@ -50,9 +51,16 @@ export function handshake(
   // Not as `user-agent`, by which servers recognise etcd's clients.
   const withVersion = new Map(metadata).set(CLIENT_VERSION_METADATA, VERSION)
   const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
-    const timer = world.clock.setTimer(timeoutMs, () => {
+    const giveUp = (): void => {
       cancel?.()
       done(timeoutResult)
+    }
+    const dueMs = clock.monotonicMs() + timeoutMs
+    let timer = clock.setTimer(timeoutMs, () => {
+      // After a blocked event loop, the response may be unread, or an embedded server may not have run yet.
+      const wasBlocked = clock.monotonicMs() - dueMs >= BLOCKED_AFTER_MS
+      if (wasBlocked) timer = clock.setTimer(timeoutMs, giveUp)
+      else giveUp()
     })
     const cancel = transport.open({ path, metadata: withVersion, message: EMPTY, timeoutMs, onSilent }, (ended) => {
       timer.cancel()

@@ -334,4 +334,13 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     check: 'limit-over',
     seeds: 20,
   },
+  {
+    name: 'handshake-blames-server-for-stall',
+    bug: 'a client whose event loop was blocked during its handshake reports a healthy server as unreachable',
+    edits: [{ file: 'src/client/rpc/handshake.ts', text: 'if (wasBlocked) ', replacement: 'if (!wasBlocked) ' }],
+    test: {
+      file: 'test/integration/blocked-loop.long.test.ts',
+      name: 'a first call outlasts a blocked event loop, whichever step it has reached',
+    },
+  },
 ]
