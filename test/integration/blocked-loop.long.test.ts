@@ -5,8 +5,8 @@ import { setImmediate } from 'node:timers/promises'
 import { type Client, Skein } from '../../src/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
-/** Longer than the timeouts of a dial, a handshake and a PING. */
-const BLOCKED_MS = 3_000
+/** Just past the default handshake's timeout, and then well past it. */
+const BLOCKED_MS = [2_020, 3_000]
 const TURNS = 8
 const CALLS: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   get: async (client) => client.get('k'),
@@ -39,7 +39,10 @@ test('a first call outlasts a blocked event loop, whichever step it has reached'
       calls.push(call(connect()).catch(({ message }: Error) => failures.push(`${name}, ${turns} turns: ${message}`)))
     await setImmediate()
   }
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, BLOCKED_MS)
+  for (const ms of BLOCKED_MS) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+    await setImmediate()
+  }
   await Promise.all(calls)
   assert.deepEqual(failures, [])
 })

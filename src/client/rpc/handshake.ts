@@ -15,7 +15,6 @@ import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http
 import type { Address, World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'
 import { classifyStatus } from './error-status.ts'
-import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 
 /** The server's `Describe` response; undefined if it is not Skein. */
 export type ServerIdentity = DescribeResponse | undefined
@@ -29,6 +28,11 @@ export type HandshakeResult =
 
 /** The handshake's second probe: a Range without a key, which every etcd server rejects without touching its store. */
 const RANGE_PATH = '/etcdserverpb.KV/Range'
+/**
+ * The timeout elapses in steps, so that a blocked event loop uses up only one. Meanwhile no response is read, and an
+ * embedded server may not run.
+ */
+const TIMEOUT_STEPS = 8
 
 export type HandshakeOptions = {
   /** The server's address, for error messages. */
@@ -51,17 +55,13 @@ export function handshake(
   // Not as `user-agent`, by which servers recognise etcd's clients.
   const withVersion = new Map(metadata).set(CLIENT_VERSION_METADATA, VERSION)
   const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
-    const giveUp = (): void => {
+    let stepsLeft = TIMEOUT_STEPS
+    const onStep = (): void => {
+      if (--stepsLeft > 0) return void (timer = clock.setTimer(timeoutMs / TIMEOUT_STEPS, onStep))
       cancel?.()
       done(timeoutResult)
     }
-    const dueMs = clock.monotonicMs() + timeoutMs
-    let timer = clock.setTimer(timeoutMs, () => {
-      // After a blocked event loop, the response may be unread, or an embedded server may not have run yet.
-      const wasBlocked = clock.monotonicMs() - dueMs >= BLOCKED_AFTER_MS
-      if (wasBlocked) timer = clock.setTimer(timeoutMs, giveUp)
-      else giveUp()
-    })
+    let timer = clock.setTimer(timeoutMs / TIMEOUT_STEPS, onStep)
     const cancel = transport.open({ path, metadata: withVersion, message: EMPTY, timeoutMs, onSilent }, (ended) => {
       timer.cancel()
       if (ended.outcome === 'not-processed') done({ type: 'turned-away' })
