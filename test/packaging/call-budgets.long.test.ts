@@ -10,8 +10,8 @@ import { OPERATION_NAMES, type OperationName } from '../../bench/cost/operations
 const CALLS: Readonly<Record<OperationName, number>> = {
   get: 730,
   page: 8_550,
-  put: 1_700,
-  transact: 3_320,
+  put: 1_840,
+  transact: 3_600,
   job: 8_990,
   'job-id': 11_430,
   'job-group': 11_600,
