@@ -1,13 +1,9 @@
 /** Mutants of an embedded server's life cycle, and of the waits of its application. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
-import { HOT_RELOAD_MUTANTS } from './hot-reload.ts'
-import { OPEN_MUTANTS } from './open.ts'
 
 const LIFE_CYCLE = 'test/integration/embedded-life-cycle.long.test.ts'
 
 export const EMBEDDED_MUTANTS: readonly Mutant[] = [
-  ...HOT_RELOAD_MUTANTS,
-  ...OPEN_MUTANTS,
   {
     name: 'server-thread-has-no-console',
     bug: 'a server in a worker thread does not get the console’s files',

@@ -1,8 +1,5 @@
 /** Bugs in restores and rescue backups. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
-import { BACKUP_TARGET_MUTANTS } from './backup-targets.ts'
-import { ENCRYPTION_MUTANTS } from './encryption.ts'
-import { RESTORED_QUEUE_MUTANTS } from './restored-queues.ts'
 
 const RESTORING = 'src/replication/replica/spaces/restoring.ts'
 const APPLIER = 'src/replication/replica/apply/applier.ts'
@@ -15,9 +12,6 @@ const INTERRUPTED = {
 }
 
 export const RESTORE_MUTANTS: readonly Mutant[] = [
-  ...ENCRYPTION_MUTANTS,
-  ...BACKUP_TARGET_MUTANTS,
-  ...RESTORED_QUEUE_MUTANTS,
   {
     name: 'restore-applies-duplicates',
     bug: 'records of a restore that are sent again are not recognised',
