@@ -3,8 +3,8 @@
 // including long ones.
 //
 // `groups.mjs` groups files into shared processes, and `watch-tests.mjs` kills a process that hangs.
-// SKEIN_TEST_CONCURRENCY sets how many run at once. The default is the core count plus one, because tests of real
-// servers often wait for a timeout or a disk.
+// SKEIN_TEST_CONCURRENCY sets how many run at once. The default exceeds the core count, because tests of real
+// servers often wait for a timeout or a disk, and long ones most of all.
 import { spawn } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -28,7 +28,8 @@ if (files.length === 0) {
 }
 // A process with many files may take long on a busy machine. `watch-tests.mjs` limits each single test.
 const longestMs = 60 * 60_000
-const concurrency = process.env.SKEIN_TEST_CONCURRENCY ?? String(availableParallelism() + 1)
+const spare = files.some((file) => file.endsWith('.long.test.js')) ? 2 : 1
+const concurrency = process.env.SKEIN_TEST_CONCURRENCY ?? String(availableParallelism() + spare)
 // The CLI names itself by how it was invoked. Pin that name, however the tests are started.
 const { npm_lifecycle_event: _, ...environment } = { ...process.env, SKEIN_COMMAND: 'skein' }
 // Most tests are simulations. GC threads only get in the way when every core is busy.

@@ -1,84 +1,152 @@
-/** `npm run test:all` and `npm run test:slice`, and what `.ci/run` runs after its gate. */
-import { spawnSync } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+/** `npm run test:all`, `test:slice` and `test:changed`, and what `.ci/run` runs after its gate. */
+import { execFile, spawnSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { repository } from '../architecture/sources.ts'
-import { MUTANTS } from '../mutation/mutants.ts'
-import { divide, listed, longTests, parseSlice, type Slice } from './slices.ts'
-import { type Journal, runSteps, type Step } from './steps.ts'
+import { MUTANT_FILES } from '../mutation/mutants.ts'
+import { runWithin } from './budget.ts'
+import { changedSince, previousSliceChange } from './changes.ts'
+import { type Change, nearestMutants, nearestTests } from './nearest.ts'
+import { listed, longTests, parseNumber, sliceOf, SLICES } from './slices.ts'
+import { runSteps, type Step } from './steps.ts'
 
-const USAGE = `usage: npm run test:all -- [--restart] [--record]
-       npm run test:slice -- [NUMBER] [--list] [--record]
+const USAGE = `usage: npm run test:all
+       npm run test:slice -- [NUMBER] [--list]
+       npm run test:changed -- [BASE] [--list]
 
-  --restart  forget which steps an unfinished run has passed
-  --record   store the seed that kills each mutant
-  --list     print the slice's tests and mutants, and run nothing`
-const FLAGS: Readonly<Record<string, readonly string[]>> = {
-  all: ['--restart', '--record'],
-  slice: ['--list', '--record'],
-  ci: [],
-}
+  --list  print what would run, in its order`
 
-function usage(): never {
-  console.error(USAGE)
+const MINUTE_MS = 60_000
+const NEAREST_TESTS_MS = 4 * MINUTE_MS
+const NEAREST_MUTANTS_MS = 3 * MINUTE_MS
+/** CI starts no test or mutant of a changed file after this time, so that the last one ends within the hour. */
+const LAST_START_MS = 50 * MINUTE_MS
+
+function usage(problem = USAGE): never {
+  console.error(problem)
   process.exit(2)
 }
 
-const [mode = '', ...words] = process.argv.slice(2)
-const known = FLAGS[mode] ?? usage()
-const positionals = words.filter((word) => !known.includes(word))
-if (positionals.length > (mode === 'slice' ? 1 : 0)) usage()
-process.chdir(repository())
+const node = (...args: readonly string[]): boolean =>
+  spawnSync(process.execPath, args, { stdio: 'inherit' }).status === 0
 
-const node = (args: readonly string[], defaults: NodeJS.ProcessEnv = {}): boolean =>
-  spawnSync(process.execPath, args, { stdio: 'inherit', env: { ...defaults, ...process.env } }).status === 0
+const testCommand = (files: readonly string[]): readonly string[] => [
+  'scripts/test.mjs',
+  ...files.map((file) => file.replace(/ts$/, 'js')),
+]
 
-function runTests(files: readonly string[]): boolean {
-  // Long tests often wait for timeouts, so more of them than cores run at once.
-  const defaults = { SKEIN_TEST_CONCURRENCY: String(availableParallelism() + 2) }
-  return node(['scripts/test.mjs', ...files.map((file) => file.replace(/ts$/, 'js'))], defaults)
+const mutate = (...options: readonly string[]): boolean =>
+  node('--single-threaded-gc', 'dist/src/cli/main.js', 'lab', 'mutants', ...options)
+
+/** Prints the output in one piece, because several tests run at once. */
+function runTest(file: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, testCommand([file]), { maxBuffer: 2 ** 28 }, (error, stdout, stderr) => {
+      console.log(error === null ? `passed: ${file}` : `${stdout}${stderr}`)
+      resolve(error === null)
+    })
+  })
 }
 
-function runMutants(number: number, { mutants }: Slice): boolean {
-  const list = `.cache/mutants-${number}.txt`
+async function runNearestTests(files: readonly string[], budgetMs: number): Promise<boolean> {
+  const endMs = performance.now() + budgetMs
+  const concurrency = Number(process.env['SKEIN_TEST_CONCURRENCY'] ?? availableParallelism() + 2)
+  const { failed, left } = await runWithin({ concurrency, hasTime: () => performance.now() < endMs }, files, runTest)
+  for (const file of left) console.log(`left to the slices: ${file}`)
+  for (const file of failed) console.log(`failed: ${file}`)
+  console.log(`${files.length - left.length} of ${files.length} files ran, ${failed.length} failed`)
+  return failed.length === 0
+}
+
+function runNearestMutants(names: readonly string[], budgetMs: number): boolean {
+  if (names.length === 0) return true
+  const list = '.cache/changed-mutants.txt'
   mkdirSync('.cache', { recursive: true })
-  writeFileSync(list, mutants.join('\n'))
-  // Only a lone slice leaves out the short tests and the core, which kill some of its mutants.
-  const flags = [...(mode === 'slice' ? [] : ['--skip-baseline']), ...words.filter((word) => word === '--record')]
-  return node(['--single-threaded-gc', 'dist/src/cli/main.js', 'lab', 'mutants', '--list', list, ...flags])
+  writeFileSync(list, names.join('\n'))
+  return mutate('--list', list, '--duration', `${Math.round(budgetMs)}ms`)
 }
 
-/** The core joins a slice's tests, so that no CPU idles while the core's longest test finishes. */
-function sliceSteps(number: number, slice: Slice, core: readonly string[] = []): readonly Step[] {
-  const tests = `${core.length === 0 ? '' : 'core and '}tests of slice ${number}`
+/** `endMs` is a time of `performance.now()`. */
+function changeSteps(change: Change, tests: readonly string[], endMs: number): readonly Step[] {
+  const budget = (mostMs: number): number => Math.max(0, Math.min(mostMs, endMs - performance.now()))
   return [
-    { name: tests, run: () => runTests([...core, ...slice.tests]) },
-    { name: `mutants of slice ${number}`, run: () => runMutants(number, slice) },
+    {
+      name: 'long tests beside the changed files',
+      run: async () => runNearestTests(nearestTests(tests, change), budget(NEAREST_TESTS_MS)),
+    },
+    {
+      name: 'mutants of the changed files',
+      run: () => runNearestMutants(nearestMutants(MUTANT_FILES, change), budget(NEAREST_MUTANTS_MS)),
+    },
   ]
 }
 
-function openJournal(): Journal {
-  // A step that passed without the slowest cases, or on another Node.js, is no evidence for this run.
-  const checks = process.env['SKEIN_CHECKS'] === undefined ? '' : '-checks'
-  const file = `.cache/test-all-${process.version}${checks}.json`
-  if (words.includes('--restart')) rmSync(file, { force: true })
-  const { status, stdout } = spawnSync('git', ['describe', '--always', '--dirty'], { encoding: 'utf8' })
-  return { file, revision: status === 0 ? stdout.trim() : 'an unknown commit' }
+/** In a checkout without the history, every long test and every mutant counts as changed. */
+function readChange(base = previousSliceChange('.')): Change {
+  if (base === undefined) {
+    console.error('the history has no earlier change of .ci/slice, so everything counts as changed')
+    return { files: [...all, ...MUTANT_FILES.keys()], round }
+  }
+  const files = changedSince('.', base) ?? usage(`Git knows no commit ${base}`)
+  console.error(`${files.length} files have changed since ${base}`)
+  return { files, round }
 }
 
-const core = listed('core.txt')
-const slices = divide(longTests(), core, MUTANTS)
-const number = parseSlice(positionals[0] ?? listed('slice').join()) ?? usage()
-const slice = slices[number] ?? usage()
+/** With `--list`, prints the lines and plans nothing. */
+function listOr(lines: readonly string[], steps: readonly Step[]): readonly Step[] {
+  if (!isListing) return steps
+  for (const line of lines) console.log(line)
+  return []
+}
+
+const testStep = (name: string, files: readonly string[]): Step => ({ name, run: () => node(...testCommand(files)) })
+const SEEDS: Step = { name: 'seeds', run: () => node('--single-threaded-gc', 'dist/test/simulation/fixed-seeds.js') }
+const RELEASE: Step = { name: 'previous release', run: () => node('dist/test/compatibility/releases/build-older.js') }
 
 function plan(): readonly Step[] {
-  const releases = { name: 'previous release', run: () => node(['dist/test/compatibility/releases/build-older.js']) }
-  if (mode === 'slice') return [releases, ...sliceSteps(number, slice)]
-  const seeds = { name: 'seeds', run: () => node(['--single-threaded-gc', 'dist/test/simulation/fixed-seeds.js']) }
-  if (mode === 'ci') return [seeds, releases, ...sliceSteps(number, slice, core)]
-  const short = { name: 'short tests', run: () => node(['scripts/test.mjs']) }
-  return [short, seeds, releases, ...slices.flatMap((one, i) => sliceSteps(i, one, i === 0 ? core : []))]
+  const core = listed('core.txt')
+  switch (mode) {
+    case 'all':
+      if (words.length > 0) usage()
+      return [
+        { name: 'short tests', run: () => node('scripts/test.mjs') },
+        SEEDS,
+        RELEASE,
+        { name: 'long tests', run: () => node('scripts/test.mjs', '--long') },
+        { name: 'mutants', run: () => mutate('--skip-baseline') },
+      ]
+    case 'slice': {
+      const number = argument === undefined ? round : (parseNumber(argument) ?? usage())
+      const slice = sliceOf(number, all, core)
+      return listOr(slice, [RELEASE, testStep(`slice ${number % SLICES}`, slice)])
+    }
+    case 'changed': {
+      const change = readChange(argument)
+      const lines = [...nearestTests(all, change), ...nearestMutants(MUTANT_FILES, change)]
+      return listOr(lines, changeSteps(change, all, Infinity))
+    }
+    case 'ci': {
+      const gateMs = 1000 * (parseNumber(argument ?? '') ?? usage())
+      // The core joins the slice, so that no CPU idles while the core's longest test finishes.
+      const certain = [...core, ...sliceOf(round, all, core)]
+      const others = all.filter((file) => !certain.includes(file))
+      return listOr(certain, [
+        SEEDS,
+        RELEASE,
+        testStep(`core and slice ${round % SLICES}`, certain),
+        ...changeSteps(readChange(), others, LAST_START_MS - gateMs),
+      ])
+    }
+    default:
+      return usage()
+  }
 }
 
-if (words.includes('--list')) console.log([...slice.tests, ...slice.mutants].join('\n'))
-else process.exitCode = runSteps(plan(), console.log, mode === 'all' ? openJournal() : undefined).length === 0 ? 0 : 1
+process.chdir(repository())
+const [mode = '', ...words] = process.argv.slice(2)
+const isListing = words.includes('--list')
+const [argument, ...surplus] = words.filter((word) => word !== '--list')
+if (surplus.length > 0) usage()
+const all = longTests()
+const round = parseNumber(listed('slice').join()) ?? usage('.ci/slice must hold one number')
+process.exitCode = (await runSteps(plan())) ? 0 : 1

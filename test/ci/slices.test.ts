@@ -3,43 +3,35 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { repository } from '../architecture/sources.ts'
-import { MUTANTS } from '../mutation/mutants.ts'
-import { divide, listed, longTests, parseSlice, SLICES } from './slices.ts'
+import { listed, longTests, parseNumber, sliceOf, SLICES } from './slices.ts'
 
 const core = listed('core.txt')
 const all = longTests()
-const slices = divide(all, core, MUTANTS)
+const round = (first: number, tests = all): readonly (readonly string[])[] =>
+  Array.from({ length: SLICES }, (_, i) => sliceOf(first + i, tests, core))
 
 test('the core names only files that exist', () => {
   for (const file of core) assert.ok(existsSync(join(repository(), file)), `.ci/core.txt names ${file}`)
 })
 
-test('each long test and each mutant runs exactly once in a round of the slices', () => {
-  const run = [...core.filter((file) => file.includes('.long.')), ...slices.flatMap(({ tests }) => tests)]
-  assert.deepEqual(run.toSorted(), all)
-  assert.deepEqual(slices.flatMap(({ mutants }) => mutants).toSorted(), MUTANTS.map(({ name }) => name).toSorted())
-  assert.ok(slices.every(({ tests, mutants }) => tests.length > 0 && mutants.length > 0))
-})
-
-test('a run of a mutant also runs its test without the mutant', () => {
-  for (const { tests, mutants } of slices)
-    for (const { name, test: named } of MUTANTS)
-      if (mutants.includes(name) && named?.file.includes('.long.') === true)
-        assert.ok([...core, ...tests].includes(named.file), name)
+test('each long test runs exactly once in any round of the slices', () => {
+  for (const first of [0, 35]) {
+    const run = [...core.filter((file) => file.includes('.long.')), ...round(first).flat()]
+    assert.deepEqual(run.toSorted(), all)
+  }
 })
 
 test('a new test joins a slice, and moves no other', () => {
   const added = 'src/a.long.test.ts'
-  const grown = divide([added, ...all], core, MUTANTS)
-  assert.equal(grown.filter(({ tests }) => tests.includes(added)).length, 1)
+  const grown = round(0, [added, ...all])
+  assert.equal(grown.filter((tests) => tests.includes(added)).length, 1)
   assert.deepEqual(
-    grown.map(({ tests, mutants }) => ({ tests: tests.filter((file) => file !== added), mutants })),
-    slices,
+    grown.map((tests) => tests.filter((file) => file !== added)),
+    round(0),
   )
 })
 
-test('the committed number selects a slice, and wraps around', () => {
-  assert.notEqual(parseSlice(listed('slice').join()), undefined, '.ci/slice must hold one number')
-  assert.equal(parseSlice(String(SLICES + 1)), 1)
-  for (const bad of ['', '-1', '1.5', '1,2', 'x']) assert.equal(parseSlice(bad), undefined)
+test('.ci/slice holds one number', () => {
+  assert.notEqual(parseNumber(listed('slice').join()), undefined)
+  for (const bad of ['', '-1', '1.5', '1,2', 'x']) assert.equal(parseNumber(bad), undefined)
 })

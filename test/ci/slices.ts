@@ -1,14 +1,10 @@
-/** Divides the long tests and the mutants into the core, which CI always runs, and slices, of which it runs one. */
+/** Divides the long tests into the core, which CI always runs, and slices, of which it runs one. */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { repository } from '../architecture/sources.ts'
 
-export const SLICES = 16
-
-/** Paths of test sources, and names of mutants. */
-export type Slice = { readonly tests: readonly string[]; readonly mutants: readonly string[] }
+export const SLICES = 4
 
 /** The lines of a file in `.ci`, without its comments. */
 export function listed(name: string): readonly string[] {
@@ -23,25 +19,16 @@ export function longTests(): readonly string[] {
     .toSorted()
 }
 
-/** A hash, because a position would move when a test is added, and a test that moves could miss its turn. */
-const sliceOf = (name: string): number => createHash('sha256').update(name).digest().readUInt32BE() % SLICES
+export const hashOf = (text: string): number => createHash('sha256').update(text).digest().readUInt32BE()
 
-export function divide(
-  tests: readonly string[],
-  core: readonly string[],
-  mutants: readonly Pick<Mutant, 'name' | 'test'>[],
-): readonly Slice[] {
-  const sliced = new Set(tests.filter((file) => !core.includes(file)))
-  // A test that fails without its mutant would seem to kill it, so both belong to the same slice.
-  const keyOf = ({ name, test }: (typeof mutants)[number]): string =>
-    test !== undefined && sliced.has(test.file) ? test.file : name
-  return Array.from({ length: SLICES }, (_, slice) => ({
-    tests: [...sliced].filter((file) => sliceOf(file) === slice),
-    mutants: mutants.filter((mutant) => sliceOf(keyOf(mutant)) === slice).map(({ name }) => name),
-  }))
+/**
+ * The tests of the slice that `number` selects. A hash assigns them, because a position would move when a test is
+ * added, and a test that moves could miss its turn.
+ */
+export function sliceOf(number: number, tests: readonly string[], core: readonly string[]): readonly string[] {
+  return tests.filter((file) => !core.includes(file) && hashOf(file) % SLICES === number % SLICES)
 }
 
-/** The slice that a number selects. The committed number only ever grows. */
-export function parseSlice(text: string): number | undefined {
-  return /^\d{1,9}$/.test(text) ? Number(text) % SLICES : undefined
+export function parseNumber(text: string): number | undefined {
+  return /^\d{1,9}$/.test(text) ? Number(text) : undefined
 }

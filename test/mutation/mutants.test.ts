@@ -66,15 +66,6 @@ test('no mutant names a test of the bundles, which could fail only because its b
   )
 })
 
-test('seeds are recorded only for mutants that need one', () => {
-  const recorded = Object.keys(JSON.parse(readFileSync(`${ROOT}test/mutation/seeds.json`, 'utf8')) as object)
-  const seeded = new Set(MUTANTS.flatMap((mutant) => (mutant.test === undefined ? [mutant.name] : [])))
-  assert.deepEqual(
-    recorded.filter((name) => !seeded.has(name)),
-    [],
-  )
-})
-
 test('a missing or ambiguous text is rejected', () => {
   const edit = { file: 'a.ts', text: 'b', replacement: 'c' }
   assert.equal(mutated('a b', [edit]), 'a c')

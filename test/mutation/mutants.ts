@@ -4,7 +4,7 @@
  */
 import { readdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { extname } from 'node:path'
+import { basename, extname } from 'node:path'
 import type { Mutant } from '../../src/cli/lab/mutants.ts'
 
 // `require`, because a test that shares its process must not load a module with top-level await.
@@ -16,7 +16,12 @@ function mutantsIn(name: string): readonly Mutant[] {
   return Object.values(lists).flat()
 }
 
-export const MUTANTS: readonly Mutant[] = readdirSync(new URL('mutants', import.meta.url))
-  .filter((name) => name.endsWith(extension))
-  .toSorted()
-  .flatMap(mutantsIn)
+/** The mutants by the source file that defines them. */
+export const MUTANT_FILES: ReadonlyMap<string, readonly Mutant[]> = new Map(
+  readdirSync(new URL('mutants', import.meta.url))
+    .filter((name) => name.endsWith(extension))
+    .toSorted()
+    .map((name) => [`test/mutation/mutants/${basename(name, extension)}.ts`, mutantsIn(name)]),
+)
+
+export const MUTANTS: readonly Mutant[] = [...MUTANT_FILES.values()].flat()

@@ -1,5 +1,5 @@
 /** `skein lab mutants` plants each known bug in a copy of the checkout, and runs the check that must detect it. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -13,28 +13,23 @@ import { textOf } from './reproducer-file.ts'
 
 export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
   only: option('NAMES', 'only mutants whose name contains one of these comma-separated words (default: all)'),
-  list: option('FILE', 'only the mutants that FILE names, one on each line (default: all)'),
+  list: option('FILE', 'only the mutants that FILE names, one on each line, in that order (default: all)'),
   in: option('FOLDERS', 'only mutants that edit a file below one of these comma-separated folders (default: all)'),
   seeds: option('N', 'maximum number of seeds per mutant (default: each mutant’s own budget)'),
-  'search-time': duration(
-    'time for all searches beyond the recorded seeds; the other mutants are listed as unchecked (default: no limit)',
-  ),
+  duration: duration('start no mutant or seed after this time, and list the rest as unchecked (default: no limit)'),
   workers: option('N', 'number of mutants that run at once (default: one per CPU)'),
   'skip-baseline': flag('do not check that each test passes without its mutant, because the tests have just run'),
-  record: flag('write the seed that kills each mutant to test/mutation/seeds.json'),
   table: option('FILE', 'print a table from the --json results in FILE, and run nothing (default: none)'),
 }
 
 const MAX_WORKERS = 64
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const LIST = `${ROOT}dist/test/mutation/mutants.js`
-/** The seed that last killed each mutant, by name. */
-const RECORDS = `${ROOT}test/mutation/seeds.json`
 
 /** Exits with 1 if a mutant (an injected bug) survives its test, or all of its seeds. */
 export async function labMutants(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
-    usage(`usage: ${commandName()} lab mutants [--only NAMES] [--seeds N] [--record] [--table FILE]`)
+    usage(`usage: ${commandName()} lab mutants [--only NAMES] [--seeds N] [--duration DURATION] [--table FILE]`)
   if (!existsSync(LIST) || !existsSync(`${ROOT}src/lab/index.ts`))
     refuse(
       'unimplemented',
@@ -47,10 +42,10 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
     output.print(mutantsTable(MUTANTS, textOf(table).split('\n')))
     return EXIT.ok
   }
+  const endMs = performance.now() + (parsed.durationMs('duration', 0, Number.MAX_SAFE_INTEGER) ?? Infinity)
   const options: HuntOptions = {
     maxSeed: parsed.number('seeds', 1, 1_000_000),
-    searchMs: parsed.durationMs('search-time', 0, Number.MAX_SAFE_INTEGER) ?? Infinity,
-    isRecording: parsed.flag('record'),
+    hasTime: () => performance.now() < endMs,
     checksBaseline: !parsed.flag('skip-baseline'),
   }
   const workers = parsed.number('workers', 1, MAX_WORKERS) ?? availableParallelism()
@@ -105,35 +100,30 @@ function selected(all: readonly Mutant[], parsed: Parsed): readonly Mutant[] {
 
 type HuntOptions = {
   readonly maxSeed: number | undefined
-  readonly searchMs: number
-  readonly isRecording: boolean
+  readonly hasTime: () => boolean
   readonly checksBaseline: boolean
 }
 
 async function huntAll(
   builds: readonly MutableBuild[],
   mutants: readonly Mutant[],
-  { maxSeed, searchMs, isRecording, checksBaseline }: HuntOptions,
+  { maxSeed, hasTime, checksBaseline }: HuntOptions,
   output: Output,
 ): Promise<number> {
-  const budget = { leftMs: searchMs }
   const huntByTest = createTestHunt(checksBaseline)
   const counts = { found: 0, unchecked: 0, survived: 0 }
+  const huntWith = async (build: MutableBuild, mutant: Mutant): Promise<Hunted> => {
+    if (!hasTime()) return { seeds: 0, check: undefined, problem: '', isUnchecked: true }
+    if (mutant.test !== undefined) return huntByTest(build, mutant, mutant.test)
+    const worker = new URL(WORKER, build.install(mutant)).href
+    return huntInThread(worker, mutant, { maxSeed: maxSeed ?? mutant.seeds, hasTime })
+  }
   const huntOne = async (build: MutableBuild, mutant: Mutant): Promise<void> => {
     const beganMs = performance.now()
-    const hunted =
-      mutant.test === undefined
-        ? await huntInThread(new URL(WORKER, build.install(mutant)).href, mutant, {
-            recorded: readRecords()[mutant.name],
-            maxSeed: maxSeed ?? mutant.seeds,
-            budget,
-          })
-        : await huntByTest(build, mutant, mutant.test)
+    const hunted = await huntWith(build, mutant)
     if (hunted.check === expectedCheck(mutant)) counts.found++
     else if (hunted.isUnchecked === true) counts.unchecked++
     else counts.survived++
-    // Record at once: a whole run takes hours, and may be interrupted.
-    if (isRecording && hunted.seed !== undefined) record(mutant.name, hunted.seed)
     report(mutant, hunted, performance.now() - beganMs, output)
   }
   // The workers share one iterator, so each mutant runs once.
@@ -146,14 +136,6 @@ async function huntAll(
   const unchecked = counts.unchecked === 0 ? '' : `, ${counts.unchecked} unchecked`
   if (!output.json) output.print(`${counts.found} of ${mutants.length} found${unchecked}`)
   return counts.survived === 0 ? EXIT.ok : EXIT.refused
-}
-
-const readRecords = (): Readonly<Record<string, number>> =>
-  JSON.parse(readFileSync(RECORDS, 'utf8')) as Record<string, number>
-
-function record(name: string, seed: number): void {
-  const sorted = Object.entries({ ...readRecords(), [name]: seed }).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  writeFileSync(RECORDS, `${JSON.stringify(Object.fromEntries(sorted), undefined, 2)}\n`)
 }
 
 /** The name of the invariant or test that must catch the mutant. */

@@ -144,11 +144,10 @@ const COMMANDS: readonly Subcommand[] = [
   {
     name: 'mutants',
     summary: 'inject known bugs, and check that the simulator finds them',
-    usage: '[--only NAME] [--seeds N] [--record]',
+    usage: '[--only NAME] [--seeds N] [--duration DURATION]',
     options: LAB_MUTANTS_OPTIONS,
     details: [
       'Builds each mutant in a copy of this checkout, and prints how many seeds the expected check needed to find it.',
-      'The seed that last killed a mutant is tried first.',
       'Exits with 1 if a mutant survives.',
     ],
     examples: ['mutants --only stale'],

@@ -4,7 +4,7 @@ import type { Case } from '../../lab/index.ts'
 import { hunt } from './mutant-hunt.ts'
 
 /** Hunts a mutant that seed 3 kills, and in which seed 2 fails another check. */
-async function huntWith(recorded: number | undefined, leftMs: number, maxSeed = 4, needs = (_drawn: Case) => true) {
+async function huntWith(maxSeed: number, seedsInTime = Infinity, needs = (_drawn: Case) => true) {
   const tried: number[] = []
   const run = async (seed: number) => {
     tried.push(seed)
@@ -13,31 +13,25 @@ async function huntWith(recorded: number | undefined, leftMs: number, maxSeed = 
   const { seed, check, isUnchecked } = await hunt(
     run,
     { scenario: 'mixed', check: 'lost', needs },
-    { recorded, maxSeed, budget: { leftMs } },
+    { maxSeed, hasTime: () => tried.length < seedsInTime },
   )
   return { tried, seed, check, isUnchecked }
 }
 
-test('the recorded seed runs first, even without time to search', async () => {
-  assert.deepEqual(await huntWith(3, 0), { tried: [3], seed: 3, check: 'lost', isUnchecked: undefined })
+test('a search runs the seeds from 1 until the expected check fails', async () => {
+  assert.deepEqual(await huntWith(4), { tried: [1, 2, 3], seed: 3, check: 'lost', isUnchecked: undefined })
 })
 
-test('a stale record is followed by a search, or leaves the mutant unchecked', async () => {
-  assert.deepEqual(await huntWith(2, Infinity), { tried: [2, 1, 3], seed: 3, check: 'lost', isUnchecked: undefined })
-  assert.deepEqual(await huntWith(1, 0), { tried: [1], seed: undefined, check: undefined, isUnchecked: true })
+test('a search whose time runs out leaves the mutant unchecked', async () => {
+  assert.deepEqual(await huntWith(4, 2), { tried: [1, 2], seed: undefined, check: undefined, isUnchecked: true })
 })
 
-test('a search with a time limit declares no survivor, even if it tries every seed', async () => {
-  assert.equal((await huntWith(undefined, 3_600_000, 2)).isUnchecked, true)
+test('a mutant that fails only another check survives, even if its last seed used up the time', async () => {
+  assert.deepEqual(await huntWith(2, 2), { tried: [1, 2], seed: undefined, check: 'alive', isUnchecked: undefined })
 })
 
-test('a mutant that fails only another check survives', async () => {
-  const hunted = await huntWith(undefined, Infinity, 2)
-  assert.deepEqual(hunted, { tried: [1, 2], seed: undefined, check: 'alive', isUnchecked: undefined })
-})
-
-test('a search skips the seeds whose case cannot reach the bug, but not the recorded one', async () => {
-  assert.deepEqual((await huntWith(2, Infinity, 4, ({ seed }) => seed > 2)).tried, [2, 3])
+test('a search skips the seeds whose case cannot reach the bug', async () => {
+  assert.deepEqual((await huntWith(4, Infinity, ({ seed }) => seed > 2)).tried, [3])
 })
 
 test('a mutant that names its mix runs only that, on the clusters that it needs', async () => {
@@ -49,7 +43,7 @@ test('a mutant that names its mix runs only that, on the clusters that it needs'
     return ['lost: a write']
   }
   const needs = ({ workload }: Case): boolean => workload.mix?.hasUsers === true
-  const search = { recorded: undefined, maxSeed: 100, budget: { leftMs: Infinity } }
+  const search = { maxSeed: 100, hasTime: () => true }
   await hunt(run, { scenario: 'mixed', mix, check: 'lost', needs }, search)
   assert.deepEqual(ran, [{ ...mix, hasUsers: true }])
 })

@@ -15,26 +15,23 @@ export type Hunted = {
   /** The invariant or test that failed, if one did. */
   readonly check: string | undefined
   readonly problem: string
-  /** Set if a search with a time limit did not kill the mutant. */
+  /** Set if the time ran out before the last seed. */
   readonly isUnchecked?: true
 }
 
 export type SeedSearch = {
-  /** The seed that last killed the mutant. It runs first, and costs no search time. */
-  readonly recorded: number | undefined
   /** The search tries the seeds from 1 to this one. */
   readonly maxSeed: number
-  /** Shared by all mutants of a run. Each searched seed subtracts its duration. */
-  readonly budget: { leftMs: number }
+  /** Asked before each seed. */
+  readonly hasTime: () => boolean
 }
 
 /** Runs seeds until the mutant violates its expected invariant. If it never does, returns the first other violation. */
 export async function hunt(
   run: (seed: number, given: Case | undefined) => Promise<readonly string[]>,
   { scenario, mix, check, needs }: Pick<CaughtBySeeds, 'scenario' | 'mix' | 'check' | 'needs'>,
-  { recorded, maxSeed, budget }: SeedSearch,
+  { maxSeed, hasTime }: SeedSearch,
 ): Promise<Hunted> {
-  const searched = Array.from({ length: maxSeed }, (_, i) => i + 1).filter((seed) => seed !== recorded)
   const namedCase = (seed: number): Case | undefined => mix && drawMixedWith(seed, mix)
   const mayReach = (seed: number): boolean => {
     const drawn = needs && (namedCase(seed) ?? scenarioOf(scenario)?.draw(seed))
@@ -42,22 +39,17 @@ export async function hunt(
   }
   let other: Hunted | undefined
   let seeds = 0
-  for (const seed of recorded === undefined ? searched : [recorded, ...searched]) {
-    const isSearch = seed !== recorded
-    if (isSearch && !mayReach(seed)) continue
-    if (isSearch && budget.leftMs <= 0) return { seeds, check: undefined, problem: '', isUnchecked: true }
-    const beganMs = performance.now()
+  for (let seed = 1; seed <= maxSeed; seed++) {
+    if (!mayReach(seed)) continue
+    if (!hasTime()) return { seeds, check: undefined, problem: '', isUnchecked: true }
     const problems = await run(seed, namedCase(seed))
-    if (isSearch) budget.leftMs -= performance.now() - beganMs
     seeds++
     const found = problems.find((problem) => checkOf(problem) === check)
     if (found !== undefined) return { seeds, seed, check, problem: found }
     const [problem] = problems
     if (problem !== undefined) other ??= { seeds, check: checkOf(problem), problem }
   }
-  const survived = other ?? { seeds, check: undefined, problem: '' }
-  // Which searches complete in a limited time depends on the machine, so none of them may decide the exit code.
-  return Number.isFinite(budget.leftMs) ? { ...survived, isUnchecked: true } : survived
+  return other ?? { seeds, check: undefined, problem: '' }
 }
 
 /** `worker` is the lab worker's entry point in the mutated build. */

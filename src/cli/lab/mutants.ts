@@ -1,5 +1,5 @@
 /**
- * Builds mutants (known bugs, listed in `test/mutation/mutants.ts`) in a temporary copy of the checkout, to test
+ * Builds mutants (known bugs, listed in `test/mutation/mutants/`) in a temporary copy of the checkout, to test
  * whether the simulator finds them.
  *
  * One compiler run builds all mutants, because each mutated file gets its own name next to the original. Everything
@@ -29,7 +29,7 @@ export type CaughtBySeeds = {
   readonly check: string
   /** The bug must be caught by one of the seeds from 1 to this number. */
   readonly seeds: number
-  /** What runs, in the scenario `mixed`. If the seed chose, each new workload would make the recorded seed stale. */
+  /** What runs, in the scenario `mixed`. If the seed chose, each new workload would make the bug rarer. */
   readonly mix?: MixParts
   /** What a case must have to reach the bug, such as a fault. A search skips the other seeds. */
   readonly needs?: (drawn: Case) => boolean
