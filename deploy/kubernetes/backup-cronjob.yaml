@@ -37,7 +37,7 @@ spec:
           # The backup is an init container, so a failed backup prunes nothing.
           initContainers:
             - name: backup
-              image: &image skein:0.12.0
+              image: &image skein:0.13.0
               args:
                 - backup
                 - create

@@ -22,7 +22,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: lab
-          image: skein:0.12.0
+          image: skein:0.13.0
           args:
             - lab
             - run

@@ -14,6 +14,7 @@ export const RELEASED: readonly { readonly version: string; readonly level: numb
   { version: '0.9.0', level: 44 },
   { version: '0.10.0', level: 47 },
   { version: '0.11.0', level: 52 },
+  { version: '0.12.0', level: 53 },
 ]
 
 /** Returns the releases whose highest feature level is `level`, or this version if it is above all of them. */

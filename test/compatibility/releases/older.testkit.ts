@@ -36,6 +36,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.9.0', commit: '8623394c2' },
   { version: '0.10.0', commit: '80c7d089a' },
   { version: '0.11.0', commit: '31339bb9a' },
+  { version: '0.12.0', commit: 'f2f9b2796' },
 ]
 
 /** The only release whose servers, clients and commands must work beside the current ones. */

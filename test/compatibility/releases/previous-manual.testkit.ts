@@ -10,12 +10,7 @@ export type Break = {
   readonly changelog: string
 }
 
-export const BREAKS: readonly Break[] = [
-  { line: /\.repeat\(/, changelog: '`queue.repeat`' },
-  { line: /space\?\.copies/, changelog: '`copies`' },
-  { line: /\(\{ part \}\)/, changelog: '`part`' },
-  { line: /^skein drain/, changelog: '`skein drain`' },
-]
+export const BREAKS: readonly Break[] = []
 
 /** Copies them, unchanged, from Git history. */
 export function extractManual(directory: string): void {
