@@ -340,16 +340,6 @@ export type {
   Written,
 } from './client.ts'
 
-// Internals that earlier releases exported. They stay, but are not in the reference.
-export type {
-  EnqueueRequest,
-  EnqueueResponse,
-  PackedRequest,
-  PackedResponse,
-  TakenJob,
-  TakeRequest,
-  TakeResponse,
-} from './client.ts'
 export {
   codecs,
   eventStream,

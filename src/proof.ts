@@ -9,24 +9,3 @@ export {
   verifyExtension,
   verifyProof,
 } from './ops/proof/index.ts'
-
-// Internals that earlier releases exported. They stay, but are not in the reference.
-export {
-  BLOCK_LEAVES,
-  checkpointText,
-  createTree,
-  extensionText,
-  HASH_BYTES,
-  hashOfChange,
-  type HashTree,
-  headOf,
-  inclusionText,
-  keyText,
-  type LeafAt,
-  noteKey,
-  type NoteKey,
-  type PathText,
-  readCheckpoint,
-  readKey,
-  signedNote,
-} from './ops/proof/index.ts'

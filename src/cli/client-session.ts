@@ -29,8 +29,6 @@ export const CLIENT_OPTIONS: OptionSpecs = {
   ),
   ...DATA_OPTION,
   timeout: duration(`request timeout (default ${durationText(DEFAULT_TIMEOUT_MS)})`),
-  // The Helm chart of 0.11.0 passes it. Its script would take a usage error for "no cluster runs", and found another.
-  'timeout-ms': { ...option('N', '--timeout in milliseconds'), hidden: true },
   ...USER_OPTION,
   ...KEY_OPTION,
   'tls-ca': option('FILE', 'use TLS, and verify the servers with this CA certificate (default: SKEIN_TLS_CA)'),
@@ -58,8 +56,7 @@ export type CommandSession = {
   readonly options: Omit<ClientOptions, 'endpoints'>
 }
 
-export const timeoutOf = (parsed: Parsed): number | undefined =>
-  parsed.durationMs('timeout', 1, 3_600_000) ?? parsed.number('timeout-ms', 1, 3_600_000)
+export const timeoutOf = (parsed: Parsed): number | undefined => parsed.durationMs('timeout', 1, 3_600_000)
 
 export async function withSession(parsed: Parsed, use: (session: CommandSession) => Promise<number>): Promise<number> {
   const endpoints = await findEndpoints(parsed)

@@ -9,15 +9,7 @@ test('a piped password may have a byte-order mark, and one in another encoding a
   const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 120_000 })
   t.after(() => (client.close(), cluster.close()))
   const add = async (name: string, input: Buffer): Promise<number | null> => {
-    const running = startSkein([
-      'user',
-      'add',
-      name,
-      '--endpoints',
-      cluster.endpoints.join(','),
-      '--timeout-ms',
-      '120000',
-    ])
+    const running = startSkein(['user', 'add', name, '--endpoints', cluster.endpoints.join(','), '--timeout', '120s'])
     running.child.stdin?.end(input)
     return (await running.ended()).code
   }

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runHere } from './cli.testkit.ts'
-import { timeoutOf } from './client-session.ts'
 import { EXIT } from './exit.ts'
 import { resolve, type Resolved } from './resolve.ts'
 
@@ -10,12 +9,6 @@ async function resolved(line: string): Promise<Resolved> {
   const [name = '', ...args] = line.split(' ')
   return resolve(name, args)
 }
-
-test('the command lines of the previous Helm chart resolve', async () => {
-  assert.equal((await resolved('scale --json')).command.name, 'scale show')
-  assert.equal((await resolved('scale --kubernetes=db --min=3 --max=5')).command.name, 'scale run')
-  assert.equal(timeoutOf((await resolved('member list --timeout-ms 3000')).parsed), 3_000)
-})
 
 test('an unknown command, verb or option is a usage error', async () => {
   for (const line of ['drain S1', 'backup monday.skein', 'backup forget a', 'queue mails', 'put a b --copies 2'])

@@ -367,8 +367,6 @@ async function undelete(
     if (response.next.length === 0) break
     after = response.next
   }
-  if (key !== undefined && keys.some((other) => other !== key))
-    refuse('unimplemented', 'this server undeletes only by prefix', 'Upgrade all servers to 0.12.0.')
   if (withheld.length === 0) return keys
   const counts = `${withheld.length} of ${withheld.length + keys.length} objects`
   return refuse(

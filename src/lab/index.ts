@@ -38,7 +38,6 @@ export type { Fault, FaultCounts, FaultKind, FaultPlan, FaultThatCame } from './
 export { FAULT_KINDS } from './faults/kinds.ts'
 export { type Nemesis, startNemesis } from './faults/nemesis.ts'
 export { drawPlan, parsePlan } from './faults/plan.ts'
-export { originalScenarioName } from './original-names.ts'
 export { type FailureClass, failureClassOf } from './failure-classes.ts'
 export { causeOf, checkOf, isOwed, unexpectedCrashes } from './problems.ts'
 export { type Case, type MixParts, type Scenario, type ScenarioRun, type Workload } from './scenario.ts'

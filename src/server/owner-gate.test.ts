@@ -4,7 +4,7 @@ import { connectClient, type Client, type ClientOptions } from '../client/index.
 import { clusterTest, type ClusterTest } from '../cluster/member/scenario.testkit.ts'
 import { SIM_CLUSTER_KEY } from '../lab/sim-server.ts'
 import { codeOf } from '../platform/base/error-code.testkit.ts'
-import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, toHex } from '../platform/base/index.ts'
+import { toHex } from '../platform/base/index.ts'
 import type { Origin } from '../platform/world/index.ts'
 import { clientKeyOf } from '../replication/transport/index.ts'
 
@@ -138,35 +138,4 @@ clusterTest('a refused client finds the server on its own machine', {}, async (i
   await it.simulation.sleep(3_000)
   for (const order of [endpoints, endpoints.toReversed()])
     await assertAll(open(it, 'other-machine', { endpoints: order }), 'ok')
-})
-
-const UPGRADED = { beginsAsOlder: true, isEmbedded: true, tuning: { finishAfterMs: 30_000 } } as const
-
-clusterTest('an upgrade does not finish while it would lock out a client', { server: UPGRADED }, async (it) => {
-  const leader = await it.leader()
-  const [follower] = await it.followers()
-  const owner = open(it, 'owner', { endpoints: [leader.address] })
-  const remote = open(it, 'other-machine', { endpoints: [follower?.address ?? ''] })
-  await remote.put('a', '1')
-  assert.equal(await codeOf(open(it, 'other-user').get('a')), REFUSED)
-  await it.simulation.sleep(90_000)
-  await assert.rejects(owner.maintenance.finishUpgrade(), /lock out the clients at other-machine/)
-  assert.equal(leader.running?.status().level, FLOOR_LEVEL)
-
-  await remote.put('a', '2')
-  remote.close()
-  await it.simulation.sleep(30_000)
-  await assert.rejects(owner.maintenance.finishUpgrade(), /lock out/)
-  await it.simulation.sleep(40_000)
-  await owner.maintenance.finishUpgrade()
-  await it.until('all have the level', () => follower?.running?.status().level === MAX_SUPPORTED_LEVEL)
-  assert.equal(await codeOf(open(it, 'other-machine').get('a')), REFUSED)
-})
-
-clusterTest('enabling users lets the upgrade finish', { servers: 1, server: UPGRADED }, async (it) => {
-  await it.leader()
-  await enableUsers(open(it, 'other-machine'))
-  const root = open(it, 'other-machine', { auth: ROOT })
-  await root.maintenance.finishUpgrade()
-  await root.users.disable()
 })

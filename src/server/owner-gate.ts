@@ -4,22 +4,15 @@
  *
  * S3 requests and offline clients have signatures of their own, and plain HTTP serves only probes and metrics.
  */
-import { failure, LEVELS, PHRASE, type Failure } from '../platform/base/index.ts'
+import { failure, PHRASE, type Failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call, Services, StreamCall, StreamHandler, StreamHandlers, UnaryHandler } from '../api/listener/index.ts'
 import type { ServerOptions } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import type { TlsOptions, World } from '../platform/world/index.ts'
 import { HEALTH_CHECK_PATH } from '../protocol/etcd/index.ts'
-import {
-  DESCRIBE_PATH,
-  DEVICE_PATHS,
-  FORWARDED_METADATA,
-  KEY_METADATA,
-  PROVE_KEY_PATH,
-} from '../protocol/wire/index.ts'
+import { DESCRIBE_PATH, DEVICE_PATHS, KEY_METADATA, PROVE_KEY_PATH } from '../protocol/wire/index.ts'
 import { clientKeyOf } from '../replication/transport/index.ts'
-import { trackAnonymousCallers, type AnonymousCallers } from './anonymous-callers.ts'
 
 const OPEN_PATHS: ReadonlySet<string> = new Set([
   DESCRIBE_PATH,
@@ -28,8 +21,6 @@ const OPEN_PATHS: ReadonlySet<string> = new Set([
   DEVICE_PATHS.push,
   DEVICE_PATHS.pull,
 ])
-/** Servers of the previous release probe each other with it. */
-const STATUS_PATH = '/etcdserverpb.Maintenance/Status'
 const ANONYMOUS = { metadata: new Map<string, string>() } as const
 /** etcd's clients show no hint, so the message has the remedies. */
 const NOT_OWNER = failure(
@@ -46,47 +37,33 @@ type Handlers = Pick<Services, 'unary' | 'streaming'>
 export interface OwnerGate {
   /** Puts the gate before the handlers of a port that has these TLS settings. */
   readonly guard: (handlers: Handlers, tls: TlsOptions | undefined) => Handlers
-  close(): void
 }
 
 type Gate = {
   readonly world: World
   readonly server: Server
   readonly keys: ReadonlySet<string>
-  readonly anonymous: AnonymousCallers
 }
 
 const hasUsers = ({ requests }: Server): boolean => requests.users.refusal('user', ANONYMOUS) !== undefined
-
-/** Servers of the previous release forward calls without a key, and its clients have none. */
-const isUpgrading = ({ levels }: Server): boolean =>
-  levels.current < LEVELS.ownerGate && !levels.awaitsInitialLevel() && levels.staleLevelError('ownerGate') === undefined
 
 const isOwner = ({ server, keys }: Gate, { origin, metadata }: Caller): boolean =>
   origin?.kind === 'owner' ||
   keys.has(metadata.get(KEY_METADATA) ?? '') ||
   server.spaces.isServer(metadata.get('token'))
 
-function isAdmitted(gate: Gate, path: string, caller: Caller): boolean {
-  const { server, anonymous } = gate
-  const { origin, metadata } = caller
-  if (origin?.kind === 'owner' || hasUsers(server) || isOwner(gate, caller)) return true
-  if (origin?.kind === undefined || !isUpgrading(server)) return false
-  // While a member runs the previous release, this may be its server, and the cluster is open through it anyway.
-  if (origin.kind === 'other-user' && server.levels.common >= LEVELS.ownerGate) return false
-  if (path !== STATUS_PATH && !metadata.has(FORWARDED_METADATA)) anonymous.note(origin)
-  return true
-}
+const isAdmitted = (gate: Gate, caller: Caller): boolean =>
+  caller.origin?.kind === 'owner' || hasUsers(gate.server) || isOwner(gate, caller)
 
 /** Decides on a call that was not admitted at once. Users may just have been enabled, so a refusal follows a read barrier. */
-function admit(gate: Gate, path: string, caller: Caller, done: (refusal: Failure | undefined) => void): void {
+function admit(gate: Gate, caller: Caller, done: (refusal: Failure | undefined) => void): void {
   const { requests } = gate.server
   const decide = (): void => {
     if (caller.cancelled) return undefined
-    if (isAdmitted(gate, path, caller)) return done(undefined)
+    if (isAdmitted(gate, caller)) return done(undefined)
     if (requests.status().leader === undefined) return done(UNCONFIRMED)
     return requests.users.readAuth(ANONYMOUS, caller.deadlineMs, (barrier) => {
-      if (isAdmitted(gate, path, caller)) return done(undefined)
+      if (isAdmitted(gate, caller)) return done(undefined)
       return done(barrier.ok ? NOT_OWNER : UNCONFIRMED)
     })
   }
@@ -94,11 +71,11 @@ function admit(gate: Gate, path: string, caller: Caller, done: (refusal: Failure
 }
 
 const guardUnary =
-  (gate: Gate, path: string, handler: UnaryHandler): UnaryHandler =>
+  (gate: Gate, handler: UnaryHandler): UnaryHandler =>
   (message, call) => {
-    if (isAdmitted(gate, path, call)) return handler(message, call)
+    if (isAdmitted(gate, call)) return handler(message, call)
     const kept = message.slice()
-    return admit(gate, path, call, (refusal) => {
+    return admit(gate, call, (refusal) => {
       if (refusal !== undefined) call.fail(toStatus(refusal))
       else if (!call.cancelled) handler(kept, call)
     })
@@ -110,7 +87,7 @@ type StreamState =
   | { readonly type: 'closed' }
 
 /** Holds a stream's messages until it is admitted. Another client than the owner must still be admitted at each message. */
-function guardStream(gate: Gate, path: string, handler: StreamHandler, call: StreamCall): StreamHandlers {
+function guardStream(gate: Gate, handler: StreamHandler, call: StreamCall): StreamHandlers {
   let state: StreamState = { type: 'waiting', events: [] }
   const deliver = (event: (handlers: StreamHandlers) => void): void => {
     if (state.type === 'waiting') state.events.push(event)
@@ -133,10 +110,10 @@ function guardStream(gate: Gate, path: string, handler: StreamHandler, call: Str
     gate.world.endOfTurn(() => call.finish(toStatus(refusal)))
   }
 
-  if (isAdmitted(gate, path, call)) open()
+  if (isAdmitted(gate, call)) open()
   else {
     call.pause()
-    admit(gate, path, call, (refusal) => {
+    admit(gate, call, (refusal) => {
       if (refusal !== undefined) return refuse(refusal)
       call.resume()
       return open()
@@ -144,7 +121,7 @@ function guardStream(gate: Gate, path: string, handler: StreamHandler, call: Str
   }
   return {
     onMessage(message) {
-      const isRevoked = state.type === 'open' && !state.isOwner && !isAdmitted(gate, path, call)
+      const isRevoked = state.type === 'open' && !state.isOwner && !isAdmitted(gate, call)
       return isRevoked ? refuse(REOPEN) : deliver((handlers) => handlers.onMessage(message))
     },
     onHalfClose: () => deliver((handlers) => handlers.onHalfClose()),
@@ -154,24 +131,22 @@ function guardStream(gate: Gate, path: string, handler: StreamHandler, call: Str
 }
 
 export function createOwnerGate(world: World, server: Server, { allowAnonymous }: ServerOptions): OwnerGate {
-  const anonymous = trackAnonymousCallers(world.clock, server, () => isUpgrading(server) && !hasUsers(server))
-  const gate: Gate = { world, server, keys: new Set(server.keys.all.map(clientKeyOf)), anonymous }
+  const gate: Gate = { world, server, keys: new Set(server.keys.all.map(clientKeyOf)) }
   const guardAll = <Handler>(
     handlers: ReadonlyMap<string, Handler>,
-    guard: (path: string, handler: Handler) => Handler,
+    guard: (handler: Handler) => Handler,
   ): ReadonlyMap<string, Handler> =>
-    new Map(Array.from(handlers, ([path, handler]) => [path, OPEN_PATHS.has(path) ? handler : guard(path, handler)]))
+    new Map(Array.from(handlers, ([path, handler]) => [path, OPEN_PATHS.has(path) ? handler : guard(handler)]))
   return {
     guard({ unary, streaming = new Map() }, tls) {
       if (allowAnonymous === true || tls?.requestClientCert === true) return { unary, streaming }
       return {
-        unary: guardAll(unary, (path, handler) => guardUnary(gate, path, handler)),
+        unary: guardAll(unary, (handler) => guardUnary(gate, handler)),
         streaming: guardAll<StreamHandler>(
           streaming,
-          (path, handler) => (call) => (isOwner(gate, call) ? handler(call) : guardStream(gate, path, handler, call)),
+          (handler) => (call) => (isOwner(gate, call) ? handler(call) : guardStream(gate, handler, call)),
         ),
       }
     },
-    close: anonymous.close,
   }
 }

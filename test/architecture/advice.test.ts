@@ -180,7 +180,7 @@ async function succeed(words: readonly string[]): Promise<string> {
 test('a suggested next step reaches the same cluster and space, whatever the names are', async (t) => {
   const cluster = await startCluster(1)
   t.after(() => cluster.close())
-  const at = ['--endpoints', cluster.endpoints.join(','), '--timeout-ms', '120000']
+  const at = ['--endpoints', cluster.endpoints.join(','), '--timeout', '120s']
   /** Runs a command and then the one it suggests, with `fill` replacing the placeholder. */
   const follow = async (words: readonly string[], fill = ''): Promise<void> => {
     const printed = await succeed([...words, ...at])

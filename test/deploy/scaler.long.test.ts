@@ -43,7 +43,7 @@ test('the scaler keeps the StatefulSet at the number', { skip: missingKubernetes
       ]),
     )
   const scale = async (...args: string[]): Promise<void> => {
-    const ran = await skein(['scale', 'set', ...args, '--endpoints', endpoints.join(), '--timeout-ms', '60000'])
+    const ran = await skein(['scale', 'set', ...args, '--endpoints', endpoints.join(), '--timeout', '60s'])
     assert.equal(ran.code, 0, ran.stderr)
   }
 

@@ -1,7 +1,7 @@
 /** Follows the quick start and its sequels with other ports. Each command must print what its comment says. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
@@ -93,8 +93,6 @@ test('one embedded server runs a job, grows to three, and survives a kill', { sk
   await follow(t, [firstCluster()])
 })
 
-// The manual of 0.11.0 has no such page.
-if (existsSync(join(manual(), 'docs/first-deploy.md')))
-  test('with a backup, it first survives the loss of its disk', { skip: missing('curl') }, async (t) => {
-    await follow(t, [textFrom('first-deploy.md', '## Back it up'), firstCluster()])
-  })
+test('with a backup, it first survives the loss of its disk', { skip: missing('curl') }, async (t) => {
+  await follow(t, [textFrom('first-deploy.md', '## Back it up'), firstCluster()])
+})

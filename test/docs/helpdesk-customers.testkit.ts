@@ -1,15 +1,10 @@
 /** Customers who submit tickets to the help desk through its form, and the check of what a restore has kept. */
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../src/index.ts'
-import { manual } from './pages.testkit.ts'
 import type { Application } from './recipes.testkit.ts'
 
-/** False for the help desk of 0.11.0, which `npm run test:previous-manual` runs: it has views, and no agents. */
-export const HAS_TABLES: boolean = existsSync(join(manual(), 'examples/helpdesk/agent.ts'))
 export const PASSWORD = 'correct horse battery'
 const CREDITS = 1_000_000
 const CUSTOMERS = 3
@@ -20,13 +15,10 @@ const BATCH = 12
 type Submitted = { readonly subject: string; readonly began: number; readonly acknowledged: number }
 type Ticket = { readonly subject: string; readonly status: string }
 
-const accountOf = (client: Client) => client.with<number>({ prefix: 'account/' })
 const accountsOf = (client: Client) => client.table<{ credits: number }>('accounts')
 
 async function ticketsIn(client: Client): Promise<Map<string, Ticket>> {
-  if (HAS_TABLES) return new Map((await client.table<Ticket>('tickets').scan().all()).map((one) => [one.id, one]))
-  const entries = await client.with<Ticket>({ prefix: 'tickets/' }).scan().all()
-  return new Map(entries.map(({ key, value }) => [key, value]))
+  return new Map((await client.table<Ticket>('tickets').scan().all()).map((one) => [one.id, one]))
 }
 
 export class Customers {
@@ -34,22 +26,18 @@ export class Customers {
   port: number
   readonly acknowledged: Submitted[] = []
   readonly cookie: string
-  readonly #action: string
   readonly #running: Promise<unknown>
   #events = 0
   #isStopped = false
 
-  private constructor(port: number, action: string, cookie: string) {
+  private constructor(port: number, cookie: string) {
     this.cookie = cookie
     this.port = port
-    this.#action = action
     this.#running = Promise.all(Array.from({ length: CUSTOMERS }, async () => this.#run()))
   }
 
   static async start(t: TestContext, client: Client, port: number): Promise<Customers> {
-    await (HAS_TABLES
-      ? accountsOf(client).put('assistant', { credits: CREDITS })
-      : accountOf(client).put('credits', CREDITS))
+    await accountsOf(client).put('assistant', { credits: CREDITS })
     const origin = `http://127.0.0.1:${port}`
     const { headers } = await fetch(`${origin}/api/auth/sign-up/email`, {
       method: 'POST',
@@ -57,10 +45,7 @@ export class Customers {
       body: JSON.stringify({ name: 'Ann', email: 'ann@example.com', password: PASSWORD }),
     })
     const cookie = headers.get('set-cookie')?.split(';')[0] ?? assert.fail('the sign-up has set no cookie')
-    // Without JavaScript, a form names its server action in a hidden field.
-    const page = await (await fetch(origin, { headers: { cookie } })).text()
-    const action = HAS_TABLES ? 'nonce' : (/\$ACTION_ID_\w+/.exec(page)?.[0] ?? assert.fail(page))
-    const customers = new Customers(port, action, cookie)
+    const customers = new Customers(port, cookie)
     t.after(async () => customers.stop())
     return customers
   }
@@ -80,12 +65,12 @@ export class Customers {
       const began = this.#events++
       const subject = `Ticket ${began}`
       const body = new FormData()
-      for (const [name, value] of Object.entries({ [this.#action]: '', subject, message: '' })) body.set(name, value)
+      for (const [name, value] of Object.entries({ nonce: '', subject, message: '' })) body.set(name, value)
       body.set('attachment', new File([attachmentOf(subject)], 'log.txt'))
       const origin = `http://127.0.0.1:${this.port}`
       const request = { method: 'POST', body, headers: { origin, cookie: this.cookie }, redirect: 'manual' } as const
       // Requests fail between a handover and the switch of the load balancer.
-      const response = await fetch(HAS_TABLES ? `${origin}/tickets` : origin, request).catch(() => undefined)
+      const response = await fetch(`${origin}/tickets`, request).catch(() => undefined)
       await response?.body?.cancel().catch(() => undefined)
       if (response?.status === 303) this.acknowledged.push({ subject, began, acknowledged: this.#events++ })
     }
@@ -106,9 +91,7 @@ export async function assertPrefix(
     tickets = await ticketsIn(client)
     return [...tickets.values()].every(({ status }) => status === 'review')
   })
-  const credits = HAS_TABLES
-    ? (await accountsOf(client).get('assistant'))?.credits
-    : (await accountOf(client).get('credits'))?.value
+  const credits = (await accountsOf(client).get('assistant'))?.credits
   assert.equal(credits, CREDITS - tickets.size, 'each job debits once')
   for (const [id, { subject }] of tickets) {
     const attachment = await fetch(`http://127.0.0.1:${port}/tickets/${id}/attachment`, { headers: { cookie } })

@@ -13,7 +13,7 @@ import { freePortRange } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
 import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
-import { assertPrefix, Customers, HAS_TABLES, PASSWORD } from './helpdesk-customers.testkit.ts'
+import { assertPrefix, Customers, PASSWORD } from './helpdesk-customers.testkit.ts'
 import { assertFormSurvives, assertRoles } from './helpdesk-mishaps.testkit.ts'
 import { isListening, writeFiles, type Application, type Files } from './recipes.testkit.ts'
 import { manual } from './pages.testkit.ts'
@@ -67,7 +67,7 @@ async function setUp(t: TestContext) {
     visit: async (path = '/') => {
       if (storageState === undefined) {
         storageState = await signUp((await openTab(browser, { baseURL })).page, AGENT)
-        if (HAS_TABLES) await complete('agent.ts', AGENT)
+        await complete('agent.ts', AGENT)
       }
       const { page } = await openTab(browser, { baseURL, storageState })
       await page.goto(path)
@@ -236,20 +236,16 @@ test('the help desk in production: copied builds, an overlapping deploy, a backu
   if (pictures) await list.screenshot({ path: join(pictures, 'helpdesk.png') })
 })
 
-test(
-  'the help desk for customers: own tickets only, and a form that survives mishaps',
-  { skip: !HAS_TABLES },
-  async (t) => {
-    const { project, port, run, build, visit, visitAsCustomer } = await setUp(t)
-    const variables = { PORT: String(port), DATA_DIRECTORY: join(project, 'data'), DRAFT_SECONDS: '0' }
-    const app = run(['server.js'], variables, lastImage ?? (await build()))
-    await untilReady(app, port)
-    const [agent, ann] = [await visit(), await visitAsCustomer('ann@example.com')]
-    await assertFormSurvives(ann, agent)
-    await assertRoles({ owner: ann, stranger: await visitAsCustomer('bob@example.com'), agent })
-    await assertStops(app)
-  },
-)
+test('the help desk for customers: own tickets only, and a form that survives mishaps', async (t) => {
+  const { project, port, run, build, visit, visitAsCustomer } = await setUp(t)
+  const variables = { PORT: String(port), DATA_DIRECTORY: join(project, 'data'), DRAFT_SECONDS: '0' }
+  const app = run(['server.js'], variables, lastImage ?? (await build()))
+  await untilReady(app, port)
+  const [agent, ann] = [await visit(), await visitAsCustomer('ann@example.com')]
+  await assertFormSurvives(ann, agent)
+  await assertRoles({ owner: ann, stranger: await visitAsCustomer('bob@example.com'), agent })
+  await assertStops(app)
+})
 
 /** Requests fail after a handover, and a slow restore warns that `start` still waits. */
 async function assertEnds(app: Application): Promise<void> {

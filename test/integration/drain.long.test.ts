@@ -49,7 +49,7 @@ test('--disk-lost is refused while no server may take a last replica, and then n
   for (const { id } of others) await client.spaces.drain(id)
   await client.spaces.create('carts', { kind: 'available', replicas: 1 })
   await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
-  const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(','), '--timeout-ms', '30000']
+  const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(','), '--timeout', '30s']
   await statusWith(/2 of 3/, at)
   const refused = await skein(['member', 'replace', 'S3', 'S4', '127.0.0.1:1', '--disk-lost', ...at])
   assert.notEqual(refused.code, 0)

@@ -42,7 +42,7 @@ describe('an export to a hosted database', { skip: missingPostgres() }, () => {
     return sql
   }
   const once = (url: string, table: string, ...more: readonly string[]): Promise<CommandResult> => {
-    const at = ['--endpoints', cluster.endpoints.join(), '--timeout-ms', String(PATIENCE_MS)]
+    const at = ['--endpoints', cluster.endpoints.join(), '--timeout', `${PATIENCE_MS}ms`]
     return runHere(['export', 'postgresql', `${table}/`, '--table', table, '--once', '--url', url, ...at, ...more])
   }
   const rows = async (table: string): Promise<string> =>

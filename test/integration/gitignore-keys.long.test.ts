@@ -14,7 +14,7 @@ test('git ignores the keys of keygen, a site and a notary, and nothing else', { 
   const cluster = await startCluster(1)
   t.after(() => cluster.close().then(() => root.remove()))
   await allListed(cluster.endpoints)
-  const at = ['--endpoints', cluster.endpoints.join(), '--timeout-ms', '60000']
+  const at = ['--endpoints', cluster.endpoints.join(), '--timeout', '60s']
   const path = (name: string): string => join(root.path, name)
   const git = (...args: string[]): string => execFileSync('git', args, { cwd: root.path, encoding: 'utf8' })
   const run = async (...args: string[]): Promise<void> => {

@@ -37,7 +37,7 @@ describe('imports at the limits', { skip: missing('redis-server') }, () => {
   })
 
   const run = (from: string, ...words: readonly string[]): Promise<CommandResult> =>
-    runHere([...words, '--url', from, '--endpoints', cluster.endpoints.join(), '--timeout-ms', String(PATIENCE_MS)])
+    runHere([...words, '--url', from, '--endpoints', cluster.endpoints.join(), '--timeout', `${PATIENCE_MS}ms`])
   const revision = async (): Promise<number | undefined> => (await client.range({ key: 'x' })).header?.revision
   function bullmq(t: TestContext, name: string): Queue {
     const queue = new Queue(name, { connection: { host: '127.0.0.1', port: server.port } })
@@ -221,7 +221,7 @@ describe('imports at the limits', { skip: missing('redis-server') }, () => {
       own.close()
       await small.close()
     })
-    const at = ['--url', url, '--endpoints', small.endpoints.join(), '--timeout-ms', String(PATIENCE_MS)]
+    const at = ['--url', url, '--endpoints', small.endpoints.join(), '--timeout', `${PATIENCE_MS}ms`]
     for (let i = 0; i < 50; i++) await redis.set(`full:${i}`, 'x'.repeat(100_000))
     const full = await runHere(['import', 'redis', 'full:', '--dry-run', ...at])
     assert.deepEqual([full.code, /quota-exceeded/.test(full.stderr)], [1, true])

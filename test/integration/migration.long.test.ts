@@ -33,7 +33,7 @@ after(async () => {
 })
 
 const run = (url: string, ...words: readonly string[]): Promise<CommandResult> =>
-  skein([...words, '--url', url, '--endpoints', cluster.endpoints.join(','), '--timeout-ms', String(PATIENCE_MS)])
+  skein([...words, '--url', url, '--endpoints', cluster.endpoints.join(','), '--timeout', `${PATIENCE_MS}ms`])
 const revision = async (): Promise<number | undefined> => (await client.range({ key: 'x' })).header?.revision
 
 function recorder(): { lines: string[]; problem(item: string, reason: string): void; notice(): void } {

@@ -12,7 +12,7 @@ test('a target is checked, stored, and kept when the bounds change', async (t) =
   t.after(() => cluster.close())
   await allListed(cluster.endpoints)
   const run = (line: string) =>
-    runHere([...line.split(' '), '--endpoints', cluster.endpoints.join(), '--timeout-ms', '60000'])
+    runHere([...line.split(' '), '--endpoints', cluster.endpoints.join(), '--timeout', '60s'])
   await run('upgrade finish')
   assert.match((await run('scale set --max 5')).stdout, /3 to 5 servers, shrinking/)
   assert.match((await run('scale set --target-utilization 70')).stdout, /3 to 5 servers at 70 % utilisation/)

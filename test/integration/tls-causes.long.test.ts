@@ -55,7 +55,7 @@ async function assertReported(
     ...(ca === undefined ? [] : ['--tls-ca', ca]),
     ...(own === undefined ? [] : ['--tls-cert', own.cert, '--tls-key', own.key]),
   ]
-  const { code, stderr } = await skein(['get', 'key', '--endpoints', endpoint, '--timeout-ms', '60000', ...options])
+  const { code, stderr } = await skein(['get', 'key', '--endpoints', endpoint, '--timeout', '60s', ...options])
   assert.notEqual(code, 0)
   assert.match(stderr, told.message)
   assert.match(stderr, told.hint)

@@ -22,7 +22,7 @@ import {
   isSerializable,
   isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
-import { DO_PATH, LARGE_TXN_METADATA, usesSegmentKinds } from '../../protocol/wire/index.ts'
+import { DO_PATH, LARGE_TXN_METADATA } from '../../protocol/wire/index.ts'
 import { respondWith, rejectCall, sessionOf } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
 import { checkRequestSize } from './request-size.ts'
@@ -99,16 +99,11 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   }
 
   // The earlier kinds of `do` are only replayed.
-  const [writeDo, writeGuardedDo] = [writing('doNonces', costOfTxn), writing('doGuarded', costOfTxn)]
+  const writeDo = writing('doGuarded', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call, codec) => {
     if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
-    else if (requests.usesFeature('guardedQueues')) writeGuardedDo(request, bytes, call, codec)
-    else if (!usesSegmentKinds(request)) writeDo(request, bytes, call, codec)
-    else
-      requests.confirmFeature('segmentKinds', call.deadlineMs, (confirmed) =>
-        confirmed.ok ? writeGuardedDo(request, bytes, call, codec) : rejectCall(call, confirmed.error),
-      )
+    else writeDo(request, bytes, call, codec)
   }
 
   return new Map<string, UnaryHandler>([

@@ -5,7 +5,7 @@
  */
 import { EMPTY, failure, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
-import { isUniqueIndex, type Requests } from '../../cluster/member/index.ts'
+import type { Requests } from '../../cluster/member/index.ts'
 import {
   decodeFollowEntry,
   PROVE_KEY_REQUEST,
@@ -123,16 +123,12 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
       )
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
-    const propose = (): void =>
-      requests.write({ kind: 'restore', caller: call, bytes, session: undefined, costBytes, deadlineMs }, (result) => {
+    return requests.write(
+      { kind: 'restore', caller: call, bytes, session: undefined, costBytes, deadlineMs },
+      (result) => {
         if (result.ok) call.respond([result.value.body])
         else rejectCall(call, result.error)
-      })
-    // A replica of 0.11.0 would skip the record of a unique index, and diverge.
-    const hasUniqueIndex = entry.value.type === 'records' && entry.value.records.some(isUniqueIndex)
-    if (!hasUniqueIndex && type !== 'skip') return propose()
-    return requests.confirmFeature(hasUniqueIndex ? 'uniqueIndexes' : 'revisionSkips', deadlineMs, (confirmed) =>
-      confirmed.ok ? propose() : rejectCall(call, confirmed.error),
+      },
     )
   }
   return new Map([

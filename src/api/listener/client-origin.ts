@@ -1,10 +1,9 @@
 /** Who is at the other end of a client's connection. It is looked up once, and only if a call needs it. */
-import type { Address, Connection, Origin } from '../../platform/world/index.ts'
+import type { Connection, Origin } from '../../platform/world/index.ts'
 
 export class ClientOrigin {
   /** Undefined until `lookUp` has called back. */
   kind: Origin | undefined
-  isConnected = true
   readonly #connection: Connection
   readonly #waiting: (() => void)[] = []
 
@@ -12,10 +11,6 @@ export class ClientOrigin {
   constructor(connection: Connection) {
     this.#connection = connection
     this.kind = connection.lookUpOrigin === undefined ? 'owner' : undefined
-  }
-
-  get address(): Address {
-    return this.#connection.remoteAddress
   }
 
   /** Calls back once `kind` is known, possibly at once. Callbacks run in the order in which they were given. */

@@ -170,7 +170,6 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
       handlers?.onDrain()
     },
     onClose(reason) {
-      origin.isConnected = false
       timer.cancel()
       undetected.delete(connection)
       handlers?.onClose(reason)

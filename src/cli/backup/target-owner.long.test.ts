@@ -126,12 +126,7 @@ test('a space without a quorum costs neither the other spaces their backup, nor 
   })
   const doomed = cluster.servers.find(({ name }) => holders.single.includes(name))
   assert.ok(doomed !== undefined && holders.pair.includes(doomed.name), JSON.stringify(holders))
-  const at = [
-    '--endpoints',
-    cluster.endpoints.filter((one) => one !== doomed.address).join(','),
-    '--timeout-ms',
-    '5000',
-  ]
+  const at = ['--endpoints', cluster.endpoints.filter((one) => one !== doomed.address).join(','), '--timeout', '5s']
   await backUp(0, target, ['--endpoints', cluster.endpoints.join(',')])
   await withClient(cluster.endpoints, async (client) => {
     await client.put('key', 'newer')

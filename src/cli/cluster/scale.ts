@@ -15,7 +15,7 @@ import type { Command } from '../command.ts'
 import { durationMs } from '../duration.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { noun } from '../noun.ts'
-import { isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
@@ -37,8 +37,7 @@ export const SCALE_COMMAND: Command = noun({
   group: 'cluster',
   summary: 'show how many servers are needed, or let the cluster size itself',
   options: CLIENT_OPTIONS,
-  // The Helm chart of 0.11.0 gives no verb.
-  defaultVerb: (parsed) => (isGiven(parsed, 'kubernetes') ? 'run' : 'show'),
+  defaultVerb: () => 'show',
   examples: ['scale show', 'scale set --min 3 --max 50', 'scale run ./resize.sh', 'scale disable'],
   verbs: [
     {

@@ -1,6 +1,6 @@
 /** Runs a campaign: many seeded simulations on several worker threads, whose results it collects. */
 import { createHash } from 'node:crypto'
-import { checkOf, SCENARIOS, originalScenarioName } from '../../lab/index.ts'
+import { checkOf, SCENARIOS } from '../../lab/index.ts'
 import { type LabThread, openLabThread, type Result } from './lab-thread.ts'
 import type { SimulationJob, Outcome } from './lab-worker.ts'
 
@@ -171,9 +171,9 @@ export function isOutcome(result: Result | FailedSeed): result is Outcome {
   return 'events' in result
 }
 
-/** Identifies a run. A campaign's hash includes it, so it has the scenario's original name. */
+/** Identifies a run. */
 export function runKey({ scenario, seed }: Pick<Outcome, 'scenario' | 'seed'>): string {
-  return `${originalScenarioName(scenario)} ${seed}`
+  return `${scenario} ${seed}`
 }
 
 /** Orders simulation results by the scenario's position in `SCENARIOS`, then by seed. */

@@ -22,7 +22,7 @@ test('a bootstrapped server and a joined server restart from their data director
   const port = await freePortRange(2)
   const [first, second] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`]
   const key = ['--cluster-key-file', join(temporary.path, 'S1', 'cluster-key')]
-  const at = ['--endpoints', second, '--timeout-ms', '120000']
+  const at = ['--endpoints', second, '--timeout', '120s']
   await stop(await serve('S1', '--cluster', `S1=${first}`, '--cluster-token', 'shop'))
   const before = [await serve('S1'), await serve('S2', '--join', first, '--listen', second, ...key)]
   assert.equal((await skein(['put', 'a', 'kept', ...at])).code, 0)

@@ -114,8 +114,8 @@ test('a command reads its TLS files again for a new connection', { skip: missing
     scratch(t),
     '--every',
     '100ms',
-    '--timeout-ms',
-    '1000',
+    '--timeout',
+    '1s',
     ...at,
   ])
   const errors = async (): Promise<string> => {

@@ -46,7 +46,7 @@ async function withAutoscaling(use: (local: Local) => Promise<void>, founders = 
   }
   const endpoints = [0, 1, 2].map((n) => `127.0.0.1:${port + n}`)
   const run = async (...args: string[]): Promise<string> => {
-    const command = [...args, '--data', directory, ...(args[0] === 'kill' ? [] : ['--timeout-ms', '60000'])]
+    const command = [...args, '--data', directory, ...(args[0] === 'kill' ? [] : ['--timeout', '60s'])]
     let ran = await skein(command)
     for (let attempt = 1; attempt < 10 && ran.stderr.includes('no-leader'); attempt++) ran = await skein(command)
     assert.equal(ran.code, 0, ran.stderr)

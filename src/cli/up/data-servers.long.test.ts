@@ -25,8 +25,8 @@ test('a data server takes the vote of a killed server, and the cluster restarts 
       ...args,
       '--endpoints',
       `127.0.0.1:${first + 3},127.0.0.1:${first + 4}`,
-      '--timeout-ms',
-      '60000',
+      '--timeout',
+      '60s',
     ])
     assert.equal(ran.code, 0, ran.stderr)
     return ran.stdout

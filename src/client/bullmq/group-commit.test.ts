@@ -194,7 +194,7 @@ test('a worker that defers its starts looks for the claims of a lost response', 
   }
 })
 
-test('a lone take is a single operation, which builds the index; a shared one also reads the stall check', async () => {
+test('the takes of one worker are a single operation, which builds the index', async () => {
   const { sent, take, complete, endTurn } = open()
   const takeOne = (): void => void take(demandOf(1n, 1, 'worker'))
   for (const addMember of [() => undefined, takeOne, complete]) {
@@ -206,6 +206,6 @@ test('a lone take is a single operation, which builds the index; a shared one al
   await endTurn()
   assert.deepEqual(
     sent.map(({ success }) => success.map(({ type }) => type).join(' ')),
-    ['take', 'take range', 'txn take range', 'take'],
+    ['take', 'take', 'txn take', 'take'],
   )
 })

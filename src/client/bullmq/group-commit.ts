@@ -79,7 +79,7 @@ async function commitGroup(session: Session, members: readonly Member[]): Promis
     // The member that has thrown gets its error when it runs alone.
     return { type: 'rejected' }
   }
-  const takes = new Takes(session, demands, changes.length === 0 && demands.length === 1)
+  const takes = new Takes(session, demands)
   try {
     // Only a change is worth waiting out an outage: a late take could claim jobs for a worker that has closed.
     const done = await tx.commitWith(changes.length > 0 ? session.client : session.givenClient, takes.operations)
@@ -128,7 +128,7 @@ export async function takeInGroup(session: Session, demand: Demand): Promise<Cla
 
 /** Also builds more of the queue's index. */
 export async function takeAlone(session: Session, demand: Demand): Promise<Claimed> {
-  const takes = new Takes(session, [demand], true)
+  const takes = new Takes(session, [demand])
   try {
     const { responses, revision } = await session.givenClient.txn({
       compare: [],

@@ -137,16 +137,12 @@ function killedAtOnce(by: 'a stall check' | 'its lease'): (scene: MachineScene) 
   }
 }
 
-backendTest('no start is deferred while a worker of 0.7.0 checks for stalls, or after getNextJob', async (scene) => {
-  const [on, other] = [scene.machine(), scene.machine()]
+backendTest('no start is deferred after getNextJob', async (scene) => {
+  const other = scene.machine()
   const manual = other.open({}, 'q')
   await manual.addJobs(['a', 'b'].map((jobId) => ({ job: other.job(), jobId })))
   assert.equal(await complete(manual, await start(manual, 'token'), 'token'), 'b')
   assert.ok(await hasWrittenLock(other, 'b'))
-  await other.client.put('bull:q/bullmq/stall-check', JSON.stringify({ atMs: other.nowMs(), validMs: 27_000 }))
-  await workerRunning(on, 'c')
-  disconnect(scene)
-  assert.ok(await hasWrittenLock(other, 'c'))
 })
 
 backendTest('a completion whose response with a small job is lost succeeds, and stalls no job', losingResponse(1))

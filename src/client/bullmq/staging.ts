@@ -15,7 +15,7 @@ export type Header = { readonly isCommitted: boolean; readonly chunks: number; r
 type StagedJob = Omit<Addition, 'queue'> & { readonly queue?: string }
 type Release = { readonly queue: string; readonly id: string }
 export type Staged = StagedJob | Release
-/** Flows have their own section, because workers of 0.7.0 would complete them as bulks. */
+/** Flows have their own section, because they are completed differently from bulks. */
 export type Bulk = BoundQueue & { readonly id: string; readonly section: 'bulks' | 'flows' }
 
 export const MAX_CHUNK_JOBS = 500

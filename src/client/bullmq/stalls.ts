@@ -11,8 +11,8 @@ import type { BoundQueue } from './session.ts'
 import { isHolder } from './start-marks.ts'
 import { transact, transactInChunks, type Transaction } from './transaction.ts'
 
-/** The last check. Workers of 0.7.0 do not read the locks in the marks of claims. */
-export type StallCheck = { readonly atMs: number; readonly validMs: number; readonly readsMarks?: boolean }
+/** The last check. */
+type StallCheck = { readonly atMs: number; readonly validMs: number }
 
 /** Workers share one check per interval. It counts as over a little early, because their timers are not exact. */
 const SHARED_FRACTION = 0.9
@@ -72,7 +72,7 @@ async function checkClaims(bound: BoundQueue, options: BackendOptions, stalled: 
     const intervalMs = options.stalledInterval ?? 0
     // With a lease, an undo does not take this key for a change of the queue.
     const ttlSeconds = MIN_CHECK_TTL_SECONDS + Math.ceil((2 * intervalMs) / 1_000)
-    tx.put(key, { atMs: session.clusterMs(), validMs: intervalMs * SHARED_FRACTION, readsMarks: true }, ttlSeconds)
+    tx.put(key, { atMs: session.clusterMs(), validMs: intervalMs * SHARED_FRACTION }, ttlSeconds)
     return tx.stored(key)?.modRevision ?? 0
   }).catch(skipIfFull(session, "frees a crashed worker's jobs only when its lease expires"))
   if (lastCheck === undefined) return

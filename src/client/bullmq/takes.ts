@@ -1,12 +1,10 @@
 /** The native `take` operations of one transaction, which claim the jobs that workers' slots have asked for. */
-import { text, toHex, utf8 } from '../../platform/base/index.ts'
-import { RANGE_DEFAULTS, type RequestOp, type ResponseOp, type TakeResponse } from '../../protocol/etcd/index.ts'
-import { jsonObjectIn } from '../../protocol/wire/index.ts'
+import { text, toHex } from '../../platform/base/index.ts'
+import type { RequestOp, ResponseOp, TakeResponse } from '../../protocol/etcd/index.ts'
 import { expected } from '../index.ts'
 import { liveKeys } from './from-index.ts'
 import { idAfter, type QueueKeys } from './keys.ts'
-import { Cache, type BoundQueue, type Session } from './session.ts'
-import type { StallCheck } from './stalls.ts'
+import type { BoundQueue, Session } from './session.ts'
 import { startMark } from './start-marks.ts'
 import { hasCode, transactInChunks } from './transaction.ts'
 
@@ -28,51 +26,31 @@ type Take = { readonly first: Demand; readonly demands: Demand[]; most: number }
 export const MAX_TAKEN = 16
 /** A request that takes longer has met an outage, and not just load. */
 export const OUTAGE_MS = 2_000
-/** How long after its last stall check a worker of 0.7.0 is assumed to be running, at least. */
-const OLDER_WORKER_MS = 600_000
-
-/**
- * By queue, the time from which starts may be deferred. The stall check of 0.7.0 frees a claim without a written lock, and
- * counts no stall, so a job that kills its worker would run for ever.
- */
-const createDeferralTimes = (): Cache<number> => new Cache()
 
 export class Takes {
   readonly operations: readonly RequestOp[]
   readonly #session: Session
   readonly #takes: readonly Take[]
-  /** The queues whose last stall check the transaction reads. */
-  readonly #checked: readonly QueueKeys[]
   readonly #nonce: string
   readonly #sentMs: number
 
-  /** `isAlone` makes one demand one operation, because only such a transaction builds the queue's index. */
-  constructor(session: Session, demands: readonly Demand[], isAlone: boolean) {
+  constructor(session: Session, demands: readonly Demand[]) {
     this.#session = session
     this.#takes = mergeDemands(demands)
     this.#nonce = toHex(session.internals.world.random.bytes(6))
     this.#sentMs = session.clusterMs()
-    const deferring = isAlone ? [] : demands.filter(({ workerId }) => workerId !== undefined)
-    this.#checked = [...new Map(deferring.map(({ queue }) => [queue.name, queue])).values()]
-    const readCheck = (queue: QueueKeys): RequestOp => ({
-      type: 'range',
-      range: { ...RANGE_DEFAULTS, key: utf8(queue.single('stall-check')) },
-    })
-    this.operations = [...this.#takes.map((take) => this.#operationOf(take)), ...this.#checked.map(readCheck)]
+    this.operations = this.#takes.map((take) => this.#operationOf(take))
   }
 
   /** Divides the claimed jobs among the demands. `responses` are those to `operations`. */
   read(responses: readonly ResponseOp[], revision: number): ReadonlyMap<Demand, Claimed> {
-    for (const [i, queue] of this.#checked.entries())
-      this.#noteCheck(queue, expected(responses[this.#takes.length + i], 'range').range.kvs[0]?.value)
     const nowMs = this.#session.clusterMs()
     const shares = new Map<Demand, Claimed>()
     for (const [i, { first, demands }] of this.#takes.entries()) {
       const response = expected(responses[i], 'take').take
       // After a slow response, the lock in the mark is too short, and the claim may be gone.
       const isFresh = nowMs - this.#sentMs < Math.min(first.lockMs / 2, OUTAGE_MS)
-      const deferralMs = this.#session.part(createDeferralTimes).get(first.queue.name) ?? Infinity
-      const mayDefer = first.workerId !== undefined && isFresh && deferralMs <= nowMs
+      const mayDefer = first.workerId !== undefined && isFresh
       const jobs = [...response.jobs]
       for (const demand of demands)
         shares.set(demand, { ...response, jobs: jobs.splice(0, demand.most), revision, mayDefer })
@@ -104,14 +82,6 @@ export class Takes {
       type: 'take',
       take: { queue: queue.nameBytes(), lease, mark: start + this.#nonce, most, spare: 0, ttl: 0 },
     }
-  }
-
-  #noteCheck(queue: QueueKeys, value: Uint8Array | undefined): void {
-    const times = this.#session.part(createDeferralTimes)
-    const check = value && (jsonObjectIn(value) as StallCheck | undefined)
-    const isOlder = check !== undefined && check.readsMarks !== true
-    const fromMs = isOlder ? check.atMs + Math.max(OLDER_WORKER_MS, 2 * check.validMs) : 0
-    times.set(queue.name, Math.max(times.get(queue.name) ?? 0, fromMs))
   }
 }
 

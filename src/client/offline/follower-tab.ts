@@ -113,9 +113,6 @@ export function createFollower({
     },
     take(changes, isStored) {
       for (const [name, text] of changes) store(name, text, isStored)
-      // Resend the oldest pending write: a leader tab running 0.3.0 ignores a write while earlier ones are pending.
-      const [next] = waiting.values()
-      if (next !== undefined) send(messageOf(tab, next, waiting))
     },
     add,
     dismiss(id) {

@@ -15,8 +15,7 @@ export type PendingWrite = {
 
 export type SharedWrite = {
   /**
-   * `later` means that the tab's preceding write is also pending, and a new leader tab must accept that one first. Tabs
-   * running 0.3.0 ignore `later`, so they receive one write at a time.
+   * `later` means that the tab's preceding write is also pending, and a new leader tab must accept that one first.
    */
   readonly type: 'write' | 'later'
   readonly tab: string

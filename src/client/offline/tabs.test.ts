@@ -6,7 +6,6 @@ import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import { createBrowser, type Tab, type TestBrowser } from './browser.testkit.ts'
 import { heldAt } from './device.testkit.ts'
 import { LIKES, TITLE } from './scripted-remote.testkit.ts'
-import type { TabMessage } from './tab-messages.ts'
 
 const likes = ({ device }: Tab): number => Number(device.visibleEntry(LIKES).sum)
 const likesAtServer = ({ machines }: TestBrowser): number => Number(sumOf(heldAt(machines, 0, LIKES)))
@@ -113,43 +112,6 @@ test('a write is not reported as sent if the leader stored it and crashed before
 })
 
 /** The leader status of a 0.3.0 tab, which has no terms. */
-const LEADS: TabMessage = { type: 'leads', isOnline: true, hasFailed: false, trouble: undefined, taken: [] }
-
-test('a 0.3.0 tab that becomes leader between two writes accepts both', () => {
-  const browser = createBrowser(drawsOf(5))
-  const taken: number[] = []
-  let isLeading = false
-  const say = browser.play((message) => {
-    if (!isLeading || message.type !== 'write' || message.number <= (taken.at(-1) ?? 0)) return
-    const { tab, number, write } = message
-    taken.push(number)
-    const text = JSON.stringify({ ...write, id: number, timeMs: 0, from: `${tab}:${number}` })
-    say({ type: 'changed', changes: [[`write ${number}`, text]], isStored: true })
-  })
-  const tab = browser.open()
-  like(tab)
-  browser.run(10)
-  isLeading = true
-  like(tab)
-  browser.run(10)
-  say(LEADS)
-  browser.run(100)
-  assert.deepEqual(taken, [1, 2])
-})
-
-test('a tab closes even if a 0.3.0 tab claims to lead but stores nothing', () => {
-  const browser = createBrowser(drawsOf(6))
-  const say = browser.play(({ type }) => {
-    if (type === 'who-leads') say(LEADS)
-  })
-  const tab = browser.open()
-  let isKept = false
-  let isClosed = false
-  like(tab, (isStored) => (isKept = isStored))
-  tab.device.close(() => (isClosed = true))
-  browser.run(15_000)
-  assert.deepEqual([isKept, isClosed], [true, true])
-})
 
 test('when one tab clears the store, the others show and send nothing', () => {
   const browser = createBrowser(drawsOf(8))

@@ -288,22 +288,17 @@ function onResume(tabs: Tabs): void {
   requestLeaderLock(tabs)
 }
 
-/**
- * Periodically checks that the leader tab responds and stores this tab's writes. A 0.3.0 tab claims to lead even when
- * it can no longer store anything.
- */
+/** Periodically checks that the leader tab responds. */
 function monitorLeader(tabs: Tabs): void {
   const { clock, sharing } = tabs.context
   const isNeeded = (): boolean =>
     !tabs.isClosed && tabs.leadership === undefined && (sharing.isVisible() || tabs.closing.length > 0)
-  const [oldest = 0] = tabs.waiting.keys()
   tabs.timer = clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => {
     const requestedMs = clock.monotonicMs()
-    const isStuck = (): boolean => tabs.waiting.has(oldest)
-    if (isNeeded() && (isStuck() || requestedMs - tabs.lastHeartbeatMs > LEADER_CHECK_INTERVAL_MS)) {
+    if (isNeeded() && requestedMs - tabs.lastHeartbeatMs > LEADER_CHECK_INTERVAL_MS) {
       post(tabs, { type: 'who-leads' })
       clock.setTimer(LEADER_TIMEOUT_MS, () => {
-        if (isNeeded() && (isStuck() || tabs.lastHeartbeatMs < requestedMs)) requestLeaderLock(tabs, true)
+        if (isNeeded() && tabs.lastHeartbeatMs < requestedMs) requestLeaderLock(tabs, true)
       })
     }
     if (!tabs.isClosed) monitorLeader(tabs)

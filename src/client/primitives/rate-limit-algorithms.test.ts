@@ -81,8 +81,8 @@ test('ignores usage that a skewed clock recorded in the future', () => {
     }
 })
 
-test('counts usage recorded by older clients', () => {
+test('a sliding window counts the usage that a fixed one has stored', () => {
   const windowAtMs = Math.floor(START_MS / WINDOW_MS) * WINDOW_MS
-  const take = callerOf({ limit: 3, windowMs: WINDOW_MS }, { atMs: windowAtMs, used: 2, before: 0 })
+  const take = callerOf({ limit: 3, windowMs: WINDOW_MS }, { atMs: windowAtMs, used: 2 })
   assert.deepEqual([take(START_MS).allowed, take(START_MS).allowed], [true, false])
 })

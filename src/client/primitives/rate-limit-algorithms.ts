@@ -1,7 +1,5 @@
 /**
  * Rate limiting algorithms (fixed window, sliding window, token bucket) as pure functions of stored usage and time.
- *
- * Older Skein clients share the stored usage, but ignore its per-call timestamps and do not discard future-dated usage.
  */
 import type { Step } from './cas-updates.ts'
 
@@ -36,13 +34,12 @@ export type Allowance = {
 }
 
 /**
- * A subject's stored usage. `used` counts calls in the window starting at `atMs`, and `before` those in the previous
- * one. For a token bucket, `used` is the number of tokens missing at `atMs`.
+ * A subject's stored usage. `used` counts calls in the window starting at `atMs`.
+ * For a token bucket, `used` is the number of tokens missing at `atMs`.
  */
 export type Usage = {
   readonly atMs: number
   readonly used: number
-  readonly before?: number
   /** Call timestamps, oldest first (sliding window only). */
   readonly times?: readonly number[]
   /** The number of calls grouped under each timestamp in `times` (that of the group's latest call). Default: 1 each. */
@@ -118,11 +115,8 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
     const atMs = Math.floor(nowMs / windowMs) * windowMs
     const used = sum(records.filter(({ ms }) => ms >= atMs))
     const times = records.map(({ ms }) => ms)
-    const before = sum(records) - used
-    if (limit <= MAX_EXACT_LIMIT) return allow({ atMs, used, before, times }, left - cost)
-    // Scale up the previous window's count, because older clients weight it by the remaining fraction of the window.
-    const all = Math.ceil((before * windowMs) / (atMs + windowMs - nowMs))
-    return allow({ atMs, used, before: all, times, counts: records.map(({ count }) => count) }, left - cost)
+    if (limit <= MAX_EXACT_LIMIT) return allow({ atMs, used, times }, left - cost)
+    return allow({ atMs, used, times, counts: records.map(({ count }) => count) }, left - cost)
   }
 }
 
@@ -145,22 +139,17 @@ function withCalls(
   return [...records.filter((record) => record !== same), ...added].toSorted((a, b) => a.ms - b.ms)
 }
 
-/** Reads the sliding window log. Older clients store only counts, so their calls are assumed to be evenly spread. */
+/** Reads the sliding window log. A fixed window stores only a count, so its calls are assumed to be evenly spread. */
 function recordsOf(use: Usage | undefined, nowMs: number, windowMs: number): readonly UsageRecord[] {
   if (use === undefined) return []
-  const { atMs, used, before = 0, times, counts } = use
+  const { atMs, used, times, counts } = use
   if (times !== undefined) return times.map((ms, i) => ({ ms, count: counts?.[i] ?? 1 }))
-  const spread = (count: number, fromMs: number, toMs: number): readonly UsageRecord[] => {
-    const subWindows = Math.min(count, SUB_WINDOWS)
-    return Array.from({ length: subWindows }, (_, i) => ({
-      ms: fromMs + ((toMs - fromMs) * (i + 1)) / (subWindows + 1),
-      count: Math.floor(((i + 1) * count) / subWindows) - Math.floor((i * count) / subWindows),
-    }))
-  }
-  return [
-    ...spread(before, atMs - windowMs, atMs),
-    ...spread(used, atMs, Math.max(atMs, Math.min(nowMs, atMs + windowMs))),
-  ]
+  const spanMs = Math.min(Math.max(0, nowMs - atMs), windowMs)
+  const subWindows = Math.min(used, SUB_WINDOWS)
+  return Array.from({ length: subWindows }, (_, i) => ({
+    ms: atMs + (spanMs * (i + 1)) / (subWindows + 1),
+    count: Math.floor(((i + 1) * used) / subWindows) - Math.floor((i * used) / subWindows),
+  }))
 }
 
 function bucket({ limit, windowMs }: RateLimit): Rule {

@@ -4,6 +4,7 @@ import { text } from '../../platform/base/index.ts'
 import { codecs, connectClient, type Client, type JobQueue, type PushOptions } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import { numbers, queueOf, workOff } from './workers.testkit.ts'
+import { admitBareJobs } from './races.testkit.ts'
 
 const countOf = async (client: Client, section: string): Promise<number> =>
   (await client.range({ prefix: `q/${section}/`, countOnly: true })).count
@@ -123,27 +124,24 @@ clusterTest('batched: false, and an application’s own keys, keep a queue from 
   assert.equal(text((await ann.get('themed/settings'))?.value ?? assert.fail()), '{"theme":"dark"}')
 })
 
-clusterTest(
-  'a claim of 0.2.0 keeps a queue from being packed, or unpacks it',
-  async ({ clients: [ann] }) => {
-    const claimAsOlder = async (): Promise<void> => {
-      await ann.put('q/claims/job', '0123456789abcdef 1700000000000')
-      await ann.delete('q/claims/job')
-    }
-    const queue = await packedQueue(ann)
-    await queue.pushMany(['a', 'b'], { attempts: 2 })
-    await claimAsOlder()
-    await queue.push('c')
-    assert.deepEqual([await countOf(ann, 'segments'), await countOf(ann, 'jobs')], [0, 3])
-    assert.deepEqual(await drain(queue), ['a 1/2', 'b 1/2', 'c 1/10'])
+clusterTest('a claim of 0.2.0 keeps a queue from being packed, or unpacks it', async ({ clients: [ann] }) => {
+  const claimAsOlder = async (): Promise<void> => {
+    await ann.put('q/claims/job', '0123456789abcdef 1700000000000')
+    await ann.delete('q/claims/job')
+  }
+  await admitBareJobs({ client: ann, name: 'q' })
+  const queue = await packedQueue(ann)
+  await queue.pushMany(['a', 'b'], { attempts: 2 })
+  await claimAsOlder()
+  await queue.push('c')
+  assert.deepEqual([await countOf(ann, 'segments'), await countOf(ann, 'jobs')], [0, 3])
+  assert.deepEqual(await drain(queue), ['a 1/2', 'b 1/2', 'c 1/10'])
 
-    await ann.put('r/claims/job', '0123456789abcdef')
-    await ann.delete('r/claims/job')
-    await ann.queue('r').tryTake()
-    assert.equal(await ann.get('r/settings'), undefined)
-  },
-  { beginsAsOlder: true },
-)
+  await ann.put('r/claims/job', '0123456789abcdef')
+  await ann.delete('r/claims/job')
+  await ann.queue('r').tryTake()
+  assert.equal(await ann.get('r/settings'), undefined)
+})
 
 /** Turns on authentication, and connects a user who may write only some of the queue's keys. */
 async function narrowUser({ clients: [{ users }], simulation, cluster }: Scene): Promise<Client> {

@@ -74,18 +74,3 @@ clusterTest('an undo does not bring an application’s keys back as jobs', async
   )
   assert.equal(await queue.size(), 0)
 })
-
-clusterTest(
-  'a queue is guarded from its first take after the upgrade, and keeps its older jobs',
-  async ({ clients: [ann, bob] }) => {
-    const queue = ann.queue<string>('hiring')
-    await queue.push('mail')
-    await (await queue.take()).complete()
-    await bob.put('hiring/jobs/old', '"old"')
-    await ann.maintenance.finishUpgrade()
-    const job = await queue.take()
-    await job.setValue('changed')
-    await assert.rejects(bob.put('hiring/jobs/baker', '{}'), BELONGS)
-  },
-  { beginsAsOlder: true },
-)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient, type Job } from '../index.ts'
 import { stepsTest, type StepsScene } from './steps/steps.testkit.ts'
+import { admitBareJobs } from './races.testkit.ts'
 
 /** Resolves with a function that puts the queue's keys back as they are now. */
 async function backUp({ client }: StepsScene): Promise<() => Promise<void>> {
@@ -78,18 +79,15 @@ stepsTest('later jobs with one id have new keys', async (scene) => {
   assert.equal(new Set(ran).size, 7)
 })
 
-stepsTest(
-  'for a push without a nonce, keys stay random',
-  async (scene) => {
-    const { client } = scene
-    await client.put('q/jobs/old', '"old"')
-    const restore = await backUp(scene)
-    const first = await chargeAll(scene)
-    await restore()
-    assert.equal(countOf(first, await chargeAll(scene)), 2)
-  },
-  { beginsAsOlder: true },
-)
+stepsTest('for a push without a nonce, keys stay random', async (scene) => {
+  const { client } = scene
+  await admitBareJobs({ client, name: 'q' })
+  await client.put('q/jobs/old', '"old"')
+  const restore = await backUp(scene)
+  const first = await chargeAll(scene)
+  await restore()
+  assert.equal(countOf(first, await chargeAll(scene)), 2)
+})
 
 stepsTest('a role that lacks the metadata still pushes a job with an id', async ({ client, cluster, simulation }) => {
   const { users } = client

@@ -1,7 +1,6 @@
 /** Tests queues in a simulated cluster: ordering, delays, attempts, and compatibility with 0.1.0 workers. */
 import assert from 'node:assert/strict'
 import { codecs, type Client } from '../index.ts'
-import { oldPush, oldTake } from './legacy-worker.testkit.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import { jobsIn } from './listing.testkit.ts'
 
@@ -218,40 +217,6 @@ clusterTest('job listings show progress and workers', async ({ clients: [ann, bo
   assert.deepEqual([active?.id, active?.progress], [id, { percent: 40 }])
   await job.complete()
 })
-
-clusterTest(
-  '0.1.0 workers share a queue with current ones',
-  async ({ simulation, clients: [ann, bob] }) => {
-    const queue = ann.queue('q', codecs.text)
-    const all: string[] = []
-    for (let i = 0; i < 40; i++) {
-      const value = `${i}`
-      all.push(value)
-      const own = i % 4 === 0 ? `own-${i}` : undefined
-      if (i % 2 === 0) await oldPush(bob, 'q', value, own)
-      else await queue.push(value, own === undefined ? {} : { id: own })
-      // Ids are deduplicated across client versions.
-      if (own !== undefined) await queue.push('twice', { id: own })
-    }
-    const done: string[] = []
-    const work = async ({ value }: { readonly value: string }): Promise<void> => {
-      await simulation.sleep(100)
-      done.push(value)
-    }
-    const worker = queue.work(work, { concurrency: 3 })
-    let byOld = 0
-    for (let job = await oldTake(bob, 'q'); job !== undefined; job = await oldTake(bob, 'q')) {
-      if (!(await job.complete())) continue
-      done.push(job.value)
-      byOld++
-    }
-    while ((await queue.size()) > 0) await simulation.sleep(100)
-    await worker.stop()
-    assert.deepEqual(done.toSorted(), all.toSorted())
-    assert.ok(byOld > 0 && byOld < 40, `the old worker did ${byOld}`)
-  },
-  { beginsAsOlder: true },
-)
 
 clusterTest('a poison job is dead-lettered after ten attempts', async ({ clients: [ann, bob] }) => {
   const queue = ann.queue('q', codecs.text)

@@ -56,10 +56,17 @@ export async function keysOf({ client, name }: Side): Promise<string> {
       .replace(/\d{15,}(-[0-9a-f]{14,}(-\w+)?)?|(?<=~)\d+/g, 'N')
     return /^(jobs|later|dead)\//.test(short) ? `${short}=${text(value)}` : short
   })
-  return described.filter((key) => !/^(settings|workers|why|held)\b/.test(key)).join(' ')
+  return described.filter((key) => !/^(settings|workers|why|held|bullmq)\b/.test(key)).join(' ')
 }
 
-/** Only below the feature `guardedQueues` can a job with a custom id be pushed without metadata. */
+/** Stored jobs may have a custom id and no metadata. Only the marker of BullMQ's back end lets a test write new ones. */
+export const admitBareJobs = async ({ client, name }: Pick<Side, 'client' | 'name'>): Promise<unknown> =>
+  client.put(`${name}/bullmq/last-id`, '0')
+
 export function queueRace<Given>(title: string, race: Race<Given>): void {
-  raceTest(title, { state: keysOf, ...race, servers: { beginsAsOlder: true, ...race.servers } })
+  const given = async (rival: Side, caller: Side): Promise<Given> => {
+    await admitBareJobs(rival)
+    return (await race.given?.(rival, caller)) as Given
+  }
+  raceTest(title, { state: keysOf, ...race, given })
 }

@@ -5,6 +5,7 @@ import { MAX_KEY_BYTES } from '../../storage/mvcc/index.ts'
 import { codecs, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { findJob } from './inspection/find-job.ts'
+import { admitBareJobs } from './races.testkit.ts'
 
 async function kill(queue: JobQueue<string>, value: string, id = 'a'): Promise<void> {
   await queue.push(value, { id, attempts: 1, keepResult: '1h' })
@@ -104,21 +105,18 @@ clusterTest('a job whose id leaves no room for a due time is retried and complet
   assert.equal(await queue.size(), 0)
 })
 
-clusterTest(
-  'an id that leaves no room for a claim is refused, and blocks no job',
-  async ({ clients: [client] }) => {
-    const queue = client.queue('q', codecs.text)
-    const longest = 'x'.repeat(MAX_KEY_BYTES - 'q/claims/'.length)
-    for (const id of [`${longest}x`, `${longest}\0`])
-      await assert.rejects(queue.push('job', { id }), {
-        code: 'invalid-request',
-        message: /id of the job is too long/,
-      })
-    await client.put(`q/jobs/${longest}x`, 'from an older producer')
-    await queue.push('next', { id: longest })
-    assert.equal((await queue.take()).value, 'next')
-    assert.equal(await queue.tryTake(), undefined)
-    assert.equal(await queue.cancel(`${longest}x`), true)
-  },
-  { beginsAsOlder: true },
-)
+clusterTest('an id that leaves no room for a claim is refused, and blocks no job', async ({ clients: [client] }) => {
+  const queue = client.queue('q', codecs.text)
+  const longest = 'x'.repeat(MAX_KEY_BYTES - 'q/claims/'.length)
+  for (const id of [`${longest}x`, `${longest}\0`])
+    await assert.rejects(queue.push('job', { id }), {
+      code: 'invalid-request',
+      message: /id of the job is too long/,
+    })
+  await admitBareJobs({ client, name: 'q' })
+  await client.put(`q/jobs/${longest}x`, 'from an older producer')
+  await queue.push('next', { id: longest })
+  assert.equal((await queue.take()).value, 'next')
+  assert.equal(await queue.tryTake(), undefined)
+  assert.equal(await queue.cancel(`${longest}x`), true)
+})

@@ -96,7 +96,7 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
       onAddressPublished: () => identity.change({ hasMoved: false }, () => undefined),
     }),
     automaticRaise: startAutomaticRaise({ ...context, levels, tasks, metadata: home }),
-    upgradeNotices: new UpgradeNotices({ transport, directory, levels, identity }),
+    upgradeNotices: new UpgradeNotices({ transport, directory, identity }),
     gracefulShutdown: createGracefulShutdown(
       world,
       transport,

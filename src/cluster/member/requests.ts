@@ -44,7 +44,6 @@ export type WriteKind =
   | 'doOrdered'
   | 'doPacked'
   | 'doCounted'
-  | 'doNonces'
   | 'doGuarded'
   | 'index'
   | 'alarm'
@@ -219,8 +218,6 @@ export interface Requests {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   readonly confirmFeature: Levels['confirm']
-  /** The same for tables, for which embedded servers finish an upgrade. */
-  readonly confirmTables: (deadlineMs: number, done: (result: Result<void>) => void) => void
   /** Whether this server knows that the cluster uses a feature. */
   usesFeature(name: GatedFeature): boolean
   /**

@@ -9,7 +9,7 @@ import type {
   SpaceUserView,
 } from '../../protocol/wire/index.ts'
 import { OBJECT_METADATA_SPACE, permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
-import type { MemberState, Metadata } from '../member/index.ts'
+import type { Metadata } from '../member/index.ts'
 import type { ChangeCatalogue } from './placement-requests.ts'
 
 export interface SpacePermissionCalls {
@@ -32,7 +32,6 @@ export interface SpacePermissionCalls {
 
 export type SpacePermissionsContext = {
   readonly home: Pick<Metadata, 'spaces' | 'permissionsIn' | 'linearizable'>
-  readonly levels: Pick<MemberState['levels'], 'confirm'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
@@ -41,7 +40,7 @@ export type SpacePermissionsContext = {
 /** The permissions of a sharded space are stored under its first shard. */
 const numberOf = ({ part, number }: SpaceRecord): GroupId => part?.first ?? number
 
-export function createSpacePermissions({ home, levels, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
+export function createSpacePermissions({ home, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
   const find = (name: string): Result<SpaceRecord> => {
     if (name === 'default')
       return err(failure('space-kind', `the space ${name} ${PHRASE.hasOwnUsers} and roles of its own`))
@@ -70,14 +69,9 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
         const space = barrier.ok ? find(name) : barrier
         if (!space.ok) return done(space)
         const number = numberOf(space.value)
-        const propose: Done<void> = (confirmed) => {
-          if (!confirmed.ok) return done(confirmed)
-          return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
-            done(changed.ok ? ok(usersOf(number)) : changed),
-          )
-        }
-        const isStrong = space.value.kind !== 'available' && space.value.part === undefined
-        return isStrong ? levels.confirm('sharedUsers', deadlineMs, propose) : propose(ok())
+        return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
+          done(changed.ok ? ok(usersOf(number)) : changed),
+        )
       })
     },
     users({ name, serializable }, deadlineMs, done) {

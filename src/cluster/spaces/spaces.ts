@@ -309,7 +309,7 @@ export function createSpaces(
     list,
     drained: () => Array.from(home.drained(), (id) => ({ memberId: id, name: directory.nameOf(id) })),
     numberedUsers: createNumberedUsers({ home, limit }),
-    ...createSpacePermissions({ ...catalogue, levels: member.levels }),
+    ...createSpacePermissions(catalogue),
     ...createSpaceZones({ ...catalogue, served }),
     ...createShardSplits({ ...catalogue, newReplicaId: () => randomReplicaId(world) }),
     ...createShardedSpaces({

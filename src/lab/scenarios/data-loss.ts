@@ -10,7 +10,6 @@ import { drawPlan } from '../faults/plan.ts'
 import { KV } from './kv.ts'
 import type { Operation } from '../checkers/index.ts'
 import type { Case, Loss, Scenario, ScenarioRun } from '../scenario.ts'
-import { originalScenarioName } from '../original-names.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 5_000 } as const
 const EVERYBODY: readonly number[] = [0, 1, 2, 3, 4, 5, 6]
@@ -59,7 +58,7 @@ function broken(name: string, summary: string, planOf: (fromMs: number, untilMs:
     expects: SEEN_BY,
     draw(seed, changes) {
       const { workload } = KV.draw(seed, { ...SHAPE, ...changes })
-      const draws = drawsOf(seed, originalScenarioName(name), 'plan')
+      const draws = drawsOf(seed, name, 'plan')
       // Leave time for acknowledged writes between the fault's start and the data loss; the first election may take two
       // seconds.
       const fromMs = Math.round(2_000 + draws.fraction(0) * 500)

@@ -10,7 +10,6 @@ import type { SimServer } from '../cluster.ts'
 import { drawTopology, TOPOLOGIES } from '../topologies.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
-import { originalScenarioName } from '../original-names.ts'
 
 /** Context of one client operation. */
 export type OperationContext = {
@@ -126,7 +125,7 @@ export function startTemplate<State>(
     prepare,
     clients: several(count, kind, async (own, i) => {
       await prepare()
-      const draws = drawsOf(stage.seed, originalScenarioName(template.name), String(i))
+      const draws = drawsOf(stage.seed, template.name, String(i))
       const done = await work(stage, own, draws, (turn) => template.act(turn, state))
       answered += done
     }),

@@ -22,7 +22,7 @@ export const revisionsToSkip = (revision: number, minimum: number, nowMs: number
 
 export const WITHOUT_SKIP = 'add --keep-revisions, and accept that fencing tokens can repeat.'
 
-/** How etcd, a server of 0.11.0 and a cluster in the middle of its upgrade answer. */
+/** How etcd answers. */
 const UNSUPPORTED: readonly string[] = ['unimplemented', 'protocol-error', 'invalid-request']
 
 /** Lets a space that serves clients continue from `revision`, unless it has reached it. Resolves with why it cannot. */
@@ -34,7 +34,7 @@ export async function trySkip(space: Client, name: string, revision: number): Pr
     if (!(error instanceof SkeinError) || !UNSUPPORTED.includes(error.code)) throw error
     return {
       ...failure('unimplemented', `cannot skip the revisions of ${name}: ${error.message}`),
-      hint: `Finish the cluster's upgrade first, restore into a new space, or ${WITHOUT_SKIP}`,
+      hint: `Restore into a new space, or ${WITHOUT_SKIP}`,
     }
   }
 }

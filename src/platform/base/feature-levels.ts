@@ -18,35 +18,21 @@ const REPLAYED = {
   replacements: 29,
   /** Tombstones of deleted spaces, in the catalogue. */
   tombstones: 44,
+  /** The catalogue grants permissions on strong spaces too, and gives a new one no root user of its own. */
+  sharedUsers: 53,
 } as const
 
 /** The levels above the floor. */
 const FEATURES = {
-  /** The frame `upgradeNotice`. Sent to members whose handshake supports it; no call requires this level. */
-  upgradeNotices: 53,
-  /** The catalogue grants permissions on strong spaces too, and gives a new one no root user of its own. */
-  sharedUsers: 53,
-  /** The index command `constrain`, and the records of unique indexes. */
-  uniqueIndexes: 53,
-  /** The restore entry `skip`. */
-  revisionSkips: 53,
-  /** Servers send a key with the calls that they forward, so a cluster without users refuses other machines. */
-  ownerGate: 53,
-  /** The command `doGuarded`, and the record of a queue that rejects foreign keys. */
-  guardedQueues: 53,
-  /** Delayed and grouped segments, which `doGuarded` turns on, and the action `extract`. */
-  segmentKinds: 53,
-  /** Queries of tables, the command `deleteTenant`, and index commands that allow 1,024 indexes. */
-  tables: 53,
-  /** Indexes with the second edition of `lower` and `words`. */
-  secondEdition: 53,
+  /** The applier checks each write of a table's keys. */
+  guardedTables: 54,
 } as const
 
 /**
  * The highest level of the previous release. A cluster below it rises by itself, and accepts no writes until then. Only
  * recovery and the applier may test a lower level.
  */
-export const FLOOR_LEVEL: number = 52
+export const FLOOR_LEVEL: number = 53
 
 export type GatedFeature = keyof typeof FEATURES
 export const LEVELS: Readonly<Record<GatedFeature | keyof typeof REPLAYED, number>> = { ...REPLAYED, ...FEATURES }
@@ -66,7 +52,7 @@ const FIRST_PROTOCOL = 2
 export const protocolOf = (level: number): number => FIRST_PROTOCOL + level
 export const levelOf = (protocol: number): number => protocol - FIRST_PROTOCOL
 
-/** Formats a feature level, as in `level 53 (upgradeNotices)`. */
+/** Formats a feature level, as in `level 54 (guardedTables)`. */
 export function describeLevel(level: number): string {
   const names = Object.entries(FEATURES).flatMap(([name, at]) => (at === level ? [name] : []))
   return names.length === 0 ? `level ${level}` : `level ${level} (${names.join(', ')})`

@@ -23,7 +23,7 @@ export type JobRecords = {
   readonly numbers: Uint8Array
 }
 
-/** Appends jobs to a queue, as one segment. */
+/** Appends jobs to a queue, as one segment. @internal */
 export type EnqueueRequest = {
   /** The queue's name. */
   readonly queue: Uint8Array
@@ -35,7 +35,7 @@ export type EnqueueRequest = {
   readonly timeMs?: number
 }
 
-/** The response to an `EnqueueRequest`. */
+/** The response to an `EnqueueRequest`. @internal */
 export type EnqueueResponse = {
   /** The first job's id. The others follow from it, which keeps the response small enough to cache for retries. */
   readonly firstId: string
@@ -74,7 +74,7 @@ export const PACKED_ACTION = {
   summary: 12,
   /** Lists the indexed queues from the key `queue` up to the key `query.after`, as in a range. Writes nothing. */
   queues: 13,
-  /** Gives one job of a delayed segment its own keys. Needs the feature level `segmentKinds`. */
+  /** Gives one job of a delayed segment its own keys. */
   extract: 14,
 } as const
 
@@ -115,7 +115,7 @@ export const isReadOnlyAction = (action: number): boolean =>
   action === PACKED_ACTION.summary ||
   action === PACKED_ACTION.queues
 
-/** Acts on packed jobs: those in a segment, or in a worker's batch. */
+/** Acts on packed jobs: those in a segment, or in a worker's batch. @internal */
 export type PackedRequest = {
   /** The queue's name. */
   readonly queue: Uint8Array
@@ -195,7 +195,7 @@ export type GroupSummary = {
   readonly nextStartMs: number
 }
 
-/** The response to a `PackedRequest`. */
+/** The response to a `PackedRequest`. @internal */
 export type PackedResponse = {
   /** Whether the action changed anything. */
   readonly isChanged: boolean

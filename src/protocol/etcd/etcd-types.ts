@@ -187,6 +187,7 @@ export type ResponseOp =
 /**
  * Skein's own transaction operation: claims a queue's next unclaimed jobs. Allowed only in the `Do` RPC and its log
  * entries.
+ * @internal
  */
 export type TakeRequest = {
   /** The name of the queue. Its keys begin with this name and a slash. */
@@ -225,7 +226,7 @@ export type TakeRequest = {
   }
 }
 
-/** A claimed job. `about` is the record that counts its attempts, if there is one. A packed job has no keys of its own. */
+/** A claimed job. `about` is the record that counts its attempts, if there is one. A packed job has no keys of its own. @internal */
 export type TakenJob = {
   /** The job's key and value. */
   readonly job?: KeyValue
@@ -237,7 +238,7 @@ export type TakenJob = {
   readonly createdMs?: number
 }
 
-/** The response to a `TakeRequest`. */
+/** The response to a `TakeRequest`. @internal */
 export type TakeResponse = {
   /** The claimed jobs. */
   readonly jobs: readonly TakenJob[]

@@ -184,8 +184,12 @@ export type PeerFrame =
   | { readonly type: 'level'; readonly level: number }
   /** Whether the sender has joined and is not ready yet. */
   | { readonly type: 'backfill'; readonly isRunning: boolean }
-  /** Only for peers that support the feature level `upgradeNotices`. */
-  | ({ readonly type: 'upgradeNotice' } & UpgradeNotice)
+  | (UpgradeNotice & {
+      readonly type: 'upgradeNotice'
+      /** Unused, as is `anonymousCallers`. The frame's format has both. */
+      readonly mayFinishEarly: boolean
+      readonly anonymousCallers: readonly string[]
+    })
   /**
    * The sender's version vector of the event history: per incarnation, the last event without gaps. It keeps no events
    * older than `sinceMs`. This frame and `pastEvents` require the feature level `events`.
@@ -261,8 +265,4 @@ export type UpgradeNotice = {
   readonly handsOverUnlisted: boolean
   /** The sender consents to finishing the upgrade without an operator. */
   readonly mayFinish: boolean
-  /** The sender is embedded, and has no caller that a finish would lock out. So the use of a table may finish. */
-  readonly mayFinishEarly: boolean
-  /** The hosts of clients that the sender serves only until the upgrade is finished. */
-  readonly anonymousCallers: readonly string[]
 }

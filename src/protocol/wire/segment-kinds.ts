@@ -7,7 +7,7 @@
  *   grouped  its jobs leave in the order of their groups' turns, and each `take` rewrites it without them
  */
 import { fromLatin1, latin1, memoizeRecent } from '../../platform/base/index.ts'
-import { PACKED_ACTION, type JobRecords, type TxnRequest } from '../etcd/index.ts'
+import type { JobRecords } from '../etcd/index.ts'
 import { MAX_JOB_RECORD_BYTES, recordAt } from './packed-jobs.ts'
 import { isGroupName, isJobMetadata, jsonObjectIn } from './queue-flow.ts'
 
@@ -75,13 +75,4 @@ export function kindOf({
   }
   if (dueMs >= 0) return { type: 'delayed', dueMs }
   return groups.length === jobs.length ? { type: 'grouped', groups } : READY_SEGMENT
-}
-
-/** Whether a transaction needs the feature level `segmentKinds`. */
-export function usesSegmentKinds({ success, failure }: TxnRequest): boolean {
-  return [...success, ...failure].some((op) => {
-    if (op.type === 'txn') return usesSegmentKinds(op.txn)
-    if (op.type === 'enqueue') return kindOf(op.enqueue).type !== 'ready'
-    return op.type === 'packed' && op.packed.action === PACKED_ACTION.extract
-  })
 }

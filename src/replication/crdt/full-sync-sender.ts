@@ -18,8 +18,8 @@ const MAX_SNAPSHOTS = 2
 /** Flow-control window of a full-state transfer, in unacknowledged messages. */
 const WINDOW = 4
 /**
- * Skein 0.2.0 does not acknowledge the start of a full-state transfer, and ignores one while busy with another. Such a
- * peer's sync requests are served again after this timeout.
+ * A replica that closes during a full-state transfer may never acknowledge its start, although its link stays up. Its
+ * successor's sync requests are served again after this timeout.
  */
 const START_ACK_TIMEOUT_MS = 10_000
 

@@ -82,8 +82,7 @@ async function restored(t: TestContext, file: string, program: string): Promise<
   const servers = await serverProcesses(1)
   t.after(() => servers.close())
   const where = ['--data', join(servers.directory, 'S1'), '--name', 'S1', '--cluster', `S1=${servers.endpoints[0]}`]
-  const exactly = program === CURRENT_CLI ? ['--keep-revisions', '--no-pause-queues'] : []
-  await works(program, 'restore', file, ...where, ...exactly)
+  await works(program, 'restore', file, ...where, '--keep-revisions', '--no-pause-queues')
   servers.start(0)
   await servers.healthy(0)
   const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })

@@ -61,20 +61,3 @@ test(`every kind of space is backed up from ${PREVIOUS.version}`, { skip: missin
   assert.doesNotMatch(rescued, /may lack indexes/)
   for (const words of [['status'], ['space', 'list'], ['queue', 'list', '--space', 'orders']]) await older.run(...words)
 })
-
-test(
-  `delayed and grouped jobs get keys of their own on ${PREVIOUS.version}`,
-  { skip: missing(PREVIOUS.commit) },
-  async (t) => {
-    const { client } = await serve(t, PREVIOUS)
-    const queue = client.queue('mails', codecs.text)
-    await queue.tryTake()
-    await Promise.all([
-      queue.push('late', { delay: '1h' }),
-      queue.push('plain'),
-      queue.pushMany(['a', 'b'], { group: 'g' }),
-    ])
-    assert.deepEqual(await queue.counts(), { waiting: 3, active: 0, delayed: 1, dead: 0 })
-    assert.equal((await client.range({ prefix: 'mails/about/', countOnly: true })).count, 3)
-  },
-)

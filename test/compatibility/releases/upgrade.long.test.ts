@@ -83,7 +83,7 @@ function startJobsLoad(clients: readonly Client[]) {
 async function useOlderCommands({ older, servers: { endpoints } }: Cluster): Promise<void> {
   const command = async (i: number, ...words: readonly string[]): Promise<string> => {
     const [name = '', ...rest] = words
-    const line = [older, name, '--endpoints', endpoints[i] as string, '--timeout-ms', '60000', ...rest]
+    const line = [older, name, '--endpoints', endpoints[i] as string, '--timeout', '60s', ...rest]
     return (await run(process.execPath, line)).stdout.trim()
   }
   const value = String(performance.now())
@@ -108,7 +108,7 @@ const levelsOf = async ({ client, servers }: Cluster): Promise<readonly (number 
 
 /** Runs `skein upgrade finish`, and returns its refusal, if any. */
 async function tryFinish(endpoints: readonly string[]): Promise<string | undefined> {
-  const words = [CLI, 'upgrade', 'finish', '--timeout-ms', '60000', '--endpoints', endpoints.join()]
+  const words = [CLI, 'upgrade', 'finish', '--timeout', '60s', '--endpoints', endpoints.join()]
   return run(process.execPath, words).then(
     () => undefined,
     (error: { readonly stderr: string }) => error.stderr,

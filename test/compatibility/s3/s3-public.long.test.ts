@@ -243,7 +243,7 @@ test('a mistaken option does not delete the current version of an object', async
 
 test('the command switches prefixes, and bucket list and doctor show them', async () => {
   const run = async (line: string): Promise<string> =>
-    (await runHere([...line.split(' '), '--endpoints', endpoint, '--timeout-ms', '60000'])).stdout
+    (await runHere([...line.split(' '), '--endpoints', endpoint, '--timeout', '60s'])).stdout
   assert.match(await run('bucket public site/img'), /\/site\/img\*\n.*no final slash/)
   assert.match(await run('bucket list'), /PUBLIC\nphotos .* photos\/pub\/\*\nsite .* site\/img\*\nvault +\S+\n/)
   assert.match(await run('doctor'), /^Public, readable without a signature: photos\/pub\/\*, site\/img\*$/m)
@@ -253,7 +253,7 @@ test('the command switches prefixes, and bucket list and doctor show them', asyn
 test('a dry run names what a restore would make public', async () => {
   const target = join(cluster.directory, 'backup')
   const run = async (...words: readonly string[]): Promise<string> => {
-    const { code, stdout, stderr } = await runHere([...words, '--endpoints', endpoint, '--timeout-ms', '60000'])
+    const { code, stdout, stderr } = await runHere([...words, '--endpoints', endpoint, '--timeout', '60s'])
     assert.equal(code, 0, stderr)
     return stdout
   }

@@ -13,6 +13,8 @@ import { apiMembersOf, docBefore, exportsOf, flatten, isType, reachableFrom, typ
 const ENTRY_POINTS = ['index', 'client', 'edge', 'edge-web', 'live', 'proof'].map((name) => `src/${name}.ts`)
 const PUBLIC = [...new Set(ENTRY_POINTS.flatMap((path) => [...reachableFrom(path)]))]
 
+const isInternal = ({ module, start }: Declaration): boolean => docBefore(module, start).includes('@internal')
+
 type Doc = { readonly name: string; readonly text: string }
 
 function docsOf(of: Declaration): readonly Doc[] {
@@ -28,7 +30,7 @@ const DOCS = PUBLIC.flatMap(docsOf)
 for (const path of ENTRY_POINTS) {
   test(`${path} exports every type that its signatures mention`, () => {
     const exported = new Set(exportsOf(path).values())
-    const missing = [...reachableFrom(path)].filter((one) => isType(one) && !exported.has(one))
+    const missing = [...reachableFrom(path)].filter((one) => isType(one) && !exported.has(one) && !isInternal(one))
     assert.deepEqual(
       missing.map(({ name, module }) => `${name} of ${module.path}`),
       [],

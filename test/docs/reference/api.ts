@@ -3,7 +3,6 @@ import type { Node } from 'oxc-parser'
 import type { ApiMember, Declaration } from './declarations.ts'
 import { apiMembersOf, bodiesOf, docBefore, exportsOf, flatten, isType, mentionedBy } from './declarations.ts'
 import { code, page, table } from './markdown.ts'
-import { SOURCES } from './source.ts'
 
 type Topic = {
   readonly file: string
@@ -53,19 +52,11 @@ const TOPICS: readonly Topic[] = [
 
 type Item = { readonly name: string; readonly declaration: Declaration; readonly topic: Topic }
 
-/** The names that an entry point lists after its comment on internals. */
-function internalsOf(path: string): ReadonlySet<string> {
-  const { text = '' } = SOURCES.find((file) => file.path === path) ?? {}
-  const [, list = ''] = /^\/\/ Internals .*\nexport (?:type )?\{([^}]*)\}/m.exec(text) ?? []
-  return new Set(list.match(/\w+/g))
-}
-
 const ITEMS = new Map<Declaration, Item>()
 for (const topic of TOPICS) {
   const exported = [...exportsOf(`src/${topic.entry}.ts`)].sort(([a], [b]) => a.localeCompare(b, 'en'))
-  const internals = internalsOf(`src/${topic.entry}.ts`)
   for (const [name, declaration] of exported)
-    if (!internals.has(name) && !ITEMS.has(declaration) && topic.paths.test(declaration.module.path))
+    if (!ITEMS.has(declaration) && topic.paths.test(declaration.module.path))
       ITEMS.set(declaration, { name, declaration, topic })
 }
 

@@ -3,7 +3,6 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const ATTEMPTS = 'src/client/bullmq/attempts.ts'
 const JOB_STORE = 'src/client/bullmq/job-store.ts'
-const TAKES = 'src/client/bullmq/takes.ts'
 const QUICK_TESTS = 'src/client/bullmq/quick-jobs.long.test.ts'
 const TESTS = 'src/client/bullmq/backend.long.test.ts'
 
@@ -92,15 +91,6 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
     bug: 'a job whose deferred start was lost with its lease runs again uncounted',
     edits: [{ file: JOB_STORE, text: 'version > 1 &&', replacement: 'version > 2 &&' }],
     test: { file: QUICK_TESTS, name: 'a job that kills its worker at once has stalled, when its lease frees it' },
-  },
-  {
-    name: 'bullmq-defers-beside-older-worker',
-    bug: 'starts are deferred although a stall check of 0.7.0 would not count them',
-    edits: [{ file: TAKES, text: 'check.readsMarks !== true', replacement: 'check.readsMarks === false' }],
-    test: {
-      file: QUICK_TESTS,
-      name: 'no start is deferred while a worker of 0.7.0 checks for stalls, or after getNextJob',
-    },
   },
   {
     name: 'bullmq-lost-group-commit-fails-job',

@@ -3,33 +3,18 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const EDITION_MUTANTS: readonly Mutant[] = [
   {
-    name: 'second-edition-below-its-level',
-    bug: 'a server proposes an index that the previous release cannot decode',
-    edits: [
-      {
-        file: 'src/api/etcd/indexes.ts',
-        text: "predecessorOf(definition) ? 'secondEdition'",
-        replacement: "!definition ? 'secondEdition'",
-      },
-    ],
-    test: {
-      file: 'src/client/keys/indexes/editions.long.test.ts',
-      name: 'the first edition answers until the upgrade is finished and its successor is built',
-    },
-  },
-  {
     name: 'queries-wait-for-successor',
     bug: 'a stored index stops answering while its successor is built',
     edits: [
       {
         file: 'src/client/keys/indexes/editions.ts',
-        text: '(await this.#requests.isReady(predecessor, options))',
+        text: 'await this.#requests.isReady(predecessor, options)',
         replacement: 'predecessor === current',
       },
     ],
     test: {
       file: 'src/client/keys/indexes/editions.long.test.ts',
-      name: 'the first edition answers until the upgrade is finished and its successor is built',
+      name: 'the first edition answers until its successor is built',
     },
   },
   {

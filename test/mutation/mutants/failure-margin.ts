@@ -70,7 +70,7 @@ export const FAILURE_MARGIN_MUTANTS: readonly Mutant[] = [
     bug: 'the listing by which a drain decides omits servers that have only blobs',
     edits: DRAIN_IGNORES_BLOBS,
     scenario: 'mixed',
-    mix: { workloads: ['files'], operators: ['drain'] },
+    mix: { workloads: ['objects'], operators: ['drain'] },
     check: 'outcome',
     seeds: 400,
   },

@@ -158,7 +158,13 @@ export const LOCAL_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'local-read-after-revocation',
     bug: 'a share outlives a change of permissions',
-    edits: [{ file: 'src/cluster/member/requests/read-grants.ts', text: 'isPermitted() && ', replacement: '' }],
+    edits: [
+      {
+        file: 'src/cluster/member/requests/read-grants.ts',
+        text: 'isValid: isPermitted,',
+        replacement: 'isValid: () => isPermitted() || true,',
+      },
+    ],
     test: simulated('a client without a user loses its local reads when users are enabled'),
   },
   {

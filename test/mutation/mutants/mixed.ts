@@ -131,7 +131,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
-    mix: { workloads: ['devices'], operators: [] },
+    mix: { workloads: ['offline-clients'], operators: [] },
     check: 'token',
     seeds,
     needs: ({ plan }) => plan.some(({ kind }) => kind === 'wall-jump'),

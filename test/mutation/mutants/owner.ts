@@ -6,7 +6,6 @@ const SPACE_USERS = 'src/cluster/member/users/space-users.ts'
 const gateTest = (name: string) => ({ file: 'src/server/owner-gate.test.ts', name })
 const usersTest = (name: string) => ({ file: 'src/cluster/member/users/space-users.long.test.ts', name })
 const ONLY_OWNER = gateTest('a cluster without users serves only its owner, through any server')
-const UPGRADE = gateTest('an upgrade does not finish while it would lock out a client')
 
 export const OWNER_MUTANTS: readonly Mutant[] = [
   {
@@ -24,28 +23,10 @@ export const OWNER_MUTANTS: readonly Mutant[] = [
     test: ONLY_OWNER,
   },
   {
-    name: 'new-cluster-passes-for-upgraded',
-    bug: 'a new cluster is open until all its founders have started',
-    edits: [{ file: GATE, text: '!levels.awaitsInitialLevel()', replacement: 'true' }],
-    test: gateTest('a new cluster is closed before all its founders have started'),
-  },
-  {
     name: 'stream-outlives-users',
     bug: 'a stream that users admitted takes new watches after they are disabled',
     edits: [{ file: GATE, text: '!state.isOwner', replacement: 'false' }],
     test: gateTest('users take the place of the gate at once, and the key names no user'),
-  },
-  {
-    name: 'upgrade-locks-out-idle-client',
-    bug: 'an upgrade finishes although a client without a key is still connected',
-    edits: [{ file: 'src/server/anonymous-callers.ts', text: 'origins.size === 0 && ', replacement: '' }],
-    test: UPGRADE,
-  },
-  {
-    name: 'upgrade-admits-other-users',
-    bug: 'other users of the machine are admitted until an upgrade is finished',
-    edits: [{ file: GATE, text: "origin.kind === 'other-user'", replacement: 'false' }],
-    test: UPGRADE,
   },
   {
     name: 'every-local-user-is-owner',

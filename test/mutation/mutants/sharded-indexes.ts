@@ -270,12 +270,6 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
     inStore('a plain index ignores the compare of a search, as 0.10.0 does'),
   ),
   mutant(
-    'scope-without-level',
-    'an index with an option enters the log before its feature level',
-    ['src/protocol/wire/index-entries.ts', 'layout.scope !== undefined || wordsOfIndex', 'wordsOfIndex'],
-    inStore('an index with an option needs the feature search'),
-  ),
-  mutant(
     'child-keeps-dropped-index',
     'a child misses the build that follows a drop during the split',
     [SPLITS, "own === 'dropped' || (own", '(own'],

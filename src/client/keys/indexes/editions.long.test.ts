@@ -10,52 +10,42 @@ const keysOf = (entries: readonly { readonly key: string }[]) => entries.map(({ 
 const listed = async (client: Client) =>
   (await client.indexes()).map(({ fields, state }) => `${fields.join()} ${state}`).toSorted()
 
-clusterTest(
-  'the first edition answers until the upgrade is finished and its successor is built',
-  async ({ clients: [ann, bob], simulation }) => {
-    const people = ann.with<Person>({ prefix: 'p/', unique: [[lower('name')]] })
-    const [byName, byNote] = [people.index([lower('name')]), people.index([words(['note'])])]
-    await people.put('a', { name: 'Özlem', note: 'RE20260123' })
-    await people.put('b', { name: 'özlem' })
-    await assert.rejects(people.put('c', { name: 'ÖZLEM' }), TAKEN)
-    await ann.writeMany(Array.from({ length: 6_000 }, (_, n) => ann.with({}).op.put(`p/x${n}`, { name: `n${n}` })))
-    const counts = async () => [
-      await byName.where({ name: 'ÖZLEM' }).count(),
-      await ann.transact(async (tx) => (await tx.range(byNote.where().search('20260123'))).length),
-    ]
-    await byNote.build()
-    assert.deepEqual(await counts(), [1, 0])
-    const live = byNote.where().search('RE2026').follow()
-    await live.ready
-    assert.equal(keysOf(live.current.entries), 'a')
-    live.close()
-    assert.deepEqual(await listed(ann), ['[lower][v1]name ready', '[words][v1]note ready'])
+clusterTest('the first edition answers until its successor is built', async ({ clients: [ann, bob], simulation }) => {
+  const people = ann.with<Person>({ prefix: 'p/', unique: [[lower('name')]] })
+  const [byName, byNote] = [people.index([lower('name')]), people.index([words(['note'])])]
+  const raw = ann.with<Person>({ prefix: 'p/' })
+  const [oldName, oldNote] = [raw.index(['[lower][v1]name' as never]), raw.index(['[words][v1]note' as never])]
+  await Promise.all([oldName.build(), oldNote.build()])
+  await oldName.constrain()
+  await raw.put('a', { name: 'Özlem', note: 'RE20260123' })
+  await raw.put('b', { name: 'özlem' })
+  await ann.writeMany(Array.from({ length: 6_000 }, (_, n) => raw.op.put(`x${n}`, { name: `n${n}` })))
+  const counts = async () => [
+    await byName.where({ name: 'ÖZLEM' }).count(),
+    await ann.transact(async (tx) => (await tx.range(byNote.where().search('20260123'))).length),
+  ]
+  // Each of these calls starts a build, and does not wait for it.
+  assert.equal(await byName.where({ name: 'ÖZLEM' }).count(), 1)
+  await assert.rejects(people.put('c', { name: 'ÖZLEM' }), TAKEN)
+  assert.equal((await byNote.where().search('20260123').best()).length, 0)
+  await byNote.build()
+  await assert.rejects(byName.build(), { ...TAKEN, message: /"p\/a" and "p\/b"/ })
+  await simulation.sleep(1_000)
+  assert.deepEqual(await counts(), [2, 1])
+  await people.put('b', { name: 'özlem', note: 'still editable' })
+  await people.put('i', { name: 'Иван' })
+  await assert.rejects(people.put('j', { name: 'иван' }), TAKEN)
+  await assert.rejects(bob.put('p/j', '{"name":"иван"}'), TAKEN)
 
-    await bob.maintenance.finishUpgrade()
-    await simulation.sleep(1_000)
-    // Each of these calls starts a build, and does not wait for it.
-    assert.equal(await byName.where({ name: 'ÖZLEM' }).count(), 1)
-    assert.equal((await byNote.where().search('20260123').best()).length, 0)
-    await byNote.build()
-    await assert.rejects(byName.build(), { ...TAKEN, message: /"p\/a" and "p\/b"/ })
-    await simulation.sleep(1_000)
-    assert.deepEqual(await counts(), [2, 1])
-    await people.put('b', { name: 'özlem', note: 'still editable' })
-    await people.put('i', { name: 'Иван' })
-    await assert.rejects(people.put('j', { name: 'иван' }), TAKEN)
-    await assert.rejects(bob.put('p/j', '{"name":"иван"}'), TAKEN)
-
-    await people.index(['[words][v1]note' as never]).drop()
-    await byName.drop()
-    assert.deepEqual(await listed(ann), [
-      '[lower][v1]name dropped',
-      '[lower]name dropped',
-      '[words][v1]note dropped',
-      '[words]note ready',
-    ])
-  },
-  { beginsAsOlder: true },
-)
+  await people.index(['[words][v1]note' as never]).drop()
+  await byName.drop()
+  assert.deepEqual(await listed(ann), [
+    '[lower][v1]name dropped',
+    '[lower]name dropped',
+    '[words][v1]note dropped',
+    '[words]note ready',
+  ])
+})
 
 clusterTest(
   'a record that has both readings of a search comes once, also in a table',

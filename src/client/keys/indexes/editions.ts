@@ -1,6 +1,6 @@
 /**
- * Decides whether an index of the first edition answers in place of its successor: while the successor is being built,
- * and while the cluster's feature level does not allow it. The first use starts that build.
+ * Decides whether an index of the first edition answers in place of its successor, which it does while the successor is
+ * being built. The first use starts that build.
  */
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
@@ -17,10 +17,6 @@ const ASK_AGAIN_MS = 1_000
 const FINAL: EditionChoice = { usesPredecessor: false, isCreated: true, untilMs: Infinity }
 /** More than a space has indexes. */
 const MAX_DECISIONS = 2_048
-
-/** A server of 0.11.0 cannot decode the definition, and a later one refuses it until the upgrade is finished. */
-export const lacksEdition = (error: unknown): boolean =>
-  error instanceof SkeinError && (error.code === 'unimplemented' || error.code === 'protocol-error')
 
 export class EditionChoices {
   readonly #requests: Pick<IndexSource, 'isReady' | 'create'>
@@ -50,22 +46,19 @@ export class EditionChoices {
     options: CallOptions | undefined,
   ): Promise<EditionChoice> {
     if (await this.#requests.isReady(current, options)) return FINAL
-    const creation = wasCreated ? 'created' : await this.#create(current, options)
-    const usesPredecessor = creation === 'unsupported' || (await this.#requests.isReady(predecessor, options))
-    return { usesPredecessor, isCreated: creation === 'created', untilMs: this.#clock.monotonicMs() + ASK_AGAIN_MS }
+    const isCreated = wasCreated || (await this.#create(current, options))
+    const usesPredecessor = await this.#requests.isReady(predecessor, options)
+    return { usesPredecessor, isCreated, untilMs: this.#clock.monotonicMs() + ASK_AGAIN_MS }
   }
 
   /** A read must not fail for this write, as on a full disk. If no index can answer, its own query says why. */
-  async #create(
-    index: ViewDefinition,
-    options: CallOptions | undefined,
-  ): Promise<'created' | 'unsupported' | 'failed'> {
+  async #create(index: ViewDefinition, options: CallOptions | undefined): Promise<boolean> {
     try {
       await this.#requests.create(index, options)
-      return 'created'
+      return true
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      return lacksEdition(error) ? 'unsupported' : 'failed'
+      return false
     }
   }
 }

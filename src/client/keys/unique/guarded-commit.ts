@@ -4,7 +4,7 @@
  * The servers check the values (storage/mvcc/indexes/unique-values.ts). Each put only compares that its index is unique,
  * and if not, the client makes it so. That needs no cache, which a drop or a restore would outdate.
  *
- * Below the feature `uniqueIndexes`, or if the user may not change the index, the client checks them with guards. The first
+ * If the user may not change the index, the client checks them with guards. The first
  * attempt assumes that no other record has the values, and reads nothing. If a guard aborts it, the client reads who has
  * them, which also builds a missing index, and the next attempt's guards decide on that.
  *
@@ -40,8 +40,6 @@ const MAX_ASSUMED_CLAIMS_PER_PUT = 8
 
 /** How long a client keeps to its guards before it asks the servers again. */
 const GUARDING_MS = 60_000
-/** A server of 0.11.0 cannot decode the command. */
-const CANNOT_CONSTRAIN: ReadonlySet<string> = new Set(['unimplemented', 'protocol-error', 'permission-denied'])
 
 type Committer = UniqueHost & { readonly send: TxnCall; guardsUntilMs: number }
 
@@ -59,7 +57,7 @@ export function withUniqueGuards(host: UniqueHost, send: TxnCall): TxnCall {
     hasConstraints(request) ? commitGuarded(committer, request, options) : send(request, options)
 }
 
-/** Resolves with false if the servers cannot take the constraint yet, or not from this user. */
+/** Resolves with false if this user may not change the index. */
 export async function tryToConstrain(
   requests: Pick<IndexRequests, 'constrain'>,
   { definition }: Constraint,
@@ -69,7 +67,7 @@ export async function tryToConstrain(
     await requests.constrain(definition, options)
     return true
   } catch (error) {
-    if (error instanceof SkeinError && CANNOT_CONSTRAIN.has(error.code)) return false
+    if (error instanceof SkeinError && error.code === 'permission-denied') return false
     throw error
   }
 }

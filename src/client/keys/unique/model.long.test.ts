@@ -5,6 +5,7 @@ import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.
 import { SkeinError } from '../../../platform/base/index.ts'
 import { lower, type Client, type Operation, type Transaction } from '../../index.ts'
 import { runScene } from '../../simulated.testkit.ts'
+import { withoutConstraints } from './guards.testkit.ts'
 
 type User = { email?: string | null; team?: number; seat?: number; aliases?: string[] }
 type Users = ReadonlyMap<string, User>
@@ -120,37 +121,35 @@ async function checkModel(checksAll: boolean): Promise<void> {
     reaches: ['rejects', 'commits', 'edit of a duplicate', 'released value'],
   }
   await checkCases(cases, async (dice, reach) =>
-    runScene(
-      async ({ clients: [client] }) => {
-        // The servers get the constraints over two duplicates.
-        const twin = { email: 'x', team: 0, seat: 0, aliases: ['p'] }
-        let users: Users = new Map(checksAll ? KEYS.slice(0, 2).map((key) => [key, twin]) : [])
-        for (const key of users.keys()) await client.put(`u/${key}`, JSON.stringify(twin))
-        const edit = { type: 'put', key: 'a', user: twin, how: 'plain' } as const
-        if (checksAll) await transactionOf(client, { type: 'txn', exist: [], done: [edit], otherwise: [] }).commit()
-        if (checksAll) predict(users, [edit], reach, checksAll)
-        for (let round = 0; round < 250; round++) {
-          const txn = drawTxn(dice, KEYS, users, 2)
-          const { after, verdict } = predict(users, writesRun(txn, users), reach, checksAll)
-          const story = JSON.stringify({ users: [...users], txn })
-          reach(verdict)
-          try {
-            const { succeeded, results } = await transactionOf(client, txn).commit()
-            assert.notEqual(verdict, 'rejects', story)
-            assert.deepEqual({ succeeded, results }, resultsOf(txn, users), story)
-            users = after
-          } catch (error) {
-            if (!(error instanceof SkeinError) || error.code !== 'unique-violation') throw error
-            assert.notEqual(verdict, 'commits', story)
-          }
-          const stored = await client.with<User>({ prefix: 'u/' }).scan().all()
-          assert.deepEqual(new Map(stored.map(({ key, value }) => [key, value])), users, story)
+    runScene(async ({ clients: [client] }) => {
+      // The servers get the constraints over two duplicates.
+      const twin = { email: 'x', team: 0, seat: 0, aliases: ['p'] }
+      let users: Users = new Map(checksAll ? KEYS.slice(0, 2).map((key) => [key, twin]) : [])
+      for (const key of users.keys()) await client.put(`u/${key}`, JSON.stringify(twin))
+      const edit = { type: 'put', key: 'a', user: twin, how: 'plain' } as const
+      if (checksAll) await transactionOf(client, { type: 'txn', exist: [], done: [edit], otherwise: [] }).commit()
+      if (checksAll) predict(users, [edit], reach, checksAll)
+      for (let round = 0; round < 250; round++) {
+        const txn = drawTxn(dice, KEYS, users, 2)
+        const { after, verdict } = predict(users, writesRun(txn, users), reach, checksAll)
+        const story = JSON.stringify({ users: [...users], txn })
+        reach(verdict)
+        try {
+          const { succeeded, results } = await transactionOf(client, txn).commit()
+          assert.notEqual(verdict, 'rejects', story)
+          assert.deepEqual({ succeeded, results }, resultsOf(txn, users), story)
+          users = after
+        } catch (error) {
+          if (!(error instanceof SkeinError) || error.code !== 'unique-violation') throw error
+          assert.notEqual(verdict, 'commits', story)
         }
-      },
-      { beginsAsOlder: !checksAll },
-    ),
+        const stored = await client.with<User>({ prefix: 'u/' }).scan().all()
+        assert.deepEqual(new Map(stored.map(({ key, value }) => [key, value])), users, story)
+      }
+    }),
   )
 }
 
-test('a commit is rejected exactly if a put that runs would make a new duplicate', async () => checkModel(false))
+test('a commit is rejected exactly if a put that runs would make a new duplicate', async () =>
+  withoutConstraints(async () => checkModel(false)))
 test('the servers reject exactly the commits in which any put makes a new duplicate', async () => checkModel(true))

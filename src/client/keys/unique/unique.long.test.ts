@@ -6,6 +6,7 @@ import type { SkeinError } from '../../../platform/base/index.ts'
 import { codecs, connectClient, lower, type Client, type View } from '../../index.ts'
 import { numbers, queueOf, workOff } from '../../queue/workers.testkit.ts'
 import { clusterTest as newestTest, type Scene } from '../../simulated.testkit.ts'
+import { withoutConstraints } from './guards.testkit.ts'
 
 type User = { email?: string | null; visits?: number }
 
@@ -14,9 +15,9 @@ const usersOf = (client: Client): View<User> => client.with<User>({ prefix: 'u/'
 const emailsOf = async (client: Client): Promise<string> =>
   (await usersOf(client).scan().all()).map(({ key, value }) => `${key}=${value.email}`).join()
 
-/** Before an upgrade is finished, the client's guards do the servers' work. */
+/** For a user who may not change the index, the client's guards do the servers' work. */
 function guardsTest(name: string, tell: (scene: Scene) => Promise<void>): void {
-  newestTest(name, tell, { beginsAsOlder: true })
+  newestTest(name, async (scene) => withoutConstraints(async () => tell(scene)))
 }
 
 function clusterTest(name: string, tell: (scene: Scene) => Promise<void>): void {

@@ -7,7 +7,6 @@ import { createSimCluster, createSimulation } from '../../../lab/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { codecs, connectClient, type Client } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
-import { oldTake } from '../legacy-worker.testkit.ts'
 import { queueView } from '../key-layout.ts'
 
 const queueOf = (client: Client) => client.queue('q', codecs.text)
@@ -133,8 +132,8 @@ test('workers report that the cluster has no time, and start once the clock is s
 
 clusterTest('a job that a client has claimed by itself is free once that lease expires', async (scene) => {
   const [ann, bob] = scene.clients
-  await queueOf(ann).push('a')
-  assert.equal((await oldTake(bob, 'q'))?.value, 'a')
+  const id = await queueOf(ann).push('a')
+  await bob.put(`q/claims/${id}`, 'own', { lease: await bob.grantLease(15) })
   assert.equal(await queueOf(ann).tryTake(), undefined)
   scene.simulation.partition('bob', 'S1', { mode: 'reset' })
   assert.equal((await queueOf(ann).take({ timeoutMs: 30_000 })).value, 'a')

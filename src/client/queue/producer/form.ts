@@ -11,9 +11,9 @@ import { batchingIn } from '../settings.ts'
 import type { PushHost } from './addition.ts'
 import type { Form } from './push-plan.ts'
 
-export const KEYS_ONLY: Form = { enqueues: 'none', packs: false }
+export const KEYS_ONLY: Form = { enqueues: false, packs: false }
 
-/** How long to do without what the user's role, or the cluster's feature level, has ruled out. */
+/** How long to do without what the user's role has ruled out. */
 const REFUSED_RECHECK_MS = 60_000
 
 /** Servers may drop the index of a queue that has been empty for this long. */
@@ -26,7 +26,6 @@ export class FormFinder {
   /** The monotonic time from which to ask again. */
   #probeMs = 0
   #usedMs = Number.POSITIVE_INFINITY
-  #kindsRefusedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(host: PushHost) {
     this.#host = host
@@ -35,8 +34,7 @@ export class FormFinder {
   /** The form by the last responses. */
   known(): Form {
     const { mayEnqueue, isOn, isAutomatic, stored } = this.#host.batching
-    const enqueues = this.#host.clock.monotonicMs() < this.#kindsRefusedUntilMs ? 'ready' : 'all'
-    return mayEnqueue === true ? { enqueues, packs: isOn || (isAutomatic && stored === true) } : KEYS_ONLY
+    return mayEnqueue === true ? { enqueues: true, packs: isOn || (isAutomatic && stored === true) } : KEYS_ONLY
   }
 
   /** Asks the servers, unless they responded recently. Rejects on etcd, where no worker could run the jobs. */
@@ -54,11 +52,6 @@ export class FormFinder {
   onRefused(): void {
     Object.assign(this.#host.batching, { isOn: false, mayEnqueue: false })
     this.#probeMs = this.#host.clock.monotonicMs() + REFUSED_RECHECK_MS
-  }
-
-  /** For a cluster below the feature level `segmentKinds`. The next delayed and grouped jobs get keys of their own. */
-  onKindsRefused(): void {
-    this.#kindsRefusedUntilMs = this.#host.clock.monotonicMs() + REFUSED_RECHECK_MS
   }
 
   onEnqueued({ isBatched, isAutomatic = false }: EnqueueResponse): void {

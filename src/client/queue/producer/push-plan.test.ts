@@ -14,9 +14,9 @@ const KINDS = {
   huge: sized(MAX_SEGMENT_BYTES + 1),
 }
 const FORMS = {
-  narrow: { enqueues: 'none', packs: false },
-  unpacked: { enqueues: 'all', packs: false },
-  packed: { enqueues: 'all', packs: true },
+  narrow: { enqueues: false, packs: false },
+  unpacked: { enqueues: true, packs: false },
+  packed: { enqueues: true, packs: true },
 } as const satisfies Record<string, Form>
 
 /** Plans `2 plain, 1 named`, and describes it as `segment 2 + keys 1`, with `|` between transactions. */

@@ -17,13 +17,12 @@ import type { EagerTakes } from '../dispatch/eager-takes.ts'
 import { checkGroupedId } from '../groups.ts'
 import { ascendingParts, keyIn, makeId } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
-import { hasCode } from '../session.ts'
 import { addition, checkClaimable, type PushHost } from './addition.ts'
 import { enqueueOperation } from './enqueue.ts'
 import { FormFinder, isDenied, KEYS_ONLY } from './form.ts'
 import type { PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
 import { checkOptions, startOf } from './push-options.ts'
-import { isEnqueued, isPlain, planPushes, wantsKind, type Form, type Push, type PushStep } from './push-plan.ts'
+import { isEnqueued, isPlain, planPushes, type Form, type Push, type PushStep } from './push-plan.ts'
 import { replaceJob, replacingJob } from './replace.ts'
 
 export type Pusher = {
@@ -174,17 +173,11 @@ async function commit(
     )
     return result.succeeded ? result.results.flat() : []
   } catch (error) {
-    const again = async (some: readonly Push[], form = KEYS_ONLY): Promise<readonly Pushed[]> =>
-      send(producer, some, how, form).catch(failAll(some))
+    const again = async (some: readonly Push[]): Promise<readonly Pushed[]> =>
+      send(producer, some, how, KEYS_ONLY).catch(failAll(some))
     if (steps.some(({ type }) => type === 'segment') && isDenied(error)) {
       forms.onRefused()
       return again(pushes)
-    }
-    // A server of 0.11.0 finds such a segment invalid.
-    const hasKinds = steps.some((step) => step.type === 'segment' && step.pushes.some(wantsKind))
-    if (hasKinds && hasCode(error, 'unimplemented', 'invalid-request')) {
-      forms.onKindsRefused()
-      return again(pushes, forms.known())
     }
     // A role may cover `jobs/`, but not the metadata that another call's job has.
     if (!how.isOrdered && pushes.length > 1 && isDenied(error))

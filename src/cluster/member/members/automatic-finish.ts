@@ -1,6 +1,5 @@
 /**
- * Finishes the upgrade of embedded servers, which have no operator, once every member has run this version for a day,
- * or at the first use of a table.
+ * Finishes the upgrade of embedded servers, which have no operator, once every member has run this version for a day.
  *
  * Each member counts its own uptime in the file `upgrade`, and then consents in an `UpgradeNotice`. The file names the
  * process that wrote it, so the count restarts after any process that did not: that was a rollback. It is not part of
@@ -8,7 +7,7 @@
  *
  * The count also restarts while a process of the previous release shares the directory, which could not open it afterwards.
  */
-import { err, MAX_SUPPORTED_LEVEL, ok, text, utf8, type Done, type MemberId } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, ok, text, utf8, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { FIRST_POLL_MS, type StepDone } from '../../../platform/tasks/index.ts'
 import type { MemberState } from '../member.ts'
 
@@ -37,58 +36,27 @@ function saveUptime(member: MemberState, uptimeMs: number, done: Done<void>): vo
 }
 
 /** A peer's consent counts only while it is connected: an absent one may be starting the previous release. */
-function peersWithoutConsent(
-  { metadata, self, links, upgradeNotices }: MemberState,
-  consent: 'mayFinish' | 'mayFinishEarly',
-): readonly string[] {
+function peersWithoutConsent({ metadata, self, links, upgradeNotices }: MemberState): readonly string[] {
   const members = metadata()?.status().membership.members ?? []
-  const consents = (id: MemberId): boolean => links.isUp(id, 'control') && upgradeNotices.of(id)[consent]
+  const consents = (id: MemberId): boolean => links.isUp(id, 'control') && upgradeNotices.of(id).mayFinish
   return members.filter(({ id }) => id !== self && !consents(id)).map(({ id, name }) => name || id.toString(16))
-}
-
-const finishesByItself = ({ options }: MemberState): boolean =>
-  options.isEmbedded === true && options.autoFinishUpgrade !== false
-
-/** An application that uses tables cannot run on the previous release anyway. */
-export function confirmTables(member: MemberState, deadlineMs: number, done: Done<void>): void {
-  const { world, levels, links, upgradeNotices } = member
-  levels.confirm('tables', deadlineMs, (confirmed) => {
-    if (confirmed.ok || confirmed.error.code !== 'unimplemented') return done(confirmed)
-    if (!finishesByItself(member) || levels.awaitsInitialLevel()) return done(confirmed)
-    const obstacles = [
-      ...upgradeNotices
-        .anonymousCallers((peer) => links.isUp(peer, 'control'))
-        .map((at) => `the client without a key at ${at}`),
-      ...(upgradeNotices.own.mayFinishEarly ? [] : ['an older process or a client without a key on this server']),
-      ...peersWithoutConsent(member, 'mayFinishEarly').map((name) => `the member ${name}`),
-    ]
-    if (obstacles.length > 0) {
-      const message = `${confirmed.error.message}. It does not finish by itself because of ${obstacles.join(', and ')}`
-      return done(err({ ...confirmed.error, message }))
-    }
-    return levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, (raised) => {
-      if (raised.ok) world.diagnostics.log('info', 'upgrade-finished', { level: MAX_SUPPORTED_LEVEL })
-      done(raised)
-    })
-  })
 }
 
 export function startAutomaticFinish(member: MemberState): void {
   const { world, options, settings, levels, tasks, upgradeNotices } = member
-  if (!finishesByItself(member)) return
+  if (options.isEmbedded !== true || options.autoFinishUpgrade === false) return
   if (levels.current >= MAX_SUPPORTED_LEVEL || levels.isClusterNew()) return
   let uptimeMs: number | undefined
   let countedAtMs = world.clock.monotonicMs()
   let olderCallers = 0
   let reported = ''
-  upgradeNotices.announce({ mayFinishEarly: true })
 
   const remainingMs = (): number => (options.tuning?.finishAfterMs ?? FINISH_AFTER_MS) - (uptimeMs ?? 0)
   const isDue = (): boolean => !member.isGuest && !member.isClosed && remainingMs() <= 0
 
   const finish = (ended: StepDone, delayMs: number): void => {
     upgradeNotices.announce({ mayFinish: true })
-    const awaited = peersWithoutConsent(member, 'mayFinish')
+    const awaited = peersWithoutConsent(member)
     if (awaited.length > 0) {
       if (awaited.join() !== reported) world.diagnostics.log('info', 'upgrade-awaits', { members: awaited.join() })
       reported = awaited.join()
@@ -126,7 +94,7 @@ export function startAutomaticFinish(member: MemberState): void {
     uptimeMs = 0
     countedAtMs = world.clock.monotonicMs()
     if (member.isClosed) return
-    upgradeNotices.announce({ mayFinish: false, mayFinishEarly: olderCallers === 0 })
+    upgradeNotices.announce({ mayFinish: false })
     task.wake()
   }
   member.onOlderCaller = () => {

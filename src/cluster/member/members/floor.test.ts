@@ -56,7 +56,7 @@ clusterTest('until the rise, spaces that have a quorum serve reads, and refuse w
   const orders = clientOf(it, [alone.name]).space('orders')
   assert.equal(text((await orders.get('a'))?.value ?? EMPTY), 'before')
   assert.equal(await views.get(), 1)
-  const refusal = { code: 'no-leader', message: /before a quorum of servers has raised the cluster to level 52/ }
+  const refusal = { code: 'no-leader', message: /before a quorum of servers has raised the cluster to level 53/ }
   await assert.rejects(orders.put('a', 'refused'), refusal)
   await assert.rejects(views.add(10), refusal)
   const batch = {

@@ -2,7 +2,6 @@
 import { err, failure, LEVELS, MAX_SUPPORTED_LEVEL, ok, type Done } from '../../../platform/base/index.ts'
 import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
-import { confirmTables } from '../members/automatic-finish.ts'
 import type { MemberState } from '../member.ts'
 import { identify } from '../members/cluster-identity.ts'
 import type { Readiness } from '../members/readiness.ts'
@@ -34,7 +33,6 @@ type ServerMaintenance = Pick<
   | 'isDiskFull'
   | 'defragment'
   | 'confirmFeature'
-  | 'confirmTables'
   | 'usesFeature'
   | 'finishUpgrade'
   | 'identify'
@@ -53,8 +51,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull() || member.groups.lackRoomForSnapshot(),
     confirmFeature: levels.confirm,
-    confirmTables: (deadlineMs, done) => confirmTables(member, deadlineMs, done),
-    finishUpgrade: (deadlineMs, done) => finishUpgrade(member, deadlineMs, done),
+    finishUpgrade: (deadlineMs, done) => levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, done),
     usesFeature: (name) => levels.current >= LEVELS[name],
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
@@ -74,23 +71,6 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
       return whenCompactedHistoryRemoved(world.clock, replicas, () => purgeAndDefragment(member, done))
     },
   }
-}
-
-function finishUpgrade(member: MemberState, deadlineMs: number, done: Done<void>): void {
-  const { levels, links, upgradeNotices } = member
-  const closesGate = levels.current < LEVELS.ownerGate && member.metadata()?.auth.isEnabled !== true
-  const callers = closesGate ? upgradeNotices.anonymousCallers((peer) => links.isUp(peer, 'control')) : []
-  if (callers.length === 0) return levels.raise(MAX_SUPPORTED_LEVEL, deadlineMs, done)
-  const remedy =
-    'Give them the key that `skein auth key` prints, and wait a minute. Or enable users, or restart the servers with --allow-anonymous'
-  return done(
-    err(
-      failure(
-        'invalid-request',
-        `finishing the upgrade would lock out the clients at ${callers.join(', ')}, which have no key. ${remedy}`,
-      ),
-    ),
-  )
 }
 
 const STOPPING = failure('stopping', 'the server is stopping')

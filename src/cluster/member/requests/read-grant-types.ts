@@ -15,7 +15,6 @@ export type ReadGrant = {
   readonly memberId: MemberId
   readonly readable: KeyRanges
   readonly hasUsers: boolean
-  readonly hasTables: boolean
 }
 
 /** `onEnd` is called when the share ends, if this call has begun it. Then it has the id `shareId`. */

@@ -2,7 +2,6 @@
  * Lets the thread that embeds this server read a space directly. A grant names the keys that one caller may read. It lasts
  * as long as the replica's share, which ends with the batch that changes any user, role or permission.
  */
-import { LEVELS } from '../../../platform/base/index.ts'
 import type { Timer } from '../../../platform/world/index.ts'
 import { keyRange, type KeyRanges, type Replica } from '../../../replication/replica/index.ts'
 import type { Share } from '../../../storage/engine/index.ts'
@@ -12,7 +11,7 @@ import type { ServedSpace } from '../served-space.ts'
 import type { Credentials, Users } from '../users/users.ts'
 import type { GrantReads, GrantRequest, ReadGrant } from './read-grant-types.ts'
 
-type Shared = Pick<ReadGrant, 'shareId' | 'readCount' | 'hasTables'> & { readonly share: Share }
+type Shared = Pick<ReadGrant, 'shareId' | 'readCount'> & { readonly share: Share }
 
 /** With fewer reads in a period, writes are no longer repeated in shared memory, and that is freed. */
 const MIN_READS = 8
@@ -43,7 +42,7 @@ function watchPermissions(replica: Replica, home: Metadata): () => boolean {
 }
 
 export function createReadGrants(
-  { world, self, levels }: MemberState,
+  { world, self }: MemberState,
   { replica, space, clusterId }: ServedSpace,
   home: Metadata,
   users: Users,
@@ -54,12 +53,10 @@ export function createReadGrants(
     const memory = world.sharedMemory
     if (memory === undefined) return undefined
     const readCount = new Int32Array(memory.allocate(4))
-    const hasTables = (): boolean => levels.current >= LEVELS.tables
-    const hadTables = hasTables()
     const isPermitted = watchPermissions(replica, home)
     let timer: Timer | undefined
     const share = replica.share({
-      isValid: () => isPermitted() && hasTables() === hadTables,
+      isValid: isPermitted,
       onEnd() {
         timer?.cancel()
         shared = undefined
@@ -73,7 +70,7 @@ export function createReadGrants(
       )
     }
     checkLater()
-    return { share, shareId, readCount, hasTables: hadTables }
+    return { share, shareId, readCount }
   }
 
   return (request) => {

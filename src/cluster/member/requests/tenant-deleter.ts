@@ -1,5 +1,5 @@
 /** The leader deletes the records of tenants that are marked as being deleted, one small transaction at a time. */
-import { err, LEVELS, ok } from '../../../platform/base/index.ts'
+import { err, ok } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { TXN_REQUEST } from '../../../protocol/etcd/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
@@ -11,8 +11,6 @@ type Planning = ReturnType<Tenants['nextBatch']>
 type Batch = NonNullable<ReturnType<Planning['next']>['value']>
 
 const POLL_MS = 250
-/** An upgrade may stay unfinished for weeks. */
-const LEVEL_POLL_MS = 5_000
 const BACKOFF = { firstMs: 100, longestMs: 2_000 } as const
 
 export type TenantDeleter = {
@@ -22,7 +20,7 @@ export type TenantDeleter = {
 }
 
 export function startTenantDeleter(
-  { world: { clock }, settings, tasks, levels, storageGuard }: MemberState,
+  { world: { clock }, settings, tasks, storageGuard }: MemberState,
   replica: Replica,
   space: DeletingSpace,
 ): TenantDeleter {
@@ -69,7 +67,6 @@ export function startTenantDeleter(
   const step = (ended: StepDone): void => {
     if (!hasWork()) return stop()
     if (replica.refusalOfClients() !== undefined) return ended(ok(), POLL_MS)
-    if (levels.current < LEVELS.tables) return ended(ok(), LEVEL_POLL_MS)
     const tenants = replica.store.deletedTenants
     if (planning?.tenants !== tenants) planning = { tenants, work: tenants.nextBatch(maxKeys) }
     const { done, value: batch } = planning.work.next()

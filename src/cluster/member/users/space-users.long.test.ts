@@ -198,16 +198,3 @@ usersTest('a write that races with `auth disable` of its space is still authoriz
   await writers
   assert.equal(await root.space('billing').get('a'), undefined)
 })
-
-usersTest(
-  'before an upgrade is finished, only root uses an open space',
-  { server: { beginsAsOlder: true } },
-  async (it) => {
-    const root = await enable(it)
-    await assertCodes(it, 'billing', undefined, 'who? who? who? who? who? who? who? who?')
-    await assert.rejects(root.spaces.allow('billing', 'ann', 'read'), /skein upgrade finish/)
-    await root.maintenance.finishUpgrade()
-    await root.spaces.allow('billing', 'ann', 'read')
-    await assertCodes(it, 'billing', ANN, 'ok ok no no no no no no')
-  },
-)

@@ -37,7 +37,7 @@ test('a restored cluster keeps its leader zones, is not linked, and fails the no
 })
 
 test('forms upload, their objects are read in public, and a lifecycle rule expires others', async () => {
-  await reach({ workloads: ['files'], operators: ['compact'] }, ['files public', 'files expiring'])
+  await reach({ workloads: ['objects'], operators: ['compact'] }, ['objects public', 'objects expiring'])
 })
 
 test('runs race, read in job.transact, and miss no wake-up while an operator undoes their queues', async () => {
@@ -90,23 +90,15 @@ test('sharded indexes and searches agree with their records through splits, besi
   ])
 })
 
-test('a restore by value is refused before the upgrade is finished, as its dry run predicts', async () => {
-  const mix = { workloads: ['lease', 'queries'], operators: ['floor', 'restore'], release: '0.3.0' } as const
-  const drawn = MIXED.draw(701_000_018, { mix: { ...mix, hasUsers: true, sharesDefault: true } })
-  const { problems, tally } = await MIXED.run(drawn, { yieldMacrotask })
-  assert.deepEqual(problems, [])
-  assert.ok((tally['restore refusals'] ?? 0) >= 2, JSON.stringify(tally))
-})
-
-test('tables are refused until the upgrade is finished', async () => {
-  await reach({ workloads: ['tables'], operators: ['upgrade'], release: '0.11.0' }, [
-    'tables refusals',
+test('tables work while the upgrade is finished', async () => {
+  await reach({ workloads: ['tables'], operators: ['upgrade'], release: '0.12.0' }, [
+    'tables transfers',
     'tables reports',
   ])
 })
 
 test('sharded indexes work while the upgrade is finished', async () => {
-  await reach({ workloads: ['sharded-indexes'], operators: ['upgrade'], release: '0.11.0' }, [
+  await reach({ workloads: ['sharded-indexes'], operators: ['upgrade'], release: '0.12.0' }, [
     'sharded-indexes pages',
     'sharded-indexes searches',
   ])

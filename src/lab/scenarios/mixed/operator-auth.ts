@@ -11,7 +11,7 @@ export const AUTH: MixedOperator = {
   name: 'auth',
   rounds: 2,
   needsPasswords: true,
-  cannotOverlap: { files: 'enabling authentication invalidates the access keys that the workload signs with' },
+  cannotOverlap: { objects: 'enabling authentication invalidates the access keys that the workload signs with' },
   start: (operator) => ({ act: async (round) => (round === 1 ? enable(operator) : changeRoles(operator)) }),
 }
 

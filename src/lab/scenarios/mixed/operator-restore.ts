@@ -167,7 +167,7 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
     // An earlier run may have completed the restore.
     allows: (error) =>
       // The writer decides whether the space counts as used.
-      lacksSkips(operator, error) ? 'race' : error.code === 'already-exists' && (isFilled || runs > 1),
+      error.code === 'already-exists' && (isFilled || runs > 1),
     tookEffect: () => !isFilled,
     checkDone: async (_report, isFirst) => differences(!isFirst),
     async state() {
@@ -178,7 +178,7 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
       return (await insist(async () => revisionsOf(client, name, kind, (key) => writer.keys.has(key)))).join('\n')
     },
   })
-  if (result.type === 'stuck' || (result.type === 'refused' && lacksSkips(operator, result.error))) return undefined
+  if (result.type === 'stuck') return undefined
   count(`${kind}Restores`)
   const problems = await differences(result.wasInterrupted)
   const isByValue = lines.some((line) => line.includes('restored by value'))
@@ -197,10 +197,6 @@ const savedRevisionOf = ({ snapshot, source }: Job): number =>
 
 /** An earlier run may have completed the restore. */
 const isInUse = ({ code }: SkeinError): boolean | 'race' => code === 'already-exists' && 'race'
-
-/** A restore by value needs this release's level, which a cluster of an earlier one has only after `upgrade finish`. */
-const lacksSkips = ({ mix }: OperatorStage, { code, message }: SkeinError): boolean =>
-  mix.release !== undefined && code === 'unimplemented' && message.startsWith('cannot skip the revisions')
 
 async function resumeAbandoned(operator: OperatorStage, backups: OperatorBackups, job: Job): Promise<void> {
   const { client, insist, perform, report } = operator
@@ -238,10 +234,8 @@ async function restoreBesideWorker(
     if (stopWorker !== undefined && !process.paused) simulation.at(simulation.nowMs + CALL_GAP_MS, process.pause())
   })
   const checkTokens = await tokenCheckOf(operator, job)
-  const allows = (error: SkeinError): boolean | 'race' =>
-    lacksSkips(operator, error) ? !operator.mix.operators.includes('upgrade') || 'race' : isInUse(error)
-  const result = await operator.perform({ ...command, isAuxiliary: true, allows })
-  const hasRestored = result.type === 'done' || (result.type === 'refused' && !lacksSkips(operator, result.error))
+  const result = await operator.perform({ ...command, isAuxiliary: true, allows: isInUse })
+  const hasRestored = result.type === 'done' || result.type === 'refused'
   const isReordered = lines.some((line) => line.includes('out of order'))
   await stopWorker?.(hasRestored ? { isReordered } : undefined)
   if (hasRestored) await checkTokens(command.title)

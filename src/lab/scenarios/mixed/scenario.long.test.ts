@@ -47,7 +47,7 @@ test('a new workload or operator changes no case whose parts are named', (t) => 
 })
 
 test('servers get the options that a workload draws for each seed', () => {
-  assert.equal(serverOptionsOf({ workloads: ['files'], operators: [] }, 1).tuning?.files?.dayMs, DAY_MS)
+  assert.equal(serverOptionsOf({ workloads: ['objects'], operators: [] }, 1).tuning?.files?.dayMs, DAY_MS)
 })
 
 test('an operator whose commands are all refused overlaps nothing, and fails the run', async (t) => {

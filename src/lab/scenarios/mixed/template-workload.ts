@@ -1,5 +1,4 @@
 /** Makes a workload of `mixed` from a scenario's template. */
-import { originalScenarioName } from '../../original-names.ts'
 import type { Stage } from '../../run-case.ts'
 import { type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
 import { insist } from './retry.ts'
@@ -16,7 +15,7 @@ export function fromTemplate<State>(
   { revertible, checkRestored, ...more }: Additions<State> = {},
 ): MixedWorkload {
   const { server } = template
-  const name = originalScenarioName(template.name)
+  const name = template.name
   return {
     name,
     ...(server !== undefined && { server }),

@@ -9,7 +9,7 @@ import { text } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import type { OperationContext, ScenarioTemplate } from '../scenario-template.ts'
 import { spaceOf } from './operator.ts'
-import { hasCode, unless } from './retry.ts'
+import { hasCode } from './retry.ts'
 import { fromTemplate } from './template-workload.ts'
 import type { MixedWorkload } from './workload.ts'
 
@@ -60,13 +60,10 @@ async function report(client: Client, { stage, tally }: TablesState): Promise<vo
   tally.reports++
 }
 
-const reportIfUpgraded = async (client: Client, state: TablesState): Promise<boolean> =>
-  (await report(client, state).then(() => true, unless('unimplemented'))) === true
-
 async function checkRestored(client: Client, state: TablesState): Promise<void> {
   // A writer beside a restore replaces some values with plain text.
   const { kvs } = await client.range({ prefix: '~' })
-  if (!kvs.some(({ value }) => text(value).startsWith('live '))) await reportIfUpgraded(client, state)
+  if (!kvs.some(({ value }) => text(value).startsWith('live '))) await report(client, state)
 }
 
 async function compare({ client, integer }: OperationContext, tenant: string, state: TablesState): Promise<void> {
@@ -118,14 +115,14 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
       await Promise.all([deleting, turn.sleep(turn.integer(2, 20)).then(async () => report(turn.client, state))])
       state.tally.deletions++
     } catch (error) {
-      // The tenant is being deleted, or the cluster's upgrade is unfinished.
-      if (!hasCode(error, 'precondition-failed', 'unimplemented')) throw error
+      // The tenant is being deleted.
+      if (!hasCode(error, 'precondition-failed')) throw error
       state.tally.refusals++
     }
     return undefined
   },
   async settle(client, state) {
-    if (!(await reportIfUpgraded(client, state))) return
+    await report(client, state)
     await migrate(client, state, undefined)
     await report(client, state)
     const leaving = client.tenant(TENANTS[0])

@@ -1,5 +1,4 @@
 /** The workloads that `mixed` draws from. Most are those of the scenarios for single features. */
-import { originalScenarioName } from '../../original-names.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { BANK } from '../bank.ts'
@@ -39,7 +38,7 @@ const BULLMQ_CHANCE = 0.4
 
 /** Also runs transactions across shards, in a space of their own. */
 const startSharded: MixedWorkload['start'] = (stage, { clients }) => {
-  const within = startTemplate(SHARDED_KEYS, stage, clients, originalScenarioName(SHARDED_KEYS.name))
+  const within = startTemplate(SHARDED_KEYS, stage, clients, SHARDED_KEYS.name)
   const across = startTemplate(CROSS_SHARD_KEYS, stage, clients, CROSS_SHARD_KEYS.name)
   return {
     clients: { ...within.clients, ...across.clients },

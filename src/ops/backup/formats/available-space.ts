@@ -111,7 +111,6 @@ export async function restorePermissions(client: Client, name: string, record: U
   const decoded = SPACE_USERS_RESPONSE.decode(record)
   if (!decoded.ok) throw new SkeinError(decoded.error)
   const missingUsers: string[] = []
-  // Before level 53, a cluster cannot even list the users of a strong space.
   if (decoded.value.users.every(({ right }) => right === PROTECTED_SPACE.right)) return missingUsers
   const userNames = new Set((await usersOf(client, name)).map((user) => user.name))
   for (const { name: user, right: number } of decoded.value.users) {

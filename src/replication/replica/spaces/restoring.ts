@@ -115,9 +115,6 @@ export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false
   return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
 }
 
-/** Whether a result of `recordToRestore` needs the feature `uniqueIndexes`. */
-export const isUniqueIndex = (record: BackupPair): boolean => indexOf(record)?.isUnique === true
-
 /** The index that a backup's record defines. It shares no memory with that record. */
 export function indexIn({ key, value }: BackupPair): IndexRecord | undefined {
   return indexOf({ key: key.subarray(SPACE_BYTES), value })

@@ -45,7 +45,6 @@ function countingStore() {
         revision: 0,
         withCount: false,
         withIncomplete: false,
-        knowsTotal: true,
         terms: [],
       }
       const cursor = store.read({

@@ -8,7 +8,6 @@ import type { EntryInterval, IndexResponse } from '../../../protocol/wire/index.
 import {
   ALL_ENTRIES,
   encodeRecord,
-  featureOfIndex,
   headOfPartition,
   INDEX_COMPARE,
   INDEX_COUNT_GUARD,
@@ -56,7 +55,6 @@ function open(
     revision: 0,
     withCount: true,
     withIncomplete: true,
-    knowsTotal: true,
     terms: [],
   }
   const interval = { from: fromLatin1(from), to: fromLatin1(to) }
@@ -200,11 +198,6 @@ test('a plain index ignores the compare of a search, as 0.10.0 does', () => {
   const compare = { definition: PLAIN, ...ALL_ENTRIES, count: 0, revision: replica.store.revision }
   assert.equal(replica.holds(INDEX_COMPARE.encode(compare)), true)
   assert.equal(replica.holds(INDEX_SEARCH_COMPARE.encode({ ...compare, terms: [], isCount: false })), false)
-})
-
-test('an index with an option needs the feature search', () => {
-  for (const option of ['[each 1]t/', '[all]t/', '[flat]'])
-    assert.equal(featureOfIndex({ prefix: EMPTY, fields: [option, 'n'] }), 'search')
 })
 
 test('the progress of a build shows a tenant no other key', () => {

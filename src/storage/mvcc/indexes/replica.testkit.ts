@@ -81,7 +81,6 @@ export class IndexedReplica {
       ...shape,
       terms: (shape.terms ?? []).map(fromLatin1),
       withIncomplete: false,
-      knowsTotal: true,
     })
   }
 

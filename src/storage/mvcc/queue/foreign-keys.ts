@@ -1,6 +1,6 @@
 /**
  * Keeps an application's keys out of the sections whose keys a queue runs and deletes. It works like a foreign key
- * constraint, so it holds for every writer, and clients of 0.11.0 satisfy it: a job has a generated id, or its metadata.
+ * constraint, so it holds for every writer: a job has a generated id, or its metadata.
  *
  * Once a queue is guarded, a put that would create any other key there is rejected. A queue whose backfill finds one
  * under `jobs/` is not registered, so no worker takes it.
@@ -79,7 +79,7 @@ const nameOf = ({ queue }: QueueKey): string => excerpt(text(queue.prefix.subarr
 const keyOf = ({ queue, section, id }: QueueKey): string => excerpt(text(sectionKey(queue.prefix, section, id)))
 
 function foreignPut(found: QueueKey): Failure {
-  const remedy = 'use another prefix, or push jobs with a client of 0.11.0 or newer whose role covers the whole queue'
+  const remedy = 'use another prefix, or push jobs as a user whose role covers the whole queue'
   return failure('invalid-request', `the key ${keyOf(found)} belongs to the queue ${nameOf(found)}: ${remedy}`)
 }
 
