@@ -38,7 +38,7 @@ export function simulateLocalStores(world: World, server: RunningServer, onRead?
         // Like a message between threads, it comes later than the end itself.
         const onEnd = (): void => void world.clock.setTimer(1, () => stores.onEnded(shareId))
         const grant = server.grantReads(space, { by: { metadata }, shareId, onEnd })
-        resolve(grant && stores.open(grant))
+        resolve(grant && stores.open(grant, () => world.clock.wallMs()))
       }),
     )
 }

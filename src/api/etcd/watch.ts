@@ -80,8 +80,11 @@ export function createWatchService(world: World, requests: Requests, options: Wa
 }
 
 function rejectionOf(call: StreamCall, requests: Requests): Failure | undefined {
-  const isAlone = wantsLeader(call) && requests.status().leader === undefined
-  return isAlone ? failure('no-leader', 'cannot open the watch: this server knows no leader') : undefined
+  if (!wantsLeader(call)) return undefined
+  const isAlone = requests.status().leader === undefined
+  return isAlone
+    ? failure('no-leader', 'cannot open the watch: this server knows no leader')
+    : requests.ownerLeaseLoss?.()
 }
 
 /** Caches the encoded response header per revision until the end of the turn. */

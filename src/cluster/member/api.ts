@@ -12,6 +12,7 @@ import {
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { Compactor } from './storage/compactor.ts'
 import { compactorHostOf, keepsAll } from './storage/compactor-host.ts'
+import { leaderLossOf } from './groups/leaderless.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
 import { startTenantDeleter } from './requests/tenant-deleter.ts'
 import { startIndexBuilder } from './requests/index-builder.ts'
@@ -61,13 +62,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const traffic = new Traffic(world.cpu)
   member.traffic.groups.set(replica.group, traffic)
   const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
-  const leases = createLeaseRequests(
-    world,
-    requestTimeoutMs,
-    replica,
-    users,
-    member.options.archiveHooks?.beforeRenewal,
-  )
+  const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
   const unpacker = startJobUnpacker(member, replica)
   const stored = trackStoredBytes(member, copy)
@@ -114,7 +109,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     queueWithPackedOptions: (keys, revision) => replica.store.queues.packing.queueWithOptions(keys, revision),
     awaitJob: (queue, wake, spare) => jobs.wait(queue, wake, spare),
     minLeaseTtl: minLeaseTtlSeconds(electionTimeoutMs, heartbeatIntervalMs),
-    onLeaderless: (lost) => leaderless.on(lost),
+    ...leaderLossOf(leaderless, member.options.archiveHooks?.ownerLease),
     ...createMemberRequests(member, home),
     moveLeader: createMoveLeader(member, copy),
     ...createServerMaintenance(member),

@@ -62,6 +62,7 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
     clocks: () => clocks.votersClocks(),
     distanceTo: (server) => distanceTo(context, server),
     floorRefusal: levels.floorRefusal,
+    ownerLease: context.options.archiveHooks?.ownerLease,
     ...historyCallbacks(histories),
     onOutdated: (evidence) => member.lineage.stopOutdated(evidence),
   })

@@ -155,6 +155,8 @@ export interface Requests {
   readonly minLeaseTtl: number
   /** Calls `lost` whenever the leader has been unknown long enough that clients should fail over. */
   onLeaderless(onLost: () => void): () => void
+  /** See `OwnerLease.loss`. Absent without a local replica. */
+  readonly ownerLeaseLoss?: () => Failure | undefined
   /** Lists the members. With `linearizable`, a leader confirms first that the list is the newest. */
   members(linearizable: boolean, deadlineMs: number, done: (result: Result<ListedMembers>) => void): void
   /**

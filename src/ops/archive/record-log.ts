@@ -49,8 +49,9 @@ export class RecordLog {
     return this.#head
   }
 
-  get hasLease(): boolean {
-    return !this.#head.state.isAlone || this.#unconfirmedMs() < LEASE_MS
+  /** For this long no other server can claim the archive. */
+  leaseMs(): number {
+    return this.#head.state.isAlone ? LEASE_MS - this.#unconfirmedMs() : Infinity
   }
 
   /** `contentAt` gets the record's number and the head before it. It is called again if a request takes that number. */

@@ -1,12 +1,13 @@
 /** Continuous backup as a server sees it: before it opens its directory, before it listens, and while it runs. */
 import { CLUSTER_KEY_FILE, type ArchiveHooks, type ArchiveSource } from '../../cluster/member/index.ts'
-import { err, failure, ok, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Done, type Failure } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { count } from '../health/index.ts'
 import { contentOf } from './data-directory.ts'
 import { fillEmptyDirectory, restoresItself, type StartContext } from './empty-directory.ts'
 import { listNames } from './local-chunks.ts'
 import { LocalStateFile, type Supersedable } from './local-state.ts'
+import { ArchiveLease } from './owner-lease.ts'
 import type { RestoreReport } from './restore.ts'
 import type { ArchiveSettings } from './settings.ts'
 import { standingOf, type Standing } from './standby.ts'
@@ -54,14 +55,13 @@ export function openServerBackup(context: StartContext, settings: ArchiveSetting
 const NEW_CLUSTER_KEY =
   'the restored store has a new cluster key, so its S3 access keys, presigned links and tokens must be issued again. To keep them, set `clusterKey`, or encrypt the archive with `backup.key`'
 
-const UNCONFIRMED = failure('no-leader', 'this server cannot tell whether another has taken over its archive')
-
 class Backup implements ServerBackup {
   readonly hooks: ArchiveHooks
   readonly blobWorld: World
   readonly #context: StartContext
   readonly #restored: RestoreReport | undefined
   readonly #writer: ArchiveWriter
+  readonly #lease: ArchiveLease | undefined
   readonly #local: LocalStateFile
   /** The directory's note, for as long as it has served nothing since. */
   #note: Supersedable | undefined
@@ -88,7 +88,9 @@ class Backup implements ServerBackup {
       warn: (code, message, isFinal) => this.#warn(code, message, isFinal),
       onYield: (reason) => world.endOfTurn(() => this.#yield(reason)),
       onRefused: (reason) => this.#onRefused(reason, settings.handOver),
+      onLease: () => this.#onLease(),
     }))
+    this.#lease = writer.ackMode === 'open' ? undefined : new ArchiveLease(world, writer)
     this.blobWorld = {
       ...world,
       disk: writer.chunks.observe(world.disk, (path, proceed) => writer.beforeChunk(path, proceed)),
@@ -103,12 +105,7 @@ class Backup implements ServerBackup {
         settle(world, writer.recordGrowth(leftMs(deadlineMs)), (recorded) =>
           done(recorded.ok ? recorded : { ok: false, error: cannotGrow(recorded.error) }),
         ),
-      beforeRenewal: (deadlineMs, done) => {
-        if (writer.mayRenew) return done(ok())
-        return settle(world, writer.confirmOwner(leftMs(deadlineMs)), (confirmed) =>
-          done(confirmed.ok && confirmed.value ? ok() : err(UNCONFIRMED)),
-        )
-      },
+      ownerLease: this.#lease,
       beforeClose: (proceed) => settle(world, this.#close(), () => local.whenIdle(proceed)),
     }
   }
@@ -161,6 +158,12 @@ class Backup implements ServerBackup {
     if (this.#local.current.supersedable !== undefined) await this.#local.change({ supersedable: undefined })
     this.#note = undefined
     writer.holdWrites()
+    this.#lease?.enforce()
+  }
+
+  #onLease(): void {
+    const lease = this.#lease
+    if (lease !== undefined) this.#context.world.endOfTurn(() => lease.update())
   }
 
   /** An image may take long, so this waits for as long as the target answers. */

@@ -19,6 +19,8 @@ export type WriterHost = {
   readonly warn: (code: WarningCode, message: string, isFinal?: boolean) => void
   /** The server must stop, because another one has its archive, or is about to. */
   readonly onYield: (reason: Failure) => void
+  /** The lease on the archive may have been renewed, or have expired. */
+  readonly onLease: () => void
   /** The writer has stopped by itself. */
   readonly onRefused: (reason: Failure) => void
 }

@@ -6,4 +6,6 @@ export const PUBLISHED = {
   indexVersion: 3,
   isWhole: 4,
   isAlone: 5,
+  /** The wall time at which the `OwnerLease` expires. Readers check it, because the server's thread may be stalled. */
+  ownedUntilMs: 6,
 } as const

@@ -114,6 +114,22 @@ export function propose(replica: ReplicaState, request: ProposalRequest, done: (
   replica.schedule()
 }
 
+/** Whether no successor can have acknowledged a write so far: see `OwnerLease`. */
+export const isOwner = ({ environment }: ReplicaState): boolean =>
+  (environment.ownerLease?.remainingMs() ?? Infinity) > 0
+
+/** Runs `proceed` once this server is known not to have been replaced before this call. */
+export function asOwner(
+  replica: ReplicaState,
+  deadlineMs: number,
+  fail: (result: Result<never>) => void,
+  proceed: () => void,
+): void {
+  const { ownerLease } = replica.environment
+  if (ownerLease === undefined || replica.isClosed || isOwner(replica)) return proceed()
+  return ownerLease.confirm(deadlineMs, (confirmed) => (confirmed.ok ? proceed() : fail(confirmed)))
+}
+
 /** Calls `done` once the local state contains every write that was acknowledged before this call. */
 export function confirmRead(
   replica: ReplicaState,

@@ -35,8 +35,9 @@ export function trackSolitude(raft: Pick<Raft, 'basicStatus' | 'status'>, applie
 }
 
 export function shareState(replica: ReplicaState, owner: ShareOwner): Share | undefined {
-  const { applier, environment, options, raft } = replica
+  const { applier, environment, options, raft, world } = replica
   const { store } = applier
+  const { ownerLease } = environment
   const isAlone = trackSolitude(raft, () => environment.engine.appliedIndex(options.group))
   const describe = (numbers: Float64Array): boolean => {
     numbers[PUBLISHED.revision] = store.revision
@@ -45,14 +46,19 @@ export function shareState(replica: ReplicaState, owner: ShareOwner): Share | un
     numbers[PUBLISHED.indexVersion] = store.indexVersion()
     numbers[PUBLISHED.isWhole] = Number(applier.ifWhole() !== undefined)
     numbers[PUBLISHED.isAlone] = Number(isAlone())
+    numbers[PUBLISHED.ownedUntilMs] =
+      ownerLease === undefined ? Infinity : world.clock.wallMs() + ownerLease.remainingMs()
     return applier.store === store && isReadable(replica) && owner.isValid()
   }
   if (replica.share !== undefined || !isReadable(replica)) return undefined
+  const stopListening = ownerLease?.onUpdate(() => replica.share?.publish())
   const onEnd = (): void => {
+    stopListening?.()
     replica.share = undefined
     owner.onEnd()
   }
   const part = { interval: spaceInterval(options.space), has: sharedKeysOf(options.space), describe, onEnd }
   replica.share = environment.engine.share?.(part)
+  if (replica.share === undefined) stopListening?.()
   return replica.share
 }

@@ -169,6 +169,19 @@ export type ReplicaEnvironment = {
   readonly distanceTo?: (replica: MemberId) => number | undefined
   /** Called once the WAL has the group. The replica neither votes nor acknowledges anything until `start` is called. */
   readonly beforeStart?: (start: () => void) => void
+  readonly ownerLease?: OwnerLease | undefined
+}
+
+/** Fences a server that one outside its Raft groups can replace, by restoring its archive. No quorum would notice that. */
+export interface OwnerLease {
+  /** For this long no successor can serve. Infinity while the server has peers. */
+  remainingMs(): number
+  /** Renews an expired lease. Errors: no-leader. */
+  confirm(deadlineMs: number, done: (result: Result<void>) => void): void
+  /** Defined once the lease has been expired for so long that streams should fail over. */
+  loss(): Failure | undefined
+  /** Calls `listener` after each renewal, and every second. Returns an unsubscribe function. */
+  onUpdate(listener: () => void): () => void
 }
 
 /** `roomBytes` of a Raft snapshot's keys and values fitted on the disk of the follower `to`, and the rest did not. */

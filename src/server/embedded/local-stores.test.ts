@@ -21,7 +21,11 @@ const versionsOf = (count: number) =>
 
 test('nothing that a read has learned is kept if the read spans two epochs', () => {
   const shares = new Shares()
-  const describe = (numbers: Float64Array) => (numbers[PUBLISHED.revision] = 1) > 0
+  const describe = (numbers: Float64Array) => {
+    numbers[PUBLISHED.revision] = 1
+    numbers[PUBLISHED.ownedUntilMs] = Infinity
+    return true
+  }
   const part = { interval: spaceInterval(space), has: sharedKeysOf(space), describe, onEnd: () => undefined }
   const share = shares.open(part, { memory, path: '', slot: 0 }, { hasFrozen: false, hasFresh: false })
   let [stored, onRead] = [versionsOf(1_200), () => shares.onDropped()]
@@ -32,7 +36,10 @@ test('nothing that a read has learned is kept if the read spans two epochs', () 
   const openStore = () => ({ read, release: () => undefined }) as unknown as ReadOnlyStore
   const grant = { location: share?.location, space, readCount: new Int32Array(memory.allocate(4)), readable: [] }
   const header = { clusterId: 1n, memberId: 1n }
-  const store = new LocalStores({ memory, openStore, isRunning: () => true }).open({ ...grant, ...header } as never)
+  const store = new LocalStores({ memory, openStore, isRunning: () => true }).open(
+    { ...grant, ...header } as never,
+    Date.now,
+  )
   const request = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('1'), rangeEnd: utf8('2'), limit: 1 })
   const count = () => {
     store.refresh()

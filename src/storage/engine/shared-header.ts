@@ -15,7 +15,7 @@ export type SharedLocation = {
 }
 
 /** How many numbers the owner of a shared part may publish. */
-const OWNER_NUMBERS = 6
+const OWNER_NUMBERS = 7
 
 /** `oldest` and `fresh` are serial numbers of memtables, and equal unless one is frozen. */
 export const WORD = { epoch: 0, isComplete: 1, oldest: 2, fresh: 3, frozenEnd: 4, freshEnd: 5 } as const

@@ -26,9 +26,9 @@ export const SUCCESSION_MUTANTS: readonly Mutant[] = [
     bug: 'a server that is cut off renews a lock that its successor gives away',
     edits: [
       {
-        file: `${ARCHIVE}/server-backup.ts`,
-        text: 'if (writer.mayRenew)',
-        replacement: 'if (writer.mayRenew || deadlineMs > 0)',
+        file: 'src/replication/replica/facade.ts',
+        text: 'asOwner(replica, deadlineMs, done, () => {',
+        replacement: 'asOwner({ ...replica, isClosed: true }, deadlineMs, done, () => {',
       },
     ],
     test: directed('a server that is cut off renews no lease that its successor may give away'),

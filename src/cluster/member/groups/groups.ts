@@ -33,6 +33,7 @@ export type GroupEnvironment = Omit<
   | 'tasks'
   | 'onWrites'
   | 'onJobOutcomes'
+  | 'ownerLease'
 > & {
   /** Maps the group's replicas to servers. If omitted, replica ids equal member ids. */
   readonly addresses?: ReplicaAddresses
@@ -74,7 +75,7 @@ export interface Groups {
 }
 
 /** The part of `ReplicaEnvironment` that is the same for all replicas on this server. */
-type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'floorRefusal' | 'tasks' | 'onOutdated'> & {
+type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'floorRefusal' | 'tasks' | 'onOutdated' | 'ownerLease'> & {
   /** Network distance to another server: 0 for the same machine, 1 for the same zone, otherwise 2. */
   readonly distanceTo: (server: MemberId) => number | undefined
   /** Reports changes in the write availability of a group that this server leads. */

@@ -2,8 +2,9 @@
  * Counts leader changes, and notifies listeners after several election timeouts without a leader, so that watches can
  * fail over.
  */
-import type { MemberId, Term } from '../../../platform/base/index.ts'
+import type { Failure, MemberId, Term } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
+import type { OwnerLease } from '../../../replication/replica/index.ts'
 
 /** Election timeouts without a leader before listeners are notified, as in etcd. */
 const GRACE_TIMEOUTS = 3
@@ -48,6 +49,26 @@ export function createLeaderless(world: World, electionTimeoutMs: number): Leade
     close() {
       timer?.cancel()
       listeners.clear()
+    },
+  }
+}
+
+type LeaderLoss = { onLeaderless(onLost: () => void): () => void; ownerLeaseLoss(): Failure | undefined }
+
+/** A server without its owner lease counts as leaderless: like a partitioned follower, it may miss writes. */
+export function leaderLossOf(leaderless: Leaderless, ownerLease: OwnerLease | undefined): LeaderLoss {
+  return {
+    ownerLeaseLoss: () => ownerLease?.loss(),
+    onLeaderless(onLost) {
+      const stopForLeader = leaderless.on(onLost)
+      if (ownerLease === undefined) return stopForLeader
+      const stopForLease = ownerLease.onUpdate(() => {
+        if (ownerLease.loss() !== undefined) onLost()
+      })
+      return () => {
+        stopForLeader()
+        stopForLease()
+      }
     },
   }
 }

@@ -18,6 +18,7 @@ import type { Settings } from '../options.ts'
 const VALID_TIMEOUTS = 2
 
 const JOINING = 'joining: it has no vote yet'
+export const OWNER_LEASE_EXPIRED = 'the target of its backup has not confirmed that no other server has taken over'
 
 /** The conditions of readiness: being a voter, and having applied all committed entries. */
 export type ReadyCondition = 'vote' | 'data'

@@ -5,7 +5,6 @@
 import { err, failure, ok, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { ArchiveHooks } from '../storage/archive-hooks.ts'
 import type { Credentials, Users } from '../users/users.ts'
 
 export type LeaseQuery = {
@@ -59,7 +58,6 @@ export function createLeaseRequests(
   requestTimeoutMs: number,
   source: LeaseSource,
   users: Pick<Users, 'refusalOfLease'>,
-  beforeRenewal: ArchiveHooks['beforeRenewal'] = (_deadlineMs, done) => done(ok()),
 ): LeaseRequests {
   let listings: LeaseListing[] = []
   let isScheduled = false
@@ -137,13 +135,9 @@ export function createLeaseRequests(
     keepAlive(query, done) {
       const refusal = users.refusalOfLease(query.caller, query.id, 'write')
       if (refusal !== undefined) return done(err(refusal))
-      const deadlineMs = capDeadline(query.deadlineMs)
-      return beforeRenewal(deadlineMs, (confirmed) => {
-        if (!confirmed.ok) return done(confirmed)
-        return source.queryLease({ lease: query.id, renew: true }, deadlineMs, (result) =>
-          done(result.ok ? ok(result.value && { ttl: result.value.grantedTtl }) : result),
-        )
-      })
+      return source.queryLease({ lease: query.id, renew: true }, capDeadline(query.deadlineMs), (result) =>
+        done(result.ok ? ok(result.value && { ttl: result.value.grantedTtl }) : result),
+      )
     },
     timeToLive(query, done) {
       const deadlineMs = capDeadline(query.deadlineMs)

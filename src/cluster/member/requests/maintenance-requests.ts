@@ -4,7 +4,7 @@ import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { Erasure, FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import { identify } from '../members/cluster-identity.ts'
-import type { Readiness } from '../members/readiness.ts'
+import { OWNER_LEASE_EXPIRED, type Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
 import type { ServedSpace } from '../served-space.ts'
 import { createBackupRequests } from './backup-requests.ts'
@@ -108,6 +108,7 @@ export function createMaintenanceRequests(
     problem(condition) {
       if (condition === 'vote') return readiness.problem(condition)
       if (!member.discovery.mayVote()) return member.discovery.problem()
+      if ((member.options.archiveHooks?.ownerLease?.remainingMs() ?? Infinity) <= 0) return OWNER_LEASE_EXPIRED
       return member.storageGuard.whyApplyingIsStuck() ?? readiness.problem(condition) ?? member.discovery.problem()
     },
     refusalOfClients: () => replica.refusalOfClients(),

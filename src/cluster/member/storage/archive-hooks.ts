@@ -1,5 +1,6 @@
 /** What a member and its continuous backup (`ops/archive`) know of each other. */
 import type { Done, GroupId, MemberId } from '../../../platform/base/index.ts'
+import type { OwnerLease } from '../../../replication/replica/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
 import type { WriteAheadLog } from '../../../storage/wal/index.ts'
 import type { Identity } from '../members/identity.ts'
@@ -14,8 +15,8 @@ export interface ArchiveHooks {
   readonly beforeMerge: (proceed: (onMerged: () => void) => void) => void
   /** The only member is about to add another. It calls the result once that proposal has completed. */
   readonly beforeGrowth: (deadlineMs: number, done: Done<() => void>) => void
-  /** A lease is about to be renewed, which the log does not record. It may call back at once. */
-  readonly beforeRenewal: (deadlineMs: number, done: Done<void>) => void
+  /** Undefined unless another server may take this one's place while it runs. */
+  readonly ownerLease: OwnerLease | undefined
   /** The replicas have closed, so nothing more is applied or acknowledged. The WAL and the engine are still open. */
   readonly beforeClose: (proceed: () => void) => void
 }

@@ -1,8 +1,9 @@
 /** A server whose only disk is its bucket: what it acknowledges, shows and renews, and how it hands the store on. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connectClient, withLocalServer, type Client } from '../../../client/index.ts'
+import { codecs, connectClient, withLocalServer, type Client } from '../../../client/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
+import type { SkeinError } from '../../../platform/base/index.ts'
 import { simulateLocalStores } from '../../local-reads.ts'
 import { beginStore, onSite, replaceMachine, textOf } from './site.testkit.ts'
 import type { Site, SiteMachine } from './site.ts'
@@ -62,7 +63,8 @@ for (const backup of [{ handOver: true }, { acknowledge: 'archive' }] as const)
         codeOf(write),
       )
       assert.deepEqual(await Promise.all(writes), ['outcome-unknown', 'outcome-unknown'])
-      assert.deepEqual([await textOf(client, 'order'), seen], ['paid', []])
+      const stale = await client.with({ codec: codecs.text }).get('order', { serializable: true })
+      assert.deepEqual([stale?.value, seen], ['paid', []])
 
       site.bucket.isDown = false
       await client.put('order', 'shipped')
@@ -150,6 +152,67 @@ test('a server that is cut off renews no lease that its successor may give away'
     await site.start(next)
     await site.connect(next).lock('printer')
     assert.ok(held.signal.aborted)
+  }))
+
+test('a server that is cut off serves only stale reads, and is not ready, until it reaches the target', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.buckets.create('photos')
+    await client.bucket('photos').put('cat', 'small')
+    await client.spaces.createSharded('sharded')
+    const lease = await client.grantLease(600)
+    const briefly = { timeoutMs: 1_000 }
+    const outcomes = async () => {
+      const calls = [
+        client.get('order', briefly),
+        client.get('order', { ...briefly, trustClocks: true }),
+        client.space('sharded', { kind: 'sharded' }).get('a/b', briefly),
+        client.bucket('photos').head('cat', briefly),
+        client.leaseTimeToLive(lease.id, briefly),
+      ]
+      return new Set(await Promise.all(calls.map(async (call) => (await codeOf(call)) === 'ok')))
+    }
+    cutOff(site, machine)
+    await site.simulation.sleep(5_000)
+    assert.deepEqual(await outcomes(), new Set([false]))
+    assert.match(machine.running?.condition()?.unready ?? '', /no other server has taken over/)
+    assert.ok(await client.get('order', { serializable: true }))
+
+    site.bucket.intercept = undefined
+    await site.simulation.sleep(3_000)
+    assert.deepEqual(await outcomes(), new Set([true]))
+    assert.equal(machine.running?.condition()?.unready, undefined)
+  }))
+
+test('a watch leaves a server that may have been replaced', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine } = await beginStore(site)
+    const next = site.addMachine()
+    const { world } = site.simulation.process('application')
+    const watch = connectClient(world, { endpoints: [machine.address, next.address] }).watch({ key: 'order' })
+    await watch.started
+    cutOff(site, machine)
+    await site.start(next)
+    await site.connect(next).delete('order')
+    const outcome = watch[Symbol.asyncIterator]()
+      .next()
+      .then(
+        () => 'event',
+        ({ code }: SkeinError) => code,
+      )
+    // The successor has skipped revisions, so the application must read again.
+    assert.equal(await Promise.race([outcome, site.simulation.sleep(30_000)]), 'compacted')
+  }))
+
+test('local reads continue for as long as the lease is renewed', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { address, process, running } = (await beginStore(site)).machine
+    assert.ok(running !== undefined)
+    let localReads = 0
+    const open = simulateLocalStores(process.world, running, () => localReads++)
+    const embedded = connectClient(process.world, withLocalServer({ endpoints: [address] }, { address, open }))
+    for (let reads = 0; reads < 400; reads++, await site.simulation.sleep(50)) await embedded.get('order')
+    assert.ok(localReads > 350, String(localReads))
   }))
 
 test("with acknowledge: 'disk', the lease bounds what an outage can lose", async () =>

@@ -15,6 +15,8 @@ test('an archive keeps its promises in the step lose-disk', async () => pass('lo
 test('an archive keeps its promises in the step staging', async () => pass('staging', 1))
 test('an archive keeps its promises in the step roll-back', async () => pass('roll-back', 1))
 test('an archive keeps its promises in the step zombie', async () => pass('zombie', 2))
+test('a replaced server that is cut off shows no revoked session', async () => pass('cut-off', 2))
+test('a replaced server that is paused shows no revoked session', async () => pass('cut-off-and-pause', 2))
 
 test('moments are restored even if all earlier writes are in holes', async () => {
   const given = ARCHIVE.draw(25, { steps: ['long-outage', 'without-backup'] })

@@ -6,6 +6,7 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import { Halt, type Application } from './application.ts'
 import type { SimBucket } from './bucket.ts'
 import { SHARDED } from './lanes.ts'
+import { readUntilReplaced } from './replaced-reads.ts'
 import { writeToRivals } from './rivals.ts'
 import { DATA, type SiteMachine, type Site } from './site.ts'
 
@@ -319,6 +320,27 @@ async function zombie(stage: ArchiveStage): Promise<void> {
     throw new Halt('one-history: a displaced server has acknowledged a write')
 }
 
+/** The old server cannot reach the bucket, or is paused too, while another takes over. Its clients keep reading. */
+async function cutOff(stage: ArchiveStage, isPaused: boolean): Promise<void> {
+  const { site, application, below } = stage
+  await heal(stage)
+  const [old, next] = [stage.machine, site.addMachine()]
+  const reads = await readUntilReplaced(site, old)
+  const fault = below(2) === 0 ? 'refuse' : 'hangs'
+  site.bucket.intercept = (_method, _name, machine) => (machine === old.process.name ? fault : undefined)
+  const resume = isPaused ? old.process.pause() : undefined
+  await supervise(stage, next)
+  await reads.revokeAt(next)
+  await sleep(stage, 500)
+  resume?.()
+  await sleep(stage, 500 + below(3_000))
+  await reads.finish()
+  await application.halt(true)
+  site.kill(old)
+  site.bucket.intercept = undefined
+  await moveTo(stage, next, application.positions, 'handover-loses-nothing')
+}
+
 async function rollBack(stage: ArchiveStage): Promise<void> {
   const { site, machine } = stage
   await heal(stage)
@@ -485,6 +507,8 @@ export const STEPS: Readonly<Record<string, ArchiveStep>> = {
   },
   deploy: { needs: ({ handOver }) => handOver === true, run: deploy },
   'failed-deploy': { needs: ({ handOver }) => handOver === true, run: failedDeploy },
+  'cut-off': { needs: ({ handOver }) => handOver === true, run: async (stage) => cutOff(stage, false) },
+  'cut-off-and-pause': { needs: ({ handOver }) => handOver === true, run: async (stage) => cutOff(stage, true) },
   staging: {
     needs: (backup) => isFenced(backup) && backup.handOver !== true,
     run: staging,

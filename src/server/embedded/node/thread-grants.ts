@@ -1,7 +1,7 @@
 /** Carries grants for local reads from the server's thread to the application's. */
 import type { LocalServer, LocalStore } from '../../../client/index.ts'
 import type { ReadGrant, RunningServer } from '../../../cluster/member/index.ts'
-import { nodeSharedMemory, type Thread } from '../../../platform/world/node/index.ts'
+import { nodeSharedMemory, time, type Thread } from '../../../platform/world/node/index.ts'
 import { endSharing } from '../../../storage/engine/index.ts'
 import type { LocalStores } from '../index.ts'
 
@@ -67,7 +67,7 @@ export class GrantReceiver {
 
   onMessage(message: GrantMessage): void {
     if (message.type === 'share-ended') this.#stores?.onEnded(message.shareId)
-    else this.#waiting.shift()?.(message.grant && this.#stores?.open(message.grant))
+    else this.#waiting.shift()?.(message.grant && this.#stores?.open(message.grant, () => time().Date.now()))
   }
 
   /** A test runner fails a module that loads after its test has ended. */

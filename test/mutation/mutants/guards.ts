@@ -1,0 +1,55 @@
+/** Mutants of the guards that must refuse when they cannot decide, and of a replaced server's reads. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const ARCHIVE = 'src/lab/scenarios/archive'
+const cutOff = (name: string) => ({ file: `${ARCHIVE}/steps.long.test.ts`, name: `a replaced server that is ${name}` })
+const acknowledge = (name: string) => ({ file: `${ARCHIVE}/acknowledge.long.test.ts`, name })
+
+export const GUARD_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'replaced-server-reads-at-once',
+    bug: 'a sole voter answers reads from its own state although its archive may have another writer',
+    edits: [
+      {
+        file: 'src/replication/replica/facade.ts',
+        text: '&& isOwner(replica)',
+        replacement: '&& isOwner !== undefined',
+      },
+    ],
+    scenario: 'archive',
+    check: 'replaced-reads',
+    seeds: 12,
+  },
+  {
+    name: 'local-read-outlives-owner-lease',
+    bug: 'a local read leaves the expiry of the lease to the server’s thread, which a pause has stalled',
+    edits: [
+      {
+        file: 'src/server/embedded/local-stores.ts',
+        text: 'this.#wallMs() >= ownedUntilMs',
+        replacement: 'this.#wallMs() < 0',
+      },
+    ],
+    test: cutOff('paused shows no revoked session'),
+  },
+  {
+    name: 'replaced-server-stays-ready',
+    bug: 'readiness ignores the lease on the archive',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/maintenance-requests.ts',
+        text: '?? Infinity) <= 0)',
+        replacement: '?? Infinity) <= -Infinity)',
+      },
+    ],
+    test: acknowledge(
+      'a server that is cut off serves only stale reads, and is not ready, until it reaches the target',
+    ),
+  },
+  {
+    name: 'replaced-server-keeps-watches',
+    bug: 'a watch stays on a server that will never see another write',
+    edits: [{ file: 'src/ops/archive/owner-lease.ts', text: 'GRACE_MS = 1_000', replacement: 'GRACE_MS = Infinity' }],
+    test: acknowledge('a watch leaves a server that may have been replaced'),
+  },
+]
