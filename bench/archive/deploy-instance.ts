@@ -23,7 +23,7 @@ const WRITERS = 4
 const BATCH = 1_000
 
 const { dataDirectory, to, name, pauseMs, failure } = JSON.parse(process.argv[2] ?? '') as InstanceOptions
-const skein = Skein.open({ dataDirectory, listen: '127.0.0.1:0', backup: { to, handOver: true } }, () => undefined)
+const skein = Skein.open({ dataDirectory, listen: '127.0.0.1:0', backup: { to, handOver: 'bench' } }, () => undefined)
 const records = skein.client.with<{ status: string; customer: number }>({ prefix: 'records/' })
 const report = (message: InstanceReport): void => void process.send?.(message)
 let [count, isPaused] = [0, false]

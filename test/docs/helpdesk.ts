@@ -259,7 +259,12 @@ test('the help desk without a volume: overlapping deploys lose nothing, and a ki
   const image = lastImage ?? (await build())
   const provider = await startSource(t)
   const backup = { BACKUP_TO: 's3://photos/helpdesk', BACKUP_KEY: randomBytes(32).toString('hex') }
-  const variables = { ...variablesOf(provider.address, provider.key), ...backup, DRAFT_SECONDS: '0' }
+  const variables = {
+    ...variablesOf(provider.address, provider.key),
+    ...backup,
+    DEPLOYMENT: 'production',
+    DRAFT_SECONDS: '0',
+  }
   const init = run(['node_modules/.bin/skein', 'backup', 'init', backup.BACKUP_TO], variables, project)
   assert.equal(await init.exited, 0, init.output)
   const deploy = async () => {

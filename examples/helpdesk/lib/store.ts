@@ -23,14 +23,14 @@ export type Ticket = {
 /** Each draft costs one. */
 export const FREE_CREDITS = 100
 
-const { BACKUP_TO, BACKUP_KEY } = process.env
+const { BACKUP_TO, BACKUP_KEY, DEPLOYMENT } = process.env
 
 export const skein = Skein.open({
   dataDirectory: process.env.DATA_DIRECTORY ?? 'data',
   listen: process.env.STORE_ADDRESS ?? '127.0.0.1:7711',
   clusterToken: process.env.CLUSTER_TOKEN,
   awaitRestore: process.env.AWAIT_RESTORE === 'true',
-  backup: BACKUP_TO ? { to: BACKUP_TO, key: BACKUP_KEY, handOver: true } : undefined,
+  backup: BACKUP_TO ? { to: BACKUP_TO, key: BACKUP_KEY, handOver: DEPLOYMENT ?? true } : undefined,
 })
 export const tickets = skein.client.table<Ticket>('tickets', {
   indexes: [['createdMs'], ['status', 'createdMs'], ['tags[]', 'createdMs'], ['customer', 'createdMs']],

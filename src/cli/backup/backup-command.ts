@@ -77,6 +77,7 @@ export const BACKUP_COMMAND: Command = noun({
       name: 'release',
       summary: 'let the next server with an empty directory take an archive',
       usage: 'TARGET',
+      options: { to: option('NAME', 'only to a server of this deployment (default: to any server)') },
       details: [
         'Use it after the writer has refused a copy, or to move the store to a deployment of another name. First give every copy a target of its own.',
       ],

@@ -18,7 +18,7 @@ const WITH_TARGET: OptionSpecs = {
   'backup-hand-over': flag('stop when an empty server of the same deployment asks for the archive'),
   'backup-deployment': option(
     'NAME',
-    'with --backup-hand-over: the name of this deployment (default: the hosting platform’s, or none)',
+    'with --backup-hand-over: the name of this deployment (default: the hosting platform’s, if that is globally unique)',
   ),
   'backup-acknowledge': option(
     'WHEN',

@@ -105,14 +105,8 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
     usage(`--log-to must be file or stderr, not ${JSON.stringify(logTarget)}`)
   // `skein up` is for development, and `skein etcd` starts wherever etcd does.
   const mayBeEphemeral = parsed.flag('allow-ephemeral') || parsed.flag('supervised') || etcdMode !== undefined
-  const risk = mayBeEphemeral
-    ? undefined
-    : await checkPersistence(
-        options.dataDirectory,
-        options.backup === false ? undefined : options.backup?.to,
-        FLAG_NAMES,
-      )
-  if (risk !== undefined) output.progress(`warning: ${risk}`)
+  const backupTarget = options.backup === false ? undefined : options.backup?.to
+  if (!mayBeEphemeral) await checkPersistence(options.dataDirectory, backupTarget, FLAG_NAMES)
   const disk = openNodeWorld({
     onFail: (violation) => {
       throw violation

@@ -3,9 +3,9 @@
  * and not a copy of its settings, so the writer leaves two plain files, which `skein backup release` deletes.
  *
  *     archive-contested.json    the writer has refused a server, whose supervisor will retry until the writer restarts
- *     archive-deployment.json   the name of the deployment within which the writer hands over
+ *     archive-deployment.json   the name of the deployment within which the writer hands over, and of the next one
  */
-import { refuse, text, utf8 } from '../../platform/base/index.ts'
+import { quote, refuse, text, utf8 } from '../../platform/base/index.ts'
 import { refuseWriter } from './server-archive.ts'
 import type { ArchiveSettings } from './settings.ts'
 import type { ArchiveTarget, TargetFiles } from './target-files.ts'
@@ -13,11 +13,21 @@ import { settle } from './waits.ts'
 
 const CONTESTED = 'archive-contested.json'
 const DEPLOYMENT = 'archive-deployment.json'
+/** Only 0.12.0 and earlier have reserved an archive without a name. */
 const UNNAMED = ''
 
-/** Undefined without `handOver`. */
+/** Undefined without `handOver`. Throws `invalid-request` if a copy of the settings could have the same name. */
 export function deploymentOf({ handOver, deployment }: ArchiveSettings, target: ArchiveTarget): string | undefined {
-  return handOver ? (deployment ?? target.platformDeployment ?? UNNAMED) : undefined
+  if (!handOver || target.keepsReservation === true) return undefined
+  return (
+    deployment ??
+    target.platformDeployment ??
+    refuse(
+      'invalid-request',
+      `backup.handOver is true, but no hosting platform gives this application a globally unique name, so staging could take over production. Name each deployment, as in \`handOver: process.env.DEPLOYMENT\` or --backup-deployment NAME. If the archive exists, first run: skein backup release ${target.location} --to NAME`,
+      'The names of Cloud Run, Kubernetes, ECS and Heroku are missing, or unique only within a project.',
+    )
+  )
 }
 
 const jsonOf = (fields: object): Uint8Array => utf8(`${JSON.stringify(fields)}\n`)
@@ -29,15 +39,19 @@ const describeContested = (location: string): string =>
 
 const isContested = async (files: TargetFiles): Promise<boolean> => (await files.getPlain(CONTESTED)) !== undefined
 
-/** Undefined if the writer has no `handOver`, and empty if its deployment has no name. */
-export async function readDeployment(files: TargetFiles): Promise<string | undefined> {
+/** `next` may take the archive too. The writer that does so replaces `name`. */
+type Reserved = { readonly name: string; readonly next?: unknown }
+
+/** Undefined if the writer has no `handOver`. */
+async function readReserved(files: TargetFiles): Promise<Reserved | undefined> {
   const stored = await files.getPlain(DEPLOYMENT)
   if (stored === undefined) return undefined
   try {
-    return String((JSON.parse(text(stored)) as { readonly name: unknown }).name)
+    const { name, next } = JSON.parse(text(stored)) as { readonly name: unknown; readonly next?: unknown }
+    return { name: String(name), next }
   } catch {
     // Damage matches no deployment, and the writer's next start repairs it.
-    return text(stored) || '(empty)'
+    return { name: text(stored) || '(empty)' }
   }
 }
 
@@ -64,8 +78,9 @@ export class Reservation {
   /** Call it once this process owns the archive. */
   renew(name: string | undefined): void {
     const files = this.#files
+    if (files.of.keepsReservation === true) return
     this.#change(async () => {
-      if ((await readDeployment(files)) !== name)
+      if ((await readReserved(files))?.name !== name)
         await (name === undefined ? files.delete(DEPLOYMENT) : files.putPlain(DEPLOYMENT, jsonOf({ name })))
       if (await isContested(files)) this.#warnOfCopy()
     })
@@ -97,21 +112,30 @@ export class Reservation {
 }
 
 /** Throws unless an empty server of this deployment may ask for the archive. */
-export async function requireAvailable(files: TargetFiles, own: string = UNNAMED): Promise<void> {
+export async function requireAvailable(files: TargetFiles, own: string | undefined): Promise<void> {
   const { location } = files.of
-  const [wasRefused, owner] = await Promise.all([isContested(files), readDeployment(files)])
+  const [wasRefused, reserved] = await Promise.all([isContested(files), readReserved(files)])
   if (wasRefused)
     refuseWriter(
       'data-in-use',
       `this directory is empty, and the writer of the archive has refused such a server before. ${describeContested(location)}`,
       'That server may be a copy that keeps trying, and would replace production at its next restart.',
     )
-  if (owner !== undefined && owner !== own)
-    refuse(
-      'data-mismatch',
-      `${location} has the archive of ${describe(owner)}, and this server is of ${describe(own)}. A copy, such as staging, needs a target of its own. To move the store here, run: skein backup release ${location}`,
-      "A deployment's name is the value of `backup.handOver`, or else the platform's name for the application.",
-    )
+  if (reserved === undefined || (own !== undefined && (own === reserved.name || own === reserved.next))) return
+  const self = own === undefined ? 'has no `handOver`' : `is of ${describe(own)}`
+  const command = `skein backup release ${location}${own === undefined ? '' : ` --to ${quote(own)}`}`
+  refuse(
+    'data-mismatch',
+    `${location} has the archive of ${describe(reserved.name)}, and this server ${self}. A copy, such as staging, needs a target of its own. To move the store here, run: ${command}`,
+    "A deployment's name is the value of `backup.handOver`, or else the platform's name for the application.",
+  )
+}
+
+/** Lets one other deployment take the archive. Until it does, the present one can still restart and deploy. */
+export async function releaseTo(files: TargetFiles, next: string): Promise<void> {
+  const { name = next } = (await readReserved(files)) ?? {}
+  await files.putPlain(DEPLOYMENT, jsonOf({ name, next }))
+  await files.delete(CONTESTED)
 }
 
 /** Lets the next empty server take the archive. */

@@ -8,6 +8,7 @@ import { fillEmptyDirectory, restoresItself, type StartContext } from './empty-d
 import { listNames } from './local-chunks.ts'
 import { LocalStateFile, type Supersedable } from './local-state.ts'
 import { ArchiveLease } from './owner-lease.ts'
+import { deploymentOf } from './reservation.ts'
 import type { RestoreReport } from './restore.ts'
 import type { ArchiveSettings } from './settings.ts'
 import { standingOf, type Standing } from './standby.ts'
@@ -38,6 +39,8 @@ export type ServerBackup = {
 export function openServerBackup(context: StartContext, settings: ArchiveSettings, done: Done<ServerBackup>): void {
   const { world, options } = context
   const open = async (): Promise<ServerBackup> => {
+    // A missing name refuses every start, and not only the deploy that needs it.
+    deploymentOf(settings, context.target)
     const isEmpty = restoresItself(options) && (await contentOf(world, options.dataDirectory)) !== 'data'
     const mayStandBy = !isEmpty && settings.handOver && restoresItself(options) && options.onEmptyDirectory !== 'guest'
     const standing: Standing = mayStandBy ? await standingOf(context) : { type: 'ordinary' }

@@ -24,8 +24,10 @@ export type ArchiveTarget = {
   readonly isSingleWriter: boolean
   /** Whether the server's data directory is ephemeral. */
   readonly isOnlyDisk?: boolean
-  /** The hosting platform's name for this application. */
+  /** The hosting platform's globally unique name for this application. */
   readonly platformDeployment?: string | undefined
+  /** For a command that writes the archive in the place of its deployment. */
+  readonly keepsReservation?: boolean
 }
 
 export type Method = 'get' | 'put' | 'list' | 'delete'

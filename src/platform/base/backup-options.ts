@@ -16,8 +16,8 @@ export type BackupOptions = {
   readonly key?: string | Uint8Array
   /**
    * Hands the store to an empty server that asks for the archive, as in an overlapping deploy without a volume. Only a
-   * server of the same deployment may ask: a string names it, and `true` takes the hosting platform's name for the
-   * application. Default: false, which refuses the other server.
+   * server of the same deployment may ask: a string names it, and `true` takes the name on Fly.io, Render, Railway,
+   * Koyeb and Azure Container Apps, and is refused elsewhere. Default: false, which refuses the other server.
    */
   readonly handOver?: boolean | string
   /**

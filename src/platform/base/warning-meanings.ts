@@ -11,7 +11,6 @@ export type WarningCode =
   | 'backup-missing'
   | 'backup-stopped'
   | 'callback-failed'
-  | 'data-not-on-volume'
   | 'disk-filling'
   | 'error'
   | 'event-ignored'
@@ -63,11 +62,6 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
   'callback-failed': {
     meaning: 'An application callback threw, such as `onError` or `onCall`. Skein continued.',
     hint: 'Catch the error in the callback.',
-  },
-  'data-not-on-volume': {
-    meaning:
-      'An existing production store has neither a volume nor `backup`, so a deploy erases it. Skein creates no store there.',
-    hint: 'Take a backup now, and restore it on a volume. If the data may be lost, set `allowEphemeral: true`.',
   },
   'disk-filling': {
     meaning: 'An embedded server has less than a fifth of its disk left, and less than 1 GiB.',

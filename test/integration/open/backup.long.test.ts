@@ -163,9 +163,9 @@ const count = (application: Application, line: string): number =>
 
 test('a handover loses no write, and the old process drains, stands by, and serves again', async (t) => {
   const { run, open } = await setUp(t)
-  const old = await run(RESTARTS, { handOver: true })
+  const old = await run(RESTARTS, { handOver: 'shop' })
   await old.prints('acknowledged')
-  const next = await open({ handOver: true })
+  const next = await open({ handOver: 'shop' })
   await next.skein.start()
   assert.deepEqual(handovers(next), [true])
   assert.equal(count(old, 'cleaned up'), 1)
@@ -183,9 +183,9 @@ test('a handover loses no write, and the old process drains, stands by, and serv
 
 test('a release whose start fails hands the store back, although its process stays', async (t) => {
   const { run, open } = await setUp(t)
-  const old = await run(RESTARTS, { handOver: true })
+  const old = await run(RESTARTS, { handOver: 'shop' })
   await old.prints('acknowledged')
-  const { skein } = await open({ handOver: true })
+  const { skein } = await open({ handOver: 'shop' })
   skein.onStart(() => assert.fail('a missing setting'))
   await assert.rejects(skein.start(), /a missing setting/)
   await untilTrue('an instance serves', async () => (await skein.readiness()).isReady || count(old, 'started') === 2)
@@ -195,9 +195,9 @@ test('a release whose start fails hands the store back, although its process sta
 test('a standby that no start hook would bring back exits with 1, and ends at SIGTERM', async (t) => {
   const { run, open } = await setUp(t)
   for (const code of [1, 'SIGTERM']) {
-    const old = await run(`client.queue('jobs').work(async () => {});${RESTARTS}`, { handOver: true })
+    const old = await run(`client.queue('jobs').work(async () => {});${RESTARTS}`, { handOver: 'shop' })
     await old.prints('acknowledged')
-    const next = await open({ handOver: true })
+    const next = await open({ handOver: 'shop' })
     await next.skein.start()
     if (code === 'SIGTERM') old.child.kill('SIGTERM')
     else await next.skein.stop()
@@ -217,6 +217,13 @@ test('a copy is refused with the remedy, by the platform’s name or by the writ
   }
   const named = await run(WRITES, { handOver: true }, {}, { FLY_APP_NAME: 'shop-staging' })
   await assertRefused(named, /archive of the deployment "shop",.*skein backup release/)
+
+  const azure = { CONTAINER_APP_NAME: 'shop', CONTAINER_APP_ENV_DNS_SUFFIX: 'test.example' }
+  await assertRefused(await run(WRITES, { handOver: true }, {}, azure), /release \S+ --to shop\/test.example/)
+  await assertRefused(
+    await run(WRITES, { handOver: true }, {}, { K_SERVICE: 'shop' }),
+    /no hosting platform.*--to NAME/,
+  )
 
   await release()
   const moved = await run(WRITES)

@@ -54,7 +54,7 @@ const statfsAs = (type: number): string => `import fs from 'node:fs'
 const STORES =
   "await client.put('a', 'x').then(() => console.log('stored'), ({ code, hint }) => console.log(code, hint))"
 
-test('a production store that a deploy would erase is not created, but opens', async (t) => {
+test('a production store that a deploy would erase is neither created nor opened', async (t) => {
   const site = await createSite(t)
   const [EXT4, OVERLAY, TMPFS] = [0xef_53, 0x79_4c_76_30, 0x01_02_19_94]
   const run = async (type: number, options: object, env: object = {}): Promise<string> => {
@@ -72,9 +72,10 @@ test('a production store that a deploy would erase is not created, but opens', a
   assert.match(await run(OVERLAY, { backup: { to: join(site.root, 'backups') } }), /^invalid-request .*allowEphemeral/)
   assert.ok(!existsSync(site.options.dataDirectory))
   assert.equal(await run(OVERLAY, { allowEphemeral: true }), 'stored\n')
-  assert.match(await run(OVERLAY, {}), /data-not-on-volume.*container's own layer[^]*stored/)
-  assert.match(await run(TMPFS, {}), /in memory/)
-  assert.match(await run(EXT4, {}, { FLY_MACHINE_ID: '1' }), /own layer/)
+  assert.match(await run(OVERLAY, {}), /^invalid-request .*allowEphemeral/)
+  assert.match(await run(TMPFS, {}), /^invalid-request/)
+  assert.match(await run(EXT4, {}, { FLY_MACHINE_ID: '1' }), /^invalid-request/)
+  assert.match(await run(OVERLAY, {}, { NODE_ENV: '', CI: 'false', KOYEB_SERVICE_ID: '1' }), /^invalid-request/)
   assert.equal(await run(EXT4, {}), 'stored\n')
   assert.equal(await run(OVERLAY, {}, { NODE_ENV: 'development' }), 'stored\n')
   assert.equal(await run(OVERLAY, {}, { NODE_ENV: '', CI: 'true', KUBERNETES_SERVICE_HOST: 'api' }), 'stored\n')

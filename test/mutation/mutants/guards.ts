@@ -52,4 +52,34 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/ops/archive/owner-lease.ts', text: 'GRACE_MS = 1_000', replacement: 'GRACE_MS = Infinity' }],
     test: acknowledge('a watch leaves a server that may have been replaced'),
   },
+  {
+    name: 'unnamed-archive-admits-server-without-name',
+    bug: 'a server without `handOver` matches a reservation that has no name',
+    edits: [
+      {
+        file: 'src/ops/archive/reservation.ts',
+        text: 'if (reserved === undefined ||',
+        replacement: 'if (reserved === undefined || reserved.name === (own ?? UNNAMED) ||',
+      },
+    ],
+    test: {
+      file: `${ARCHIVE}/reservation.long.test.ts`,
+      name: 'an archive without a name passes only to the deployment that it is released to',
+    },
+  },
+  {
+    name: 'store-of-image-opens',
+    bug: 'a store that came with the image opens in production, and loses its writes at the restart',
+    edits: [
+      {
+        file: 'src/platform/world/node/persistence.ts',
+        text: '  // Nothing tells a store',
+        replacement: "  if (hint !== '') return\n  // Nothing tells a store",
+      },
+    ],
+    test: {
+      file: 'test/integration/open/places.long.test.ts',
+      name: 'a production store that a deploy would erase is neither created nor opened',
+    },
+  },
 ]

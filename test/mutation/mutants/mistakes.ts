@@ -60,17 +60,6 @@ export const MISTAKE_MUTANTS: readonly Mutant[] = [
     test: inMistakes('current throws instead of returning a value that gets no updates'),
   },
   {
-    name: 'ephemeral-store-created',
-    bug: 'a production store is created in a container’s own layer',
-    edits: [
-      { file: 'src/platform/world/node/persistence.ts', text: 'if (!hasStore)', replacement: 'if (hasStore && !hint)' },
-    ],
-    test: {
-      file: 'test/integration/open/places.long.test.ts',
-      name: 'a production store that a deploy would erase is not created, but opens',
-    },
-  },
-  {
     name: 'worker-write-taken-for-direct',
     bug: 'the worker’s own write is refused, because a transaction function has caused it',
     edits: edit(

@@ -249,7 +249,7 @@ export const OPEN_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'test/integration/open/places.long.test.ts',
-      name: 'a production store that a deploy would erase is not created, but opens',
+      name: 'a production store that a deploy would erase is neither created nor opened',
     },
   },
   {

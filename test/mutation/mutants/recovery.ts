@@ -163,7 +163,9 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'handover-to-any-deployment',
     bug: 'a writer hands over to staging',
-    edits: [{ file: 'src/ops/archive/reservation.ts', text: 'owner !== own', replacement: 'own === UNNAMED' }],
+    edits: [
+      { file: 'src/ops/archive/reservation.ts', text: 'own === reserved.name', replacement: 'own !== reserved.name' },
+    ],
     test: { file: RESERVATION, name: 'a writer hands over only within its deployment, whether it runs or not' },
   },
   {

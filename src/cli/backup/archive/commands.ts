@@ -6,6 +6,7 @@ import {
   rangesOf,
   readMark,
   release,
+  releaseTo,
   requireFencing,
   survey,
   timeText,
@@ -34,12 +35,15 @@ export async function initArchive(location: string, parsed: Parsed, output: Outp
 }
 
 export async function releaseArchive(location: string, parsed: Parsed, output: Output): Promise<number> {
+  const next = parsed.text('to')
+  if (next?.trim() === '') usage('--to needs the name of a deployment')
   await withDisk(async (world) => {
     const files = await filesAt(world, location, parsed, output)
     if ((await readMark(files)).type !== 'used') refuse('not-found', `${location} has no archive`, 'Check the target.')
-    await release(files)
+    await (next === undefined ? release(files) : releaseTo(files, next))
   })
-  if (output.json) output.object({ event: 'released', target: location })
+  if (output.json) output.object({ event: 'released', target: location, to: next })
+  else if (next !== undefined) output.print(`${location} is released to the deployment ${JSON.stringify(next)}.`)
   else output.print(`${location} is released: the next server that starts on an empty directory may take it.`)
   return EXIT.ok
 }

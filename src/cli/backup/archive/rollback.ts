@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CLUSTER_KEY_FILE } from '../../../cluster/member/index.ts'
-import { adopt, readDeployment, refuseCluster, soleMember, timeText } from '../../../ops/archive/index.ts'
+import { adopt, refuseCluster, soleMember, timeText } from '../../../ops/archive/index.ts'
 import type { MemberSurvey } from '../../../ops/archive/index.ts'
 import { withDisk } from '../../../ops/node/backup-files/index.ts'
 import { clockRevision, printBacklog } from '../../../ops/restore/index.ts'
@@ -68,7 +68,6 @@ async function replaceHistory(
   copy: Restored,
 ): Promise<number> {
   const { files } = archive
-  const deployment = await readDeployment(files)
   let isWaiting = false
   const onWait = (): void => {
     if (!isWaiting)
@@ -81,9 +80,13 @@ async function replaceHistory(
   const keyFile = join(copy.directory, CLUSTER_KEY_FILE)
   const clusterKey = existsSync(keyFile) ? hexKeyOfFile(readFileSync(keyFile)) : undefined
   // Such a server starts only once its image is complete. It keeps the reservation, and prunes nothing.
-  const handOver = !files.of.isSingleWriter && (deployment || true)
+  const handOver = !files.of.isSingleWriter
   const backup = { to: location, handOver, acknowledge: 'archive', keepMs: Infinity } as const
-  const options = { backup, openArchiveTarget: async () => files.of, ...(clusterKey && { clusterKey }) }
+  const options = {
+    backup,
+    openArchiveTarget: async () => ({ ...files.of, keepsReservation: true }),
+    ...(clusterKey && { clusterKey }),
+  }
   await withPrivateServer(world, copy, async () => undefined, options)
   return lastMs
 }

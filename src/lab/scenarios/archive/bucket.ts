@@ -70,7 +70,7 @@ export class SimBucket {
     })
     const mount = this.device !== undefined && { device: async () => this.device ?? 0 }
     const target = withDeadlines(world, { ...backend, ...mount })
-    return { location: 's3://bucket/store', target, cipher: undefined, isSingleWriter }
+    return { location: 's3://bucket/store', target, cipher: undefined, isSingleWriter, platformDeployment: 'shop' }
   }
 
   /** Flips one bit of a stored file. */

@@ -1,7 +1,8 @@
 /** A copy of production's settings, on an empty directory, takes no archive by accident. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { release } from '../../../ops/archive/index.ts'
+import { release, releaseTo } from '../../../ops/archive/index.ts'
+import { utf8 } from '../../../platform/base/index.ts'
 import { beginStore, onSite, replaceMachine, textOf, warningsOf } from './site.testkit.ts'
 
 const NAMES_RELEASE = /skein backup release/
@@ -58,4 +59,25 @@ test('a writer hands over only within its deployment, whether it runs or not', a
     await site.start(moved, as('moved'))
     await site.connect(moved).maintenance.archived()
     await assert.rejects(site.start(site.addMachine()), { message: /of the deployment "moved"/ })
+  }))
+
+test('an archive without a name passes only to the deployment that it is released to', async () =>
+  onSite({ backup: { handOver: 'old' } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    const as = (handOver: string | boolean) => ({ backup: { ...site.backup, handOver } })
+    const assertRefused = async (...others: (string | boolean)[]): Promise<void> => {
+      for (const other of others)
+        await assert.rejects(site.start(site.addMachine(), as(other)), { code: 'data-mismatch' })
+    }
+    // As 0.12.0 has reserved it.
+    site.bucket.files.set('archive-deployment.json', utf8('{"name":""}\n'))
+    await assertRefused('production', true, false)
+    await releaseTo(site.filesOn(machine), 'production')
+    await assertRefused('staging', false)
+
+    await client.put('order', 'packed')
+    const next = site.addMachine()
+    await site.start(next, as('production'))
+    assert.equal(await textOf(site.connect(next), 'order'), 'packed')
+    assert.equal(machine.running, undefined)
   }))

@@ -29,3 +29,32 @@ test('with DYNO, only a volume is persistent', { skip: process.platform !== 'lin
   ]
   for (const path of ['/app/data', '/var/data']) assert.match((await ephemeral(path)) ?? '', /dyno/)
 })
+
+test(
+  'a place that the process may not inspect counts as ephemeral',
+  { skip: process.platform !== 'linux' },
+  async (t) => {
+    let type = OVERLAY
+    const unlessRoot = (result: () => object) => async (path: string) =>
+      path === '/' ? Promise.reject(new Error('access denied')) : result()
+    t.mock.method(fs.promises, 'realpath', async (path: string) => path)
+    t.mock.method(
+      fs.promises,
+      'stat',
+      unlessRoot(() => ({ dev: 1 })),
+    )
+    t.mock.method(
+      fs.promises,
+      'statfs',
+      unlessRoot(() => ({ type })),
+    )
+    t.mock.method(fs.promises, 'readFile', async () => Promise.reject(new Error('access denied')))
+    const ephemeral = async (variables = {}) => (await placeOf('/data', variables)).ephemeral ?? 'persistent'
+
+    assert.match(await ephemeral(), /statfs \//)
+    type = EXT4
+    assert.equal(await ephemeral(), 'persistent')
+    assert.match(await ephemeral({ FLY_MACHINE_ID: '1' }), /statfs \//)
+    assert.match(await ephemeral({ KUBERNETES_SERVICE_HOST: 'api' }), /mountinfo/)
+  },
+)

@@ -21,6 +21,7 @@ const DISK_TYPES: ReadonlyMap<number, string> = new Map([
 /** tmpfs and ramfs. */
 const MEMORY_TYPES: readonly number[] = [0x01_02_19_94, 0x85_84_58_f6]
 const OVERLAY_TYPE = 0x79_4c_76_30
+const UNKNOWN_TYPE = 0
 
 /**
  * The statfs(2) magic numbers of network file systems on Linux. FUSE is left out, because many local file systems use
@@ -58,13 +59,21 @@ export async function placeOf(directory: string, variables: Variables = process.
   const isLocal = DISK_TYPES.has(own.type) || MEMORY_TYPES.includes(own.type) || own.type === OVERLAY_TYPE
   const place = { isLocal, network: networkFileSystem(own.type) }
   if (MEMORY_TYPES.includes(own.type)) return { ...place, ephemeral: 'in memory' }
+  // A sandbox's permissions may hide the root. A volume is then known only by a type that no container's layer has.
+  const isLayerType = own.type === UNKNOWN_TYPE || own.type === OVERLAY_TYPE
+  const hasDiskAsLayer = variables['FLY_MACHINE_ID'] !== undefined || variables['DYNO'] !== undefined
+  if ((root.device === undefined || root.type === UNKNOWN_TYPE) && (isLayerType || hasDiskAsLayer))
+    return { ...place, ephemeral: "perhaps in a container's own layer (let this process stat and statfs /)" }
   // Dokku sets this variable too, and has volumes. Heroku mounts its ephemeral disk at /app.
   const isOnDyno =
     variables['DYNO'] !== undefined && [root, await mountOf('/app')].some(({ device }) => device === own.device)
   if (isOnDyno) return { ...place, ephemeral: 'on the file system of a dyno' }
-  if (own.device === root.device && !isPersistentRoot(root.type, variables))
+  if (own.device === root.device && !isPersistentRoot(own.type, variables))
     return { ...place, ephemeral: "in the container's own layer" }
-  return { ...place, ephemeral: (await isEmptyDir(path)) ? 'in an emptyDir' : undefined }
+  const mounts = await fs.promises.readFile('/proc/self/mountinfo', 'utf8').catch(() => undefined)
+  if (mounts === undefined && variables['KUBERNETES_SERVICE_HOST'] !== undefined)
+    return { ...place, ephemeral: 'perhaps in an emptyDir (let this process read /proc/self/mountinfo)' }
+  return { ...place, ephemeral: isEmptyDir(path, mounts ?? '') ? 'in an emptyDir' : undefined }
 }
 
 function isPersistentRoot(type: number, variables: Variables): boolean {
@@ -76,8 +85,7 @@ function isPersistentRoot(type: number, variables: Variables): boolean {
 }
 
 /** Kubernetes deletes such a volume with its pod. */
-async function isEmptyDir(path: string): Promise<boolean> {
-  const mounts = await fs.promises.readFile('/proc/self/mountinfo', 'utf8').catch(() => '')
+function isEmptyDir(path: string, mounts: string): boolean {
   let nearest = { root: '', point: '' }
   for (const line of mounts.split('\n')) {
     const [root = '', point = ''] = line.split(' ').slice(3)
@@ -91,7 +99,7 @@ async function mountOf(path: string): Promise<{ readonly type: number; readonly 
     fs.promises.statfs(path).catch(() => undefined),
     fs.promises.stat(path).catch(() => undefined),
   ])
-  return { type: (system?.type ?? 0) >>> 0, device: stats?.dev }
+  return { type: (system?.type ?? UNKNOWN_TYPE) >>> 0, device: stats?.dev }
 }
 
 async function nearestExisting(path: string): Promise<string> {

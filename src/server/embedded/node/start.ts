@@ -42,8 +42,7 @@ export async function checkPlace(directory: string, backupTarget: unknown, allow
   if (output !== undefined) throw new SkeinError(output)
   if (allowEphemeral) return
   const target = typeof backupTarget === 'string' ? backupTarget : undefined
-  const warning = await checkPersistence(directory, target, OPTION_NAMES)
-  if (warning !== undefined) warn('data-not-on-volume', warning)
+  await checkPersistence(directory, target, OPTION_NAMES)
 }
 
 export async function startOnNode(
