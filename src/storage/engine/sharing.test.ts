@@ -149,7 +149,7 @@ function expectedOf(model: Model, { from, to, reverse, keys }: Query): unknown {
   return [pairs, pairs.length, keys.map((n) => model.get(n))]
 }
 
-function play(seed: number, totals: { checked: number; discarded: number }): void {
+function play(seed: number, rounds: number, totals: { checked: number; discarded: number }): void {
   let state = seed
   const any = (below: number): number =>
     Math.floor(((state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0) / 2 ** 32) * below)
@@ -163,9 +163,14 @@ function play(seed: number, totals: { checked: number; discarded: number }): voi
     }
   }
   move(any(30))
+  // Random moves seldom stop in a checkpoint that has no write after it.
+  if (any(2) === 0) {
+    stepped.engine.checkpoint(ignore)
+    for (let steps = any(4); steps > 0; steps--) stepped.steps.shift()?.()
+  }
   const reader = stepped.share() as SharedReader
   stepped.onAccess = () => move(any(12) === 0 ? any(8) : 0)
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < rounds; round++) {
     move(any(4))
     if (reader.refresh() !== 'readable') continue
     assert.equal(reader.owner[0], stepped.history.length, `seed ${seed}, round ${round}`)
@@ -181,8 +186,14 @@ function play(seed: number, totals: { checked: number; discarded: number }): voi
 
 test('a read that is not discarded sees exactly the newest published state', () => {
   const totals = { checked: 0, discarded: 0 }
-  for (let seed = 1; seed <= 10; seed++) play(seed, totals)
+  for (let seed = 1; seed <= 10; seed++) play(seed, 300, totals)
   assert.ok(totals.checked > 1_500 && totals.discarded > 150, JSON.stringify(totals))
+})
+
+test('a share may begin in any state of a checkpoint', () => {
+  const totals = { checked: 0, discarded: 0 }
+  for (let seed = 1; seed <= 50; seed++) play(7_919 * seed, 10, totals)
+  assert.ok(totals.checked > 100, JSON.stringify(totals))
 })
 
 test('a checkpoint that begins during a read discards it', () => {
