@@ -91,7 +91,7 @@ function admitOn(host: AdmissionHost, write: Write, terms: Terms, done: Done<Ans
   const onDiskChecked = (refusal: Failure | undefined): void => {
     if (refusal !== undefined) return refuse(refusal)
     const tracked = guard.track(costBytes, done, writeClass)
-    return guard.deletions.isAmple()
+    return write.kind === 'put' || guard.deletions.isAmple()
       ? host.propose(write, isExempt, tracked)
       : admitDeletes(host, write, isExempt, tracked)
   }
