@@ -1,9 +1,9 @@
 /** The process that a meter measures: embedded servers of one build, and the leader's client. Arguments: a `Setup`. */
 import { randomBytes } from 'node:crypto'
-import { Session } from 'node:inspector/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Library from '../../src/index.ts'
+import { startCounting, type Calls } from './coverage.ts'
 import { startOperation, type Operation, type OperationName } from './operations.ts'
 
 export type Setup = {
@@ -19,8 +19,8 @@ export type Request =
   | { readonly type: 'run'; readonly times: number }
   | { readonly type: 'read' }
 
-/** Calls since the last reading, by `FILE FUNCTION`. The CPU time is that of all threads, for a `run` or since the start. */
-export type Reading = { readonly calls: Readonly<Record<string, number>>; readonly cpuMicroseconds: number }
+/** Calls since the last reading. The CPU time is that of all threads, for a `run` or since the start. */
+export type Reading = { readonly calls: Calls; readonly cpuMicroseconds: number }
 
 /** With clocks this much slower, timers add few calls, and a preempted handler does not count as one that computes. */
 const SLOWDOWN = 50
@@ -42,26 +42,6 @@ function slowClocks(): void {
     performance: { now: () => fromMs + elapsedMs() },
     Date: { now: () => fromWallMs + Math.floor(elapsedMs()) },
   })
-}
-
-/** Counts by V8's precise coverage. Only Skein's own functions count, so that Node.js versions agree. */
-async function startCounting(): Promise<() => Promise<Reading['calls']>> {
-  const inspector = new Session()
-  inspector.connect()
-  await inspector.post('Profiler.enable')
-  await inspector.post('Profiler.startPreciseCoverage', { callCount: true })
-  return async () => {
-    const calls: Record<string, number> = {}
-    for (const { url, functions } of (await inspector.post('Profiler.takePreciseCoverage')).result) {
-      const [, file] = url.split('/dist/src/')
-      if (file === undefined) continue
-      for (const { functionName, ranges } of functions) {
-        const name = `${file} ${functionName || '=>'}`
-        calls[name] = (calls[name] ?? 0) + (ranges[0]?.count ?? 0)
-      }
-    }
-    return calls
-  }
 }
 
 const { meter, checkout, dataDirectory, ports } = JSON.parse(process.argv[2] ?? '') as Setup
