@@ -42,17 +42,18 @@ function canShare(path) {
 const LONGEST = /\/(?:upgrade|deploy-scaling|package|bad-cases|patroni|kills)\.long\.test\.js$/
 
 /**
- * Returns the files to run: generated modules that import the groups and each of the longest tests, then the rest.
- * Node.js runs files in path order, so the generated ones start first: `dist/groups-` sorts before `dist/src`.
+ * Returns the files to run. `simulations` are generated modules that import the groups of long tests, which never wait.
+ * `others` has such modules for the short groups and each of the longest tests, then the rest. Node.js runs files in path
+ * order, so the generated ones start first: `dist/groups-` sorts before `dist/src`.
  */
 export function group(files, dist) {
-  if (files.length <= FEWEST_GROUPS) return files
+  if (files.length <= FEWEST_GROUPS) return { simulations: [], others: files }
   const isLong = (file) => file.endsWith('.long.test.js')
   // Only a process of its own shows what a long test costs.
   const isMeasured = (file) => isLong(file) && process.env.SKEIN_TEST_TIMES !== undefined
   const shared = files.filter((file) => !isMeasured(file) && canShare(file))
   const longest = files.filter((file) => LONGEST.test(file))
-  if (shared.length + longest.length === 0) return files
+  if (shared.length + longest.length === 0) return { simulations: [], others: files }
   const folder = mkdtempSync(join(dist, 'groups-'))
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
   const write = (name, urls) => {
@@ -66,14 +67,14 @@ export function group(files, dist) {
     const urlsOf = (i) => members.filter((_, at) => at % count === i).map((file) => pathToFileURL(file))
     return Array.from({ length: count }, (_, i) => write(`${name}-${i + 1}`, urlsOf(i)))
   }
-  return [
+  const others = [
     ...longest.map((file) => write(basename(file, '.long.test.js'), [pathToFileURL(file)])),
     ...writeGroups(
       'shared',
       shared.filter((file) => !isLong(file)),
       MOST_GROUPS,
     ),
-    ...writeGroups('long', shared.filter(isLong), MOST_LONG_GROUPS),
     ...files.filter((file) => !shared.includes(file) && !longest.includes(file)),
   ]
+  return { simulations: writeGroups('long', shared.filter(isLong), MOST_LONG_GROUPS), others }
 }
