@@ -3,7 +3,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { withDisk } from '../../ops/node/backup-files/index.ts'
 import { refuse, usage } from '../exit.ts'
-import { flag, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, isGiven, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { isBucket } from './s3-settings.ts'
 
@@ -67,3 +67,10 @@ export function checkSelection(parsed: Parsed, location: string, hasArchive: boo
       'skein backup create TARGET creates them.',
     )
 }
+
+/** With one of these, `--data` names a running cluster, or one member of a new one. */
+const OTHER_RESTORES: readonly string[] =
+  'whole-cluster space all-spaces bucket up-data name cluster cluster-token follow'.split(' ')
+
+export const isIntoSingleServer = (parsed: Parsed): boolean =>
+  isGiven(parsed, 'data') && !OTHER_RESTORES.some((name) => isGiven(parsed, name))

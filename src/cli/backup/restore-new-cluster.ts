@@ -99,7 +99,7 @@ const skipAfter = ({ revision }: BackupSummary, world: World, parsed: Parsed): n
 
 function oneServer(world: World, parsed: Parsed): Create {
   if (parsed.text('cluster-key-file') !== undefined)
-    usage('--cluster-key-file requires --up-data; skein server takes it as well')
+    usage('--cluster-key-file cannot be used with --cluster: give it to skein server')
   const requiredOption = (name: string): string =>
     parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR, or --whole-cluster`)
   const directory = requiredOption('data')

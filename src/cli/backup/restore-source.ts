@@ -13,7 +13,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { printIfNoInstant, WITHOUT_OBJECTS } from './print-summary.ts'
 import { cipherOf } from './encryption-key.ts'
-import { isTarget } from './known-target.ts'
+import { isIntoSingleServer, isTarget } from './known-target.ts'
 import { targetAt } from './targets.ts'
 
 export type Snapshot = ChosenSnapshot & { readonly context: BackupContext }
@@ -49,7 +49,8 @@ export async function openSource(
     needsObjects:
       parsed.flag('all-spaces') ||
       parsed.flag('whole-cluster') ||
-      ['bucket', 'up-data'].some((option) => parsed.text(option) !== undefined),
+      ['bucket', 'up-data'].some((option) => parsed.text(option) !== undefined) ||
+      isIntoSingleServer(parsed),
     space: parsed.text('space'),
     bucket: parsed.text('bucket'),
     warn: (line) => output.progress(line),

@@ -1,4 +1,5 @@
 /** `skein restore BACKUP --whole-cluster`: restores everything into a running, empty cluster. */
+import type { Client } from '../../client/index.ts'
 import {
   abandonRestore,
   inspectCluster,
@@ -6,7 +7,8 @@ import {
   readAwaitedParts,
   restoreWholeCluster,
 } from '../../ops/restore/index.ts'
-import { withClient } from '../client-session.ts'
+import type { StatusResponse } from '../../protocol/etcd/index.ts'
+import { withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -26,7 +28,8 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
   if (misplaced !== undefined) usage(`--${misplaced} cannot be used with --whole-cluster`)
   const [location] = parsed.positionals
   if (location === undefined) return abandon(parsed, output)
-  const options = restoreOptions(parsed)
+  // A mistyped option must fail before the connection.
+  restoreOptions(parsed)
   return withClient(parsed, async (client, session) => {
     const status = await inspectCluster({ client, addresses: session.endpoints.addresses })
     // Resume with the same snapshot, even if the backup target has a newer one by now.
@@ -34,14 +37,38 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
     const { restore: earlier } = status
     if (earlier !== undefined && earlier.done < earlier.steps && !output.json)
       output.print(`resuming at step ${earlier.done + 1} of ${earlier.steps}`)
-    let isExact = source.snapshot?.isPartial !== true
-    const onInexact = (): void => void (isExact = false)
-    const exitCode = await withRestore({ ...options, client, output, onInexact }, session, source, async (restore) => {
+    const hasCredentials = session.options.auth !== undefined || session.options.tls?.cert !== undefined
+    return restoreEverything(parsed, output, { client, session, status, source, hasCredentials })
+  })
+}
+
+type EmptyCluster = {
+  readonly client: Client
+  readonly session: CommandSession
+  readonly status: StatusResponse
+  readonly source: RestoreSource
+  /** Whether the client is still admitted once the backup's users are in place. */
+  readonly hasCredentials: boolean
+}
+
+/** Restores, or prints the plan. Resolves with the exit code. */
+export async function restoreEverything(
+  parsed: Parsed,
+  output: Output,
+  { client, session, status, source, hasCredentials }: EmptyCluster,
+): Promise<number> {
+  let isExact = source.snapshot?.isPartial !== true
+  const onInexact = (): void => void (isExact = false)
+  const exitCode = await withRestore(
+    { ...restoreOptions(parsed), client, output, onInexact },
+    session,
+    source,
+    async (restore) => {
       const clusterRestore = {
         ...restore,
         status,
         snapshot: source.snapshot?.name ?? '',
-        hasCredentials: session.options.auth !== undefined || session.options.tls?.cert !== undefined,
+        hasCredentials,
       }
       if (parsed.flag('dry-run'))
         return printPlan(restore, await previewWholeCluster(clusterRestore), lacksObjects(source))
@@ -57,9 +84,9 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
         : printOutcome(output, source, failed, isExact)
       await resumeBackups(parsed, output, source, session)
       return code
-    })
-    return isExact ? exitCode : EXIT.refused
-  })
+    },
+  )
+  return isExact ? exitCode : EXIT.refused
 }
 
 function printOutcome(output: Output, source: RestoreSource, failed: readonly string[], isExact: boolean): number {

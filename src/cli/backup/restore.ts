@@ -5,7 +5,7 @@ import { usage } from '../exit.ts'
 import { flag, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
-import { checkSelection, CLOCK_STEP_OPTIONS, isArchive } from './known-target.ts'
+import { checkSelection, CLOCK_STEP_OPTIONS, isArchive, isIntoSingleServer } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 import { DEFAULT_PORT, DEFAULT_SERVERS } from '../../ops/node/supervisor/index.ts'
 
@@ -22,15 +22,15 @@ export const RESTORE_OPTIONS: OptionSpecs = {
     'N',
     'with --space or --all-spaces: number of replicas of a new space (default: as in the backup, else 3)',
   ),
-  data: option('DIR', 'create one server’s data directory, for skein server --data DIR (default: none)'),
-  name: option('NAME', 'this server’s name in --cluster (required with --data)'),
+  data: option('DIR', 'restore everything into the data directory of a single server (default: none)'),
+  name: option('NAME', 'this server’s name in --cluster (required with --cluster)'),
   cluster: option(
     'S1=HOST:PORT,…',
-    'all members of the new cluster; the same list on each server (required with --data)',
+    'with --data: restore only the space default, for one of these members of a new cluster (default: a single server)',
   ),
   'cluster-token': option(
     'TEXT',
-    'with --data: token of the new cluster; pass the same one to skein server (default: empty)',
+    'with --cluster: token of the new cluster; pass the same one to skein server (default: empty)',
   ),
   'up-data': option('DIR', 'create a whole local cluster, for skein up --data DIR (default: none)'),
   servers: option('N', `with --up-data: number of servers (default ${DEFAULT_SERVERS})`),
@@ -55,7 +55,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   force: flag('overwrite existing objects'),
   'cluster-key-file': option(
     'FILE',
-    'with --up-data: the old cluster’s key, which keeps access keys and auth tokens valid (default: a new key)',
+    'with --data or --up-data: the old cluster’s key, which keeps access keys and auth tokens valid (default: a new key)',
   ),
   follow: flag('with an etcd snapshot: prepare the new cluster to follow that etcd; see skein help follow'),
   'pause-queues': { ...flag('the default'), hidden: true },
@@ -116,6 +116,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   if (hasArchive) return (await import('./archive/restore.ts')).restoreArchive(parsed, output, restore)
   if (parsed.flag('whole-cluster')) return restoreCluster()
   warnOfOtherModes(parsed)
+  if (isIntoSingleServer(parsed)) return (await import('./restore-directory.ts')).restoreDirectory(file, parsed, output)
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined
   const [{ openSource }, { restoreOneBucket }, { restoreSpaces }, { createCluster }] = await Promise.all([
     import('./restore-source.ts'),

@@ -101,11 +101,12 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     group: 'backup',
     summary: 'restore a backup into a new cluster, a space or a bucket',
     usage:
-      'BACKUP --whole-cluster | FILE --up-data DIR | FILE --data DIR --name S1 --cluster S1=HOST:PORT,… | FILE --space NAME | DIR --all-spaces | DIR --bucket NAME',
+      'BACKUP --data DIR | BACKUP --whole-cluster | FILE --up-data DIR | FILE --data DIR --name S1 --cluster S1=HOST:PORT,… | FILE --space NAME | DIR --all-spaces | DIR --bucket NAME',
     options: RESTORE_OPTIONS,
     details: [
-      '--whole-cluster restores all spaces, users and objects into servers that were started empty, and shows its progress. If it is interrupted, repeat it. If the backup has authentication enabled, add --user root.',
-      '--up-data creates a whole local cluster. --data creates one server’s data directory; run it on each server of the new cluster, with the same file.',
+      '--data restores all spaces, users and objects into the directory of a single server, which your application or skein server then opens.',
+      '--whole-cluster restores them into servers that were started empty, and shows its progress. If it is interrupted, repeat it. If the backup has authentication enabled, add --user root.',
+      '--up-data creates a whole local cluster. --data with --cluster creates one member’s data directory; run it on each server of the new cluster, with the same file.',
       'Queues come back paused, until skein queue resume --restored. Revisions skip ahead, so that no fencing token repeats and watchers read again; that discards the history.',
       '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the keys with their revisions, and the leases, users and roles of the backup, and rejects clients until it has them all. A sharded space is restored by value, and an available one is merged with its backup.',
       '--bucket restores objects, and --all-spaces everything except the default space.',
@@ -113,6 +114,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'FILE may also be an etcd snapshot, or the data directory of a stopped etcd.',
     ],
     modes: [
+      ['everything, into a single server’s directory', 'restore /mnt/backup --data ./data'],
       [
         'everything, into servers that were started empty',
         'restore /mnt/backup --whole-cluster --endpoints 10.0.0.1:7701',

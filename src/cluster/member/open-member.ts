@@ -210,7 +210,8 @@ function loadIdentity(
     else join({ endpoints: settings.join, address, name, keys: createKeyring(options) }, begun)
   }
   const token = bootstrapInfo === undefined ? undefined : (options.clusterToken ?? '')
-  const expected = { name, address, token, reservesIncarnations: options.isEmbedded === true }
+  const hasFounders = (bootstrapInfo?.members.length ?? 0) > 1
+  const expected = { name, address, token, hasFounders, reservesIncarnations: options.isEmbedded === true }
   const directory = options.dataDirectory
   const open = (): void =>
     openIdentity(world, directory, expected, begin, (identity) => {

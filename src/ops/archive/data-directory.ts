@@ -1,6 +1,6 @@
 /** Tells an empty data directory from one with data, and empties one that a restore has begun to fill. */
-import { IDENTITY_FILE, RESTORING_IDENTITY } from '../../cluster/member/index.ts'
-import { text } from '../../platform/base/index.ts'
+import { IDENTITY_FILE, reserveIdentity, RESTORING_IDENTITY } from '../../cluster/member/index.ts'
+import { refuse, text } from '../../platform/base/index.ts'
 import type { DirectoryLock, World } from '../../platform/world/index.ts'
 import { chunkDirectory, listChunks, listNames } from './local-chunks.ts'
 import { readLocalState, STATE_FILE } from './local-state.ts'
@@ -55,6 +55,23 @@ export function withPendingIdentity(world: World, directory: string): World {
       replace: (path, parts, done) => disk.replace(redirect(path), parts, done),
     },
   }
+}
+
+/** Throws `already-exists` unless the directory is empty, or has what an interrupted restore of any kind has left. */
+export async function requireNoStore(world: World, directory: string): Promise<void> {
+  const identity = await readIdentityFile(world, directory)
+  const isUnfinished = identity !== undefined && text(identity).startsWith(RESTORING_IDENTITY)
+  if (!isUnfinished && (await contentOf(world, directory)) === 'data')
+    refuse('already-exists', `cannot restore: ${directory} has data`, 'Name an empty directory.')
+}
+
+/** Empties a directory without a store, and keeps servers from starting on it until `completeCopy`. */
+export async function beginCopy(world: World, directory: string): Promise<void> {
+  await withLock(world, directory, async () => {
+    await requireNoStore(world, directory)
+    if ((await readIdentityFile(world, directory)) !== undefined) await removeRestored(world, directory)
+    await resultOf<void>((done) => reserveIdentity(world, directory, done))
+  })
 }
 
 /** Lets servers start on a copy that was restored with `isPending`. */

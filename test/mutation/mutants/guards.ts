@@ -82,4 +82,19 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
       name: 'a production store that a deploy would erase is neither created nor opened',
     },
   },
+  {
+    name: 'restored-directory-joins-founders',
+    bug: 'one of several founders opens a directory that was restored for a single server, while the others begin an empty cluster',
+    edits: [
+      {
+        file: 'src/cluster/member/members/identity.ts',
+        text: '|| hasFounders === true',
+        replacement: '|| hasFounders === undefined',
+      },
+    ],
+    test: {
+      file: 'src/cli/backup/restore-directory.long.test.ts',
+      name: 'one command restores a snapshot, and the unchanged application opens it',
+    },
+  },
 ]

@@ -1,5 +1,11 @@
 /** Runs the single server of a restored directory inside this process, which replays its log. No port is opened. */
-import { connectClient, connectObjectBackup, type Client, type ObjectBackupCalls } from '../../../client/index.ts'
+import {
+  connectClient,
+  connectObjectBackup,
+  type Client,
+  type ClientOptions,
+  type ObjectBackupCalls,
+} from '../../../client/index.ts'
 import { rootToken, type RunningServer } from '../../../cluster/member/index.ts'
 import { awaitRecovery } from '../../../ops/backup/index.ts'
 import { completed } from '../../../ops/node/supervisor/index.ts'
@@ -13,11 +19,16 @@ const TIMEOUT_MS = 600_000
 /** The store's own quotas are options of its server, and a lower one would raise an alarm that stays. */
 const NO_QUOTA_BYTES = 2 ** 50
 
-export type PrivateServer = { readonly world: World; readonly client: Client; readonly objects: ObjectBackupCalls }
+export type PrivateServer = {
+  readonly world: World
+  readonly client: Client
+  readonly objects: ObjectBackupCalls /** Those of `client`, which is root. */
+  readonly options: ClientOptions
+}
 
 export async function withPrivateServer<T>(
   host: World,
-  { directory: dataDirectory, name, address }: Restored,
+  { directory: dataDirectory, name, address }: Pick<Restored, 'directory' | 'name' | 'address'>,
   use: (server: PrivateServer) => Promise<T>,
   changes: Partial<StartServerOptions> = {},
 ): Promise<T> {
@@ -29,7 +40,7 @@ export async function withPrivateServer<T>(
     dataDirectory,
     // Another address would be stored as a move.
     listen: address,
-    join: [address],
+    ...(changes.cluster === undefined && { join: [address] }),
     clusterKey,
     insecure: true,
     authTokenTtlMs: TOKEN_TTL_MS,
@@ -48,7 +59,7 @@ export async function withPrivateServer<T>(
   try {
     // A writer has recovered before it starts, and may hand over at once.
     if (!changes.backup) await awaitRecovery(world, { address, client })
-    return await use({ world, client, objects })
+    return await use({ world, client, objects, options: connection })
   } finally {
     client.close()
     objects.close()

@@ -83,6 +83,8 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   readonly isAbandoned?: boolean
   /** Whether a server with continuous backup has run on this directory. */
   readonly isArchived?: boolean
+  /** A restore has made this directory of a single server. The first server that starts on it gives it its name. */
+  readonly isUnclaimed?: boolean
   /**
    * The cluster feature level (platform/base/feature-levels.ts), including uncommitted raises. Older versions must reject this
    * directory, as they cannot read its WAL.
@@ -109,6 +111,8 @@ export type ExpectedIdentity = {
   readonly address: Address
   readonly token: string | undefined
   readonly reservesIncarnations?: boolean
+  /** Whether it is configured to found a cluster together with others. */
+  readonly hasFounders?: boolean
 }
 
 export const IDENTITY_FILE = 'identity.json'
@@ -185,7 +189,7 @@ export function openIdentity(
   }
   readIdentity(world, directory, (read) => {
     if (!read.ok) return done(read)
-    const stored = read.value
+    const stored = read.value && claimed(read.value, expected)
     if (stored === undefined) {
       bootstrap((info) => {
         if (!info.ok) return done(info)
@@ -224,12 +228,23 @@ export function openIdentity(
   })
 }
 
+function claimed(stored: Identity, { name, hasFounders }: ExpectedIdentity): Identity {
+  if (stored.isUnclaimed !== true || hasFounders === true) return stored
+  return { ...stored, isUnclaimed: false, name, bootstrap: stored.bootstrap.map((self) => ({ ...self, name })) }
+}
+
 function checkIdentity(
   stored: Identity,
   expected: ExpectedIdentity,
   directory: string,
 ): ReturnType<typeof failure> | undefined {
   const ofCluster = `of cluster ${stored.cluster.toString(16)}`
+  // The other founders would begin an empty cluster beside this one.
+  if (stored.isUnclaimed === true)
+    return failure(
+      'data-mismatch',
+      `${directory} was restored for a single server, but this one is configured with other founders. Start it alone and let them join, or start all of them empty and restore with --whole-cluster`,
+    )
   if (stored.name !== expected.name)
     return failure(
       'data-mismatch',
@@ -298,6 +313,7 @@ export function saveIdentity(
     ...(identity.isBlank === true && { isBlank: true }),
     ...(identity.isAbandoned === true && { isAbandoned: true }),
     ...(identity.isArchived === true && { isArchived: true }),
+    ...(identity.isUnclaimed === true && { isUnclaimed: true }),
     ...(identity.level > 0 && { level: identity.level }),
     ...(identity.awaitsFounders === true && { awaitsFounders: true }),
     ...(identity.handsOverUnlisted === true && { handsOverUnlisted: true }),
@@ -410,8 +426,16 @@ const optionalFields = (
   fields: ReadonlyMap<string, unknown>,
 ): Pick<
   Identity,
-  'isData' | 'hasHostedReplicas' | 'appliedLevel' | 'foundedLevel' | 'isBlank' | 'isAbandoned' | 'isArchived'
+  | 'isData'
+  | 'hasHostedReplicas'
+  | 'appliedLevel'
+  | 'foundedLevel'
+  | 'isBlank'
+  | 'isAbandoned'
+  | 'isArchived'
+  | 'isUnclaimed'
 > => ({
+  ...(fields.get('isUnclaimed') === true && { isUnclaimed: true }),
   ...(fields.get('isArchived') === true && { isArchived: true }),
   ...(fields.get('isData') === true && { isData: true }),
   ...(fields.get('isAbandoned') === true && { isAbandoned: true }),
