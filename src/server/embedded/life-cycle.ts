@@ -14,7 +14,7 @@ import { keepOutOfGit } from '../../platform/world/index.ts'
 import { withLibraryWording } from './hints.ts'
 import { stopKeepingQuorum } from './keep-quorum.ts'
 import { leaveCluster } from './leave.ts'
-import { awaitReady, readinessOf, REPLACING, runSetUp } from './ready.ts'
+import { awaitReady, conditionForProbe, readinessOf, REPLACING, runSetUp } from './ready.ts'
 import { isReplaceable, prepareReplacement } from './replace-lost-disk.ts'
 import { startInProcess, type Hosted, type OnEvent, type Runtime } from './runtime.ts'
 import { serializable } from './serializable.ts'
@@ -226,7 +226,7 @@ class LifeCycle {
   }
 
   async #readiness(): Promise<Readiness> {
-    const condition = await this.#condition()
+    const condition = await conditionForProbe({ runtime: this.#runtime, condition: () => this.#condition() })
     if (condition !== undefined) return readinessOf(condition, this.#options.awaitRestore)
     return { isReady: false, reason: this.#state.type === 'replacing' ? REPLACING.why : 'stopping' }
   }

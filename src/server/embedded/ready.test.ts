@@ -1,11 +1,12 @@
 /** What `server.ready`, `server.readiness` and a stop with `keepQuorum` wait for, in random conditions. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OWNER_LEASE_EXPIRED } from '../../cluster/member/index.ts'
 import { checkCases, type Dice } from '../../platform/base/cases.testkit.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { manualClock } from '../../platform/world/manual-clock.testkit.ts'
 import { stopKeepingQuorum, type StopHost } from './keep-quorum.ts'
-import { awaitReady, readinessOf, type ReadyHost } from './ready.ts'
+import { awaitReady, conditionForProbe, readinessOf, type ReadyHost } from './ready.ts'
 import type { Runtime } from './runtime.ts'
 
 const word = 'embedded/ready'
@@ -84,4 +85,27 @@ test('a stop waits for each loss that it can avoid, and for no other', async () 
     const mustWait = condition.dependents.some(({ isAvoidable }) => isAvoidable)
     assert.deepEqual([outcome, stops], mustWait ? ['timed-out', 0] : ['done', 1])
   })
+})
+
+test('a start blames the cluster key only after a peer has refused', async () => {
+  const hintAfter = async (refusal: ReturnType<ReadyHost['lastRefusal']>): Promise<string> => {
+    const condition = async () => ({ status: { leader: undefined } })
+    const host = { runtime, condition, stopError: () => undefined, lastRefusal: () => refusal } as unknown as ReadyHost
+    return awaitReady(host, { timeoutMs: 0 }).then(
+      () => assert.fail('it is ready'),
+      ({ hint }: SkeinError) => hint,
+    )
+  }
+  assert.doesNotMatch(await hintAfter(undefined), /clusterKey/)
+  assert.match(await hintAfter(failure('authentication-failed', 'S2 has another key')), /clusterKey/)
+})
+
+test('a probe waits for the renewal of an expired lease on the archive, but not through an outage', async () => {
+  const setTimer = (_ms: number, callback: () => void) => (queueMicrotask(callback), { cancel() {} })
+  const eager = { openWorld: () => ({ clock: { setTimer }, stop() {} }) } as unknown as Runtime
+  const reasonAfter = async (expiredPolls: number): Promise<string | undefined> => {
+    const condition = async () => ({ unready: expiredPolls-- > 0 ? OWNER_LEASE_EXPIRED : undefined }) as Condition
+    return (await conditionForProbe({ runtime: eager, condition }))?.unready
+  }
+  assert.deepEqual([await reasonAfter(3), await reasonAfter(Infinity)], [undefined, OWNER_LEASE_EXPIRED])
 })

@@ -1,5 +1,6 @@
 /** `server.ready` and `server.setUp` wait for a quorum, which other calls do not, so that they fail fast in an outage. */
 import { isTransient, type Client, type WaitOptions } from '../../client/index.ts'
+import { OWNER_LEASE_EXPIRED } from '../../cluster/member/index.ts'
 import {
   jitteredBackoffMs,
   refuse,
@@ -11,7 +12,7 @@ import {
 import type { SharedCondition } from '../index.ts'
 import type { Runtime } from './runtime.ts'
 import type { Readiness, ReadyOptions } from './types.ts'
-import { listOf, waitFor, type Obstacle, type Wait } from './waiting.ts'
+import { listOf, sleep, waitFor, type Obstacle, type Wait } from './waiting.ts'
 
 export type ReadyHost = {
   readonly runtime: Runtime
@@ -23,13 +24,15 @@ export type ReadyHost = {
   stopError(): SkeinError | undefined
   /** The last rejection between this server and a peer. */
   lastRefusal(): Failure | undefined
-  readonly onObstacle?: (obstacle: Obstacle) => void
+  /** Gets undefined once there is none. */
+  readonly onObstacle?: (obstacle: Obstacle | undefined) => void
 }
 
 const NO_LEADER: Obstacle = {
   why: 'this server knows no leader',
-  hint: 'Start a majority of the servers in `cluster`, with the same `clusterKey`. The event `peer-refused` reports a mismatch.',
+  hint: 'Every start awaits an election. If this lasts, start a majority of the servers in `cluster`.',
 }
+const REFUSED_HINT = 'Give all servers the same `cluster`, `clusterKey` and TLS options.'
 const UNREACHED: Obstacle = {
   why: 'the client gets no answer from a quorum',
   hint: 'The server knows a leader: check that this process reaches the addresses in `advertise` and `cluster`.',
@@ -50,6 +53,8 @@ export const REPLACING: Obstacle = {
 const SET_UP_BACKOFF = { firstMs: 50, longestMs: 1_000 } as const
 /** More failures of a set-up than an election explains. */
 const QUIET_FAILURES = 5
+/** The time for one request to the archive's target. */
+const RENEWAL = { polls: 10, everyMs: 50 } as const
 
 export async function awaitReady(host: ReadyHost, options: ReadyOptions = {}): Promise<void> {
   const unknown = unknownOption('server.ready', options, ['timeoutMs', 'signal', 'featureLevel'])
@@ -98,7 +103,7 @@ async function whenReady(
   const waiting = waitFor(host.runtime, 'waiting for the cluster', limits, async (wait) => {
     while (host.stopError() === undefined) {
       const obstacle = await obstacleNow(wait.signal)
-      if (obstacle !== undefined) host.onObstacle?.(obstacle)
+      host.onObstacle?.(obstacle)
       if (obstacle !== undefined) await wait.pause(obstacle)
       else if (attempt === undefined || (await attempt(wait))) return
     }
@@ -112,8 +117,9 @@ async function whenReady(
 function obstacleIn(condition: SharedCondition, host: ReadyHost): Obstacle | undefined {
   const { status, clusterProblem } = condition
   if (status.leader === undefined) {
-    const cause = host.lastRefusal()?.message ?? clusterProblem
-    return cause === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${cause}` }
+    const refusal = host.lastRefusal()
+    if (refusal !== undefined) return { why: `${NO_LEADER.why}, and ${refusal.message}`, hint: REFUSED_HINT }
+    return clusterProblem === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${clusterProblem}` }
   }
   if (clusterProblem !== undefined) return { why: clusterProblem, hint: 'Check the options `cluster` and `join`.' }
   return host.awaitsRestore ? restoreObstacle(condition) : undefined
@@ -148,6 +154,17 @@ async function confirmQuorum(client: Client, signal: AbortSignal): Promise<boole
     if (error instanceof SkeinError && ['authentication-failed', 'permission-denied'].includes(error.code)) return true
     if (isTransient(error)) return false
     throw error
+  }
+}
+
+/** A platform may freeze an idle instance until its probe comes. That must not fail for a lease that is being renewed. */
+export async function conditionForProbe(
+  host: Pick<ReadyHost, 'runtime' | 'condition'>,
+): Promise<SharedCondition | undefined> {
+  for (let polls = 0; ; polls++) {
+    const condition = await host.condition()
+    if (condition?.unready !== OWNER_LEASE_EXPIRED || polls === RENEWAL.polls) return condition
+    await sleep(host.runtime, RENEWAL.everyMs)
   }
 }
 

@@ -97,4 +97,19 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
       name: 'one command restores a snapshot, and the unchanged application opens it',
     },
   },
+  {
+    name: 'healthy-start-blames-cluster-key',
+    bug: 'a server that awaits its first election tells the operator to check the cluster key',
+    edits: [
+      {
+        file: 'src/server/embedded/ready.ts',
+        text: '=== undefined ? NO_LEADER :',
+        replacement: '=== undefined ? { ...NO_LEADER, hint: REFUSED_HINT } :',
+      },
+    ],
+    test: {
+      file: 'src/server/embedded/ready.test.ts',
+      name: 'a start blames the cluster key only after a peer has refused',
+    },
+  },
 ]

@@ -8,7 +8,7 @@ import type { EventLoopHold, SharedDirectory, StopSignal, Timer, World } from '.
 import { ConnectedClients, inBackground, type OnConnection } from '../background.ts'
 import { Activities } from '../hot-reload/activities.ts'
 import { clientOfCopy } from '../hot-reload/shared-server.ts'
-import { readinessOf, runSetUp, type ReadyHost } from '../ready.ts'
+import { conditionForProbe, readinessOf, runSetUp, type ReadyHost } from '../ready.ts'
 import { clientOptionsOf } from '../start-options.ts'
 import type { Readiness } from '../types.ts'
 import { within } from '../waiting.ts'
@@ -382,7 +382,7 @@ export class OpenedDirectory {
       condition: async () => this.currentLink?.condition(),
       stopError: () => finalErrorOf(this.#state),
       lastRefusal: () => this.#lastRefusal,
-      onObstacle: ({ why, hint }) => void (this.#lastObstacle = `${why}. ${hint}`),
+      onObstacle: (obstacle) => void (this.#lastObstacle = obstacle ? `${obstacle.why}. ${obstacle.hint}` : 'starting'),
     }
     return runSetUp(readyHost, steps, { signal: this.signal })
   }
@@ -540,7 +540,7 @@ export class OpenedDirectory {
 
   async #probe(): Promise<Readiness | undefined> {
     const link = await this.link().catch(() => undefined)
-    const condition = await link?.condition()
+    const condition = await conditionForProbe({ runtime: this.#host.runtime, condition: async () => link?.condition() })
     if (condition !== undefined) return readinessOf(condition, false)
     if (link === undefined || link.server !== undefined) return link?.server?.readiness()
     await this.#until(() => this.currentLink !== link)
