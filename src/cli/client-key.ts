@@ -1,4 +1,5 @@
 /** The key by which a command passes for a server's owner, and `skein auth key`, which prints one for applications. */
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClientOptions } from '../client/index.ts'
 import { clientKeyIn, fileText, hexKeyOfFile, utf8 } from '../platform/base/index.ts'
@@ -12,7 +13,7 @@ import { option, type OptionSpecs, type Parsed } from './options.ts'
 export const KEY_OPTION: OptionSpecs = {
   'key-file': option(
     'FILE',
-    'client key or cluster key, for servers without users that run on another machine or under another user (default: the key in SKEIN_KEY)',
+    'client key or cluster key, for servers without users that run on another machine or under another user (default: the key in SKEIN_KEY, else the one in --data)',
   ),
 }
 
@@ -35,6 +36,17 @@ export async function keyOf(parsed: Parsed): Promise<Pick<ClientOptions, 'key'>>
   if (path !== undefined) return { key: await clientKeyFrom(readOptionBytes(path, '--key-file'), path) }
   const text = variable('SKEIN_KEY')
   return text === undefined ? {} : { key: await clientKeyFrom(utf8(text), 'SKEIN_KEY') }
+}
+
+/** Empty unless this user may read the directory's cluster key. */
+export async function storedKeyOf(directory: string | undefined): Promise<Pick<ClientOptions, 'key'>> {
+  if (directory === undefined) return {}
+  const path = join(directory, 'cluster-key')
+  try {
+    return { key: await clientKeyFrom(readFileSync(path), path) }
+  } catch {
+    return {}
+  }
 }
 
 export const KEY_VERB: Verb = {

@@ -11,7 +11,7 @@ import { openNodeWorld, variable, type PemPart } from '../platform/world/node/in
 import { restartHint } from './up/restart-hint.ts'
 import { shortReason } from '../ops/doctor/index.ts'
 import { sendControlRequest } from '../ops/node/supervisor/index.ts'
-import { KEY_OPTION, keyOf } from './client-key.ts'
+import { KEY_OPTION, keyOf, storedKeyOf } from './client-key.ts'
 import { brief, DATA_OPTION, findEndpoints, type Endpoints } from './endpoints.ts'
 import { refuse, usage } from './exit.ts'
 import { commandLine, howToStart } from './command-name.ts'
@@ -60,11 +60,13 @@ export const timeoutOf = (parsed: Parsed): number | undefined => parsed.duration
 
 export async function withSession(parsed: Parsed, use: (session: CommandSession) => Promise<number>): Promise<number> {
   const endpoints = await findEndpoints(parsed)
-  if (endpoints.from === 'option') warnIfGiven(parsed, ['data'], 'with --endpoints')
+  const stored = await storedKeyOf(endpoints.directory ?? parsed.text('data'))
+  if (endpoints.from === 'option' && stored.key === undefined) warnIfGiven(parsed, ['data'], 'with --endpoints')
   const timeoutMs = timeoutOf(parsed)
   const connectOptions = {
     ...clientTls(parsed, endpoints),
     ...(await userOf(parsed)),
+    ...stored,
     ...(await keyOf(parsed)),
     ...(timeoutMs !== undefined && { timeoutMs }),
   }

@@ -1,5 +1,5 @@
 /**
- * Until users or client certificates are enabled, a server serves only its owner: a process of its own user or of root on
+ * Until users or client certificates are enabled, a server serves only its owner: a process of its own user on
  * its machine, or a holder of a key that derives from the cluster key. Admission names no user.
  *
  * S3 requests and offline clients have signatures of their own, and plain HTTP serves only probes and metrics.
@@ -25,7 +25,7 @@ const ANONYMOUS = { metadata: new Map<string, string>() } as const
 /** etcd's clients show no hint, so the message has the remedies. */
 const NOT_OWNER = failure(
   'authentication-failed',
-  `${PHRASE.ownerOnly}: give this client the key that \`skein auth key\` prints, or enable users, or start the servers with --allow-anonymous`,
+  `${PHRASE.ownerOnly}, which excludes root, proxies, and any client whose user it cannot see: give this client the key that \`skein auth key\` prints (a command reads it from --data DIR), or enable users, or start the servers with --allow-anonymous`,
 )
 const UNCONFIRMED = failure('no-leader', `this server knows no leader; as far as it knows, ${NOT_OWNER.message}`)
 /** Not final, because the client may be the owner, whose origin nothing has asked for while users were enabled. */
@@ -130,8 +130,14 @@ function guardStream(gate: Gate, handler: StreamHandler, call: StreamCall): Stre
   }
 }
 
-export function createOwnerGate(world: World, server: Server, { allowAnonymous }: ServerOptions): OwnerGate {
-  const gate: Gate = { world, server, keys: new Set(server.keys.all.map(clientKeyOf)) }
+export function createOwnerGate(
+  world: World,
+  server: Server,
+  { allowAnonymous, ownClientKey }: ServerOptions,
+): OwnerGate {
+  const keys = new Set(server.keys.all.map(clientKeyOf))
+  if (ownClientKey !== undefined) keys.add(ownClientKey)
+  const gate: Gate = { world, server, keys }
   const guardAll = <Handler>(
     handlers: ReadonlyMap<string, Handler>,
     guard: (handler: Handler) => Handler,

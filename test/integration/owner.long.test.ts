@@ -1,11 +1,13 @@
-/** Who may use a real server that has no users: its own user, root, and holders of a key. */
+/** Who may use a real server that has no users: its own user, and holders of a key. */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import fs, { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { freePortRange, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 
 const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url))
@@ -76,4 +78,66 @@ test('many connections of the owner are admitted at once', async (t) => {
   }
   const rounds = Array.from({ length: 100 }, async () => [await read(), await read(), await read()])
   assert.deepEqual(new Set((await Promise.all(rounds)).flat()), new Set([200]))
+})
+
+test('root needs the key of another user’s server, which a command finds in --data', { skip }, async (t) => {
+  const [data, address] = [join(directory, 'theirs'), `127.0.0.1:${await freePortRange(1)}`]
+  mkdirSync(data)
+  chownSync(data, NOBODY.uid, NOBODY.gid)
+  const words = [MAIN, 'server', '--name', 'S1', '--cluster', `S1=${address}`, '--data', data]
+  const server = spawn(process.execPath, words, { ...NOBODY, cwd: '/', env: {}, stdio: 'ignore' })
+  const exited = once(server, 'exit')
+  t.after(async () => (server.kill('SIGKILL'), exited))
+  await untilTrue('the server is ready', async () =>
+    fetch(`http://${address}/readyz`).then(
+      ({ ok }) => ok,
+      () => false,
+    ),
+  )
+  await node([MAIN, 'put', 'a', 'private', '--endpoints', address], NOBODY)
+  const get = [MAIN, 'get', 'a', '--endpoints', address]
+  assert.match(await node(get), /only its owner.*--data DIR/s)
+  assert.match(await node([...get, '--data', data]), /^(?!.*warning).*private/s)
+})
+
+test('a call through the owner’s proxy needs the key, over HTTP and gRPC', async (t) => {
+  const dataDirectory = join(directory, 'proxied')
+  const server = await Skein.start({ dataDirectory, listen: '127.0.0.1:0', thread: false })
+  t.after(async () => server.stop())
+  await server.ready()
+  const { address } = server
+  const FORWARDED = { 'x-forwarded-for': '203.0.113.7' }
+  const statusWith = async (headers: Record<string, string>): Promise<number> => {
+    const request = { method: 'POST', body: '{"key":"YQ=="}', headers: { ...headers, connection: 'close' } }
+    return (await fetch(`http://${address}/v3/kv/range`, request)).status
+  }
+  assert.deepEqual(
+    [await statusWith({}), await statusWith(FORWARDED), await statusWith({ via: '1.1 edge' })],
+    [200, 401, 401],
+  )
+
+  const stranger = Skein.connect({ endpoints: [address], metadata: FORWARDED })
+  t.after(() => stranger.close())
+  await assert.rejects(stranger.get('a'), /only its owner/)
+  const key = await node([MAIN, 'auth', 'key', '--data', dataDirectory])
+  const holder = Skein.connect({ endpoints: [address], metadata: FORWARDED, key })
+  t.after(() => holder.close())
+  assert.equal(await holder.get('a'), undefined)
+})
+
+test('without the table of sockets, an application needs no option, and others need the key', async (t) => {
+  const { readFile } = fs.promises
+  t.mock.method(fs.promises, 'readFile', async (...given: Parameters<typeof readFile>) =>
+    typeof given[0] === 'string' && given[0].startsWith('/proc/self/net/') ? '' : readFile(...given),
+  )
+  const listen = `127.0.0.1:${await freePortRange(1)}`
+  for (const singleProcess of [false, true]) {
+    const dataDirectory = join(directory, 'sandboxed')
+    await using skein = Skein.open({ dataDirectory, listen, singleProcess, thread: false, handleSignals: false })
+    await skein.start()
+    await skein.client.put('a', 'private')
+    const get = [MAIN, 'get', 'a', '--endpoints', listen]
+    if (process.platform === 'linux') assert.match(await node(get), /only its owner/)
+    assert.match(await node([...get, '--data', dataDirectory]), /private/)
+  }
 })

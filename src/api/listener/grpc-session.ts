@@ -137,6 +137,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
     const { machine, arrivedMs } = this
     const { services, methods, counters } = this.context
     if (services.refusal !== undefined) return machine.finish(call.id, services.refusal())
+    this.origin.noteHeaders(call.metadata)
     const method = methods.get(call.path)
     if (method === undefined) {
       return machine.finish(call.id, { code: GRPC_STATUS.unimplemented, message: `unknown method ${call.path}` })

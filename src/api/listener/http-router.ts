@@ -139,7 +139,8 @@ function findResponse(services: Services, version: 1 | 2, { method, path: target
 
 /** Starts handling an S3 or JSON gateway request. Returns undefined for any other HTTP request. */
 export function takeRequest(context: SessionContext, request: HttpRequest, out: HttpOutput): HttpExchange | undefined {
-  const { services, commonName } = context
+  const { services, commonName, origin } = context
+  origin.noteHeaders(request.fields)
   if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return replyAfterBody(out, NOT_WHITELISTED)
   // A web page cannot forge a signed S3 request, so the Host and Origin checks are skipped for it.
   if (services.objects?.isFor(request) === true) return services.objects.open(request, out)

@@ -25,7 +25,7 @@ export type ClientOptions = {
   readonly auth?: UserOptions
   /**
    * The client key, from `skein auth key`. Until users or mTLS are enabled, a client needs it unless it runs on the
-   * server's machine, as the server's user or root. Default: none.
+   * server's machine, as the server's user. Default: none.
    */
   readonly key?: string | undefined
   /**

@@ -14,6 +14,7 @@ export type StartOptions = Omit<
   | 'onEmptyDirectory'
   | 'archiveHooks'
   | 'drainForMs'
+  | 'ownClientKey'
 > & {
   /**
    * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.

@@ -4,6 +4,8 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const ARCHIVE = 'src/lab/scenarios/archive'
 const cutOff = (name: string) => ({ file: `${ARCHIVE}/steps.long.test.ts`, name: `a replaced server that is ${name}` })
 const acknowledge = (name: string) => ({ file: `${ARCHIVE}/acknowledge.long.test.ts`, name })
+const ORIGIN = 'src/platform/world/node/socket-origin.ts'
+const owner = (name: string) => ({ file: 'test/integration/owner.long.test.ts', name })
 
 export const GUARD_MUTANTS: readonly Mutant[] = [
   {
@@ -111,5 +113,32 @@ export const GUARD_MUTANTS: readonly Mutant[] = [
       file: 'src/server/embedded/ready.test.ts',
       name: 'a start blames the cluster key only after a peer has refused',
     },
+  },
+  {
+    name: 'root-is-owner',
+    bug: 'a port forwarder that root runs makes every caller the owner',
+    edits: [{ file: ORIGIN, text: 'uid === ownUser()', replacement: 'uid === 0 || uid === ownUser()' }],
+    test: owner('root needs the key of another user’s server, which a command finds in --data'),
+  },
+  {
+    name: 'unseen-user-is-owner',
+    bug: 'the gate is open where the table of sockets cannot be read',
+    edits: [{ file: ORIGIN, text: "push(lookUp) : done('other-user')", replacement: "push(lookUp) : done('owner')" }],
+    test: {
+      file: 'src/platform/world/node/socket-origin.test.ts',
+      name: 'a client whose user cannot be seen is not the owner',
+    },
+  },
+  {
+    name: 'proxied-request-is-owner',
+    bug: 'an HTTP request through the owner’s proxy passes for the owner’s',
+    edits: [
+      {
+        file: 'src/api/listener/http-router.ts',
+        text: 'origin.noteHeaders(request.fields)',
+        replacement: 'origin.noteHeaders(new Map())',
+      },
+    ],
+    test: owner('a call through the owner’s proxy needs the key, over HTTP and gRPC'),
   },
 ]

@@ -31,7 +31,13 @@ export const OWNER_MUTANTS: readonly Mutant[] = [
   {
     name: 'every-local-user-is-owner',
     bug: 'every user of the machine passes for the owner',
-    edits: [{ file: 'src/platform/world/node/socket-origin.ts', text: 'uid === 0 ||', replacement: 'uid >= 0 ||' }],
+    edits: [
+      {
+        file: 'src/platform/world/node/socket-origin.ts',
+        text: 'uid === ownUser()',
+        replacement: 'uid >= 0 || uid === ownUser()',
+      },
+    ],
     test: { file: 'test/integration/owner.long.test.ts', name: 'another user of the machine needs the key' },
   },
   {

@@ -22,7 +22,7 @@ const PLATFORM_VARIABLES: readonly string[] = [
 ]
 
 /** CI jobs run on the same platforms, and their stores are meant to go. */
-function isDeployed(): boolean {
+export function isDeployed(): boolean {
   const mode = variable('NODE_ENV')
   if (mode === 'production') return true
   const isCi = !/^(false|0)$/i.test(variable('CI') ?? 'false')

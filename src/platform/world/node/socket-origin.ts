@@ -1,11 +1,13 @@
 /**
  * Finds out who is at the other end of a TCP connection, as PostgreSQL's `ident` does. On Linux, the client's row in the
- * kernel's table of sockets has its user id. Other systems have no such table, so every local client passes for the owner.
+ * kernel's table of sockets has its user id. Root is not the owner: its port forwarders and proxies carry anyone's calls.
+ * A client that cannot be identified is not either, except in development on a system that has no such table.
  */
 import fs from 'node:fs'
 import type { Socket } from 'node:net'
 import { endianness } from 'node:os'
 import type { Origin } from '../index.ts'
+import { isDeployed } from './persistence.ts'
 import { time } from './time.ts'
 
 /** Not `/proc/net`, which systemd's `ProcSubset=pid` hides. An IPv4 client may have an IPv6 socket. */
@@ -13,7 +15,7 @@ const TABLES: readonly string[] = ['/proc/self/net/tcp', '/proc/self/net/tcp6']
 /** A table is read in pages, and skips rows if it changes in between. */
 const MAX_READS = 3
 const RETRY_MS = 50
-/** Errors that last. A client could provoke others, such as EMFILE, so they admit nobody. */
+/** Errors that last. After others, such as EMFILE, the table is read again. */
 const UNREADABLE: ReadonlySet<unknown> = new Set(['ENOENT', 'EACCES', 'EPERM', 'ERR_ACCESS_DENIED', 'NotCapable'])
 const IPV4_MAPPED = '00000000000000000000FFFF'
 
@@ -25,14 +27,12 @@ type LookUp = {
   reads: number
 }
 
-/** User ids by pair of addresses. Undefined if this system has no table. */
-type Owners = ReadonlyMap<string, number> | undefined
+/** User ids by pair of addresses. */
+type Owners = ReadonlyMap<string, number>
 
 type Reader = {
   waiting: LookUp[]
   isReading: boolean
-  /** Some sandboxes have the files, but list no socket. */
-  hasSeenRow: boolean
 }
 
 /** Calls back at once, unless the table has to be read. */
@@ -69,7 +69,7 @@ function ownersIn(table: string, clientPorts: ReadonlySet<number>): Map<string, 
   return owners
 }
 
-async function readOwners(reader: Reader, batch: readonly LookUp[]): Promise<Owners> {
+async function readOwners(batch: readonly LookUp[]): Promise<Owners> {
   const clientPorts = new Set(batch.map(({ socket }) => socket.remotePort ?? 0))
   const owners = new Map<string, number>()
   for (const path of TABLES) {
@@ -78,19 +78,26 @@ async function readOwners(reader: Reader, batch: readonly LookUp[]): Promise<Own
       if (UNREADABLE.has(error.code ?? error.name)) return ''
       throw error
     })
-    reader.hasSeenRow ||= /^ *\d+: /m.test(table)
     for (const [pair, uid] of ownersIn(table, clientPorts)) owners.set(pair, uid)
   }
-  return reader.hasSeenRow ? owners : undefined
+  return owners
+}
+
+/** Undefined if the sandbox hides it, as Deno does without `--allow-sys`. */
+function ownUser(): number | undefined {
+  try {
+    return process.geteuid?.()
+  } catch {
+    return undefined
+  }
 }
 
 function decide(reader: Reader, lookUp: LookUp, owners: Owners): void {
   const { socket, pair, done } = lookUp
   // Another connection may have its addresses by now.
   if (socket.destroyed) return done('other-user')
-  if (owners === undefined) return done('owner')
   const uid = owners.get(pair)
-  if (uid !== undefined) return done(uid === 0 || uid === process.geteuid?.() ? 'owner' : 'other-user')
+  if (uid !== undefined) return done(uid === ownUser() ? 'owner' : 'other-user')
   return ++lookUp.reads < MAX_READS ? void reader.waiting.push(lookUp) : done('other-user')
 }
 
@@ -99,7 +106,7 @@ async function readWhileWaiting(reader: Reader): Promise<void> {
   reader.isReading = true
   while (reader.waiting.length > 0) {
     const batch = reader.waiting.splice(0)
-    const read = await readOwners(reader, batch).then(
+    const read = await readOwners(batch).then(
       (owners) => ({ owners }),
       () => undefined,
     )
@@ -114,7 +121,7 @@ async function readWhileWaiting(reader: Reader): Promise<void> {
 }
 
 export function createOriginFinder(): OriginFinder {
-  const reader: Reader = { waiting: [], isReading: false, hasSeenRow: false }
+  const reader: Reader = { waiting: [], isReading: false }
   return (socket, done) => {
     const { localAddress, localPort, remoteAddress, remotePort } = socket
     if (localAddress === undefined || localPort === undefined) return done('other-user')
@@ -122,7 +129,7 @@ export function createOriginFinder(): OriginFinder {
     const [local, remote] = [hexOf(localAddress), hexOf(remoteAddress)]
     const isLoopback = remote.startsWith(`${IPV4_MAPPED}7F`) || remote === hexOf('::1')
     if (!isLoopback && remote !== local) return done('other-machine')
-    if (process.platform !== 'linux') return done('owner')
+    if (process.platform !== 'linux') return done(isDeployed() ? 'other-user' : 'owner')
     const pair = `${endpointOf(remote, remotePort)} ${endpointOf(local, localPort)}`
     reader.waiting.push({ socket, pair, done, reads: 0 })
     if (!reader.isReading) void readWhileWaiting(reader)

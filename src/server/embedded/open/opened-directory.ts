@@ -18,7 +18,7 @@ import { Gate } from './gate.ts'
 import { Hooks, type Hook, type HookArguments, type Opening } from './hooks.ts'
 import type { OpenHost } from './host.ts'
 import type { CloseLimits, Link } from './links.ts'
-import type { ResolvedOpenOptions } from './options.ts'
+import { withOwnClientKey, type ResolvedOpenOptions } from './options.ts'
 import { reportEvent } from './report-event.ts'
 import { CallsInFlight, shutDown, type ShutdownSteps } from './shutdown.ts'
 import { StartHooks } from './start-hooks.ts'
@@ -82,9 +82,9 @@ export class OpenedDirectory {
   /** `forget` makes the next `Skein.open` begin again. */
   constructor(host: OpenHost, options: ResolvedOpenOptions, forget: () => void) {
     this.#host = host
-    this.options = options
     this.#forget = forget
     this.#world = inBackground(host.runtime.openWorld())
+    this.options = withOwnClientKey(options, this.#world)
     this.activities = new Activities(host.runtime)
     const links = {
       link: async () => this.link(),

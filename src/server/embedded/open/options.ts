@@ -1,6 +1,7 @@
 /** Checks the options of `Skein.open`. */
-import { resolveOptions } from '../../../cluster/member/index.ts'
+import { clientKeyOf, CLUSTER_KEY_BYTES, resolveOptions } from '../../../cluster/member/index.ts'
 import { refuse, unknownOption } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
 import { settingsOf, type Settings } from '../hot-reload/shared-server.ts'
 import { startError } from '../runtime.ts'
 import { resolveStartOptions, START_OPTION_NAMES, type ResolvedOptions } from '../start-options.ts'
@@ -67,4 +68,14 @@ function resolveDirectory(host: OpenHost, given: OpenOptions): ResolvedOpenOptio
     mayChoosePort,
     settings: { ...settingsOf(rest, dataDirectory), ...ownSettings },
   }
+}
+
+/**
+ * With `singleProcess` the client may dial the server's port, and exists before the stored cluster key can be read. A key
+ * of its own admits it where the server cannot see who has dialled.
+ */
+export function withOwnClientKey(options: ResolvedOpenOptions, { random }: World): ResolvedOpenOptions {
+  if (!options.singleProcess || options.server.clusterKey !== undefined) return options
+  const key = clientKeyOf(random.bytes(CLUSTER_KEY_BYTES))
+  return { ...options, server: { ...options.server, ownClientKey: key }, client: { key, ...options.client } }
 }
