@@ -10,6 +10,20 @@ import { MUTANTS } from './mutants.ts'
 
 const ROOT = `${repository()}/`
 
+/** A template with less text of its own would match the titles of other tests too. */
+const MIN_TEMPLATE_CHARACTERS = 20
+
+function definesTest(formatted: string, title: string): boolean {
+  // The formatter moves a long title to its own line.
+  const source = formatted.replaceAll(/([([])\s+/g, '$1')
+  if (source.includes(`('${title}'`) || source.includes(`['${title}'`)) return true
+  return [...source.matchAll(/\(`([^`]+)`,/g)].some(([, template = '']) => {
+    const parts = template.split(/\$\{[^}]*\}/)
+    const escaped = parts.map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+    return parts.join('').length >= MIN_TEMPLATE_CHARACTERS && new RegExp(`^${escaped.join('.+')}$`).test(title)
+  })
+}
+
 test('each mutant’s text occurs exactly once', () => {
   const stale: string[] = []
   for (const { name, edits } of MUTANTS) {
@@ -32,17 +46,7 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
   for (const mutant of MUTANTS) {
     const { name, edits } = mutant
     if (mutant.test === undefined) assert.ok(scenarioOf(mutant.scenario) !== undefined && mutant.seeds > 0, name)
-    else {
-      // The formatter moves a long title to its own line.
-      const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/([([])\s+/g, '$1')
-      const title = mutant.test.name
-      assert.ok(
-        source.includes(`('${title}'`) ||
-          source.includes(`['${title}'`) ||
-          source.includes(`(\`${title.replace(/=\d+\)$/, '=${seed})')}\``),
-        name,
-      )
-    }
+    else assert.ok(definesTest(readFileSync(`${ROOT}${mutant.test.file}`, 'utf8'), mutant.test.name), name)
     assert.ok(edits.length > 0 && /^[a-z][a-z-]*$/.test(name), name)
     for (const { text, replacement } of edits) assert.notEqual(text, replacement, name)
   }

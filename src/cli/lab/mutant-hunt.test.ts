@@ -22,6 +22,13 @@ test('a search runs the seeds from 1 until the expected check fails', async () =
   assert.deepEqual(await huntWith(4), { tried: [1, 2, 3], seed: 3, check: 'lost', isUnchecked: undefined })
 })
 
+test('a mutant’s first seed precedes the search, and does not run again', async () => {
+  const tried: number[] = []
+  const run = async (seed: number) => (tried.push(seed), [])
+  await hunt(run, { scenario: 'kv', check: 'lost', firstSeed: 2 }, { maxSeed: 3, hasTime: () => true })
+  assert.deepEqual(tried, [2, 1, 3])
+})
+
 test('a search whose time runs out leaves the mutant unchecked', async () => {
   assert.deepEqual(await huntWith(4, 2), { tried: [1, 2], seed: undefined, check: undefined, isUnchecked: true })
 })

@@ -29,9 +29,10 @@ export type SeedSearch = {
 /** Runs seeds until the mutant violates its expected invariant. If it never does, returns the first other violation. */
 export async function hunt(
   run: (seed: number, given: Case | undefined) => Promise<readonly string[]>,
-  { scenario, mix, check, needs }: Pick<CaughtBySeeds, 'scenario' | 'mix' | 'check' | 'needs'>,
+  { scenario, mix, check, needs, firstSeed }: Omit<CaughtBySeeds, 'seeds'>,
   { maxSeed, hasTime }: SeedSearch,
 ): Promise<Hunted> {
+  const searched = Array.from({ length: maxSeed }, (_, i) => i + 1)
   const namedCase = (seed: number): Case | undefined => mix && drawMixedWith(seed, mix)
   const mayReach = (seed: number): boolean => {
     const drawn = needs && (namedCase(seed) ?? scenarioOf(scenario)?.draw(seed))
@@ -39,7 +40,7 @@ export async function hunt(
   }
   let other: Hunted | undefined
   let seeds = 0
-  for (let seed = 1; seed <= maxSeed; seed++) {
+  for (const seed of new Set([firstSeed ?? 1, ...searched])) {
     if (!mayReach(seed)) continue
     if (!hasTime()) return { seeds, check: undefined, problem: '', isUnchecked: true }
     const problems = await run(seed, namedCase(seed))

@@ -29,6 +29,8 @@ export type CaughtBySeeds = {
   readonly check: string
   /** The bug must be caught by one of the seeds from 1 to this number. */
   readonly seeds: number
+  /** Runs before the search. It is for a rare bug that is the only test of its checker, so that no test can stand in. */
+  readonly firstSeed?: number
   /** What runs, in the scenario `mixed`. If the seed chose, each new workload would make the bug rarer. */
   readonly mix?: MixParts
   /** What a case must have to reach the bug, such as a fault. A search skips the other seeds. */

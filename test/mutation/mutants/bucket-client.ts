@@ -14,10 +14,10 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: REQUESTS, text: 'mayHaveCommitted ||= transfer.isCommitting', replacement: 'mayHaveCommitted ||= false' },
     ],
-    scenario: 'objects',
-    check: 'bucket-client',
-    seeds: 200,
-    needs: ({ seed }) => seed % 11 >= 8,
+    test: {
+      file: 'src/client/objects/responses.long.test.ts',
+      name: 'no response of a proxy passes for a stored, a missing or a downloaded object',
+    },
   },
   {
     name: 'bucket-range-ignored',

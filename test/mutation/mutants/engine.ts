@@ -34,9 +34,10 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
           '    for (const segment of segments) {\n      checkpoints.committer.push({ write(transaction) { for (const [group, index] of segment.indexes) putIndex(transaction, group, index) }, done() {} })\n',
       },
     ],
-    scenario: 'dense-faults',
-    check: 'state equal',
-    seeds: 40,
+    test: {
+      file: 'src/storage/engine/model.test.ts',
+      name: 'layered: random steps agree with the model (SKEIN_SEED=1)',
+    },
   },
   {
     name: 'wal-truncated-before-checkpoint',
@@ -53,9 +54,10 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
         replacement: '      checkpoints.startLater()\n      world.endOfTurn(() => options.onDurable())\n',
       },
     ],
-    scenario: 'dense-faults',
-    check: 'starts',
-    seeds: 40,
+    test: {
+      file: 'src/storage/engine/layered.test.ts',
+      name: 'a disk that fails in the middle of a large checkpoint keeps a prefix of its batches',
+    },
   },
   {
     name: 'staged-snapshot-visible-early',

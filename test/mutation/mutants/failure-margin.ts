@@ -12,10 +12,10 @@ export const FAILURE_MARGIN_MUTANTS: readonly Mutant[] = [
     name: 'margin-lost-in-replacement',
     bug: 'a replaced server gives up its replicas before its successor has started',
     edits: [{ file: PLAN, text: 'site.isReplaced === true || isTargetOfMove', replacement: 'isTargetOfMove' }],
-    scenario: 'objects',
-    check: 'failure-margin',
-    seeds: 100,
-    needs: ({ workload, plan }) => workload.servers === 3 && plan.some(({ kind }) => kind === 'replace-member'),
+    test: {
+      file: 'src/cluster/placement/plan.test.ts',
+      name: 'a replaced server gives up a replica without a successor only if the cluster has shrunk',
+    },
   },
   {
     name: 'margin-of-blobs-lost-in-replacement',
@@ -69,9 +69,9 @@ export const FAILURE_MARGIN_MUTANTS: readonly Mutant[] = [
     name: 'drain-listing-omits-blobs',
     bug: 'the listing by which a drain decides omits servers that have only blobs',
     edits: DRAIN_IGNORES_BLOBS,
-    scenario: 'mixed',
-    mix: { workloads: ['objects'], operators: ['drain'] },
-    check: 'outcome',
-    seeds: 400,
+    test: {
+      file: 'src/objects/placement-groups/leaving-servers.long.test.ts',
+      name: 'every object can be read once drained disks are wiped',
+    },
   },
 ]

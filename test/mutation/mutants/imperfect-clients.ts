@@ -89,9 +89,10 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
         replacement: 'tear = undefined',
       },
     ],
-    scenario: 'cross-shard',
-    check: 'sum',
-    seeds,
+    test: {
+      file: 'src/ops/backup/instant.long.test.ts',
+      name: 'a torn backup is recorded, replaces no consistent one, and is not restored unasked',
+    },
   },
   {
     name: 'mixed-backup-is-no-instant',
@@ -108,6 +109,7 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
     check: 'causal',
     seeds,
     needs: hasNewestLevel,
+    firstSeed: 14,
   },
   {
     name: 'mixed-link-survives-restore',
@@ -124,5 +126,6 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
     check: 'old-credential',
     seeds: 400,
     needs: (drawn) => hasNewestLevel(drawn) && drawn.workload.mix?.hasUsers === true,
+    firstSeed: 19,
   },
 ]

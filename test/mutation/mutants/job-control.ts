@@ -1,5 +1,5 @@
 /** Mutants in the listing of jobs, their places, their retries, and changes to them. */
-import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import type { CaughtBySeeds, Mutant } from '../../../src/cli/lab/mutants.ts'
 import { hasWorkers } from '../../../src/lab/scenarios/queue.ts'
 
 type Edit = Mutant['edits'][number]
@@ -8,7 +8,7 @@ const QUEUE = 'src/client/queue'
 const CONTROL_TESTS = `${QUEUE}/job-control.long.test.ts`
 const LIST_TESTS = `${QUEUE}/inspection/list-jobs.long.test.ts`
 
-const inScenario = (name: string, bug: string, check: string, edit: Edit): Mutant => ({
+const inScenario = (name: string, bug: string, check: string, edit: Edit): Mutant & CaughtBySeeds => ({
   name,
   bug,
   edits: [edit],
@@ -19,16 +19,19 @@ const inScenario = (name: string, bug: string, check: string, edit: Edit): Mutan
 })
 
 export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
-  inScenario(
-    'front-in-push-order',
-    'a job that is pushed to the front stays behind earlier ones there',
-    'worker-priority',
-    {
-      file: 'src/storage/mvcc/queue/job-priority.ts',
-      text: 'Uint8Array.from(bytes, (byte) => 255 - byte)',
-      replacement: 'bytes',
-    },
-  ),
+  {
+    ...inScenario(
+      'front-in-push-order',
+      'a job that is pushed to the front stays behind earlier ones there',
+      'worker-priority',
+      {
+        file: 'src/storage/mvcc/queue/job-priority.ts',
+        text: 'Uint8Array.from(bytes, (byte) => 255 - byte)',
+        replacement: 'bytes',
+      },
+    ),
+    firstSeed: 14,
+  },
   inScenario('final-failure-retried', 'a job is retried after a final failure', 'worker-final', {
     file: `${QUEUE}/worker/job.ts`,
     text: "type: 'fail', error, isFinal,",
@@ -64,11 +67,14 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
       replacement: "'failed'",
     },
   ),
-  inScenario('dead-jobs-expire-at-once', 'a take deletes dead jobs that keepDead retains', 'worker-lost', {
-    file: 'src/storage/mvcc/queue/dequeue.ts',
-    text: 'failedMs + keepDeadMs <= timeMs',
-    replacement: 'failedMs - keepDeadMs <= timeMs',
-  }),
+  {
+    ...inScenario('dead-jobs-expire-at-once', 'a take deletes dead jobs that keepDead retains', 'worker-lost', {
+      file: 'src/storage/mvcc/queue/dequeue.ts',
+      text: 'failedMs + keepDeadMs <= timeMs',
+      replacement: 'failedMs - keepDeadMs <= timeMs',
+    }),
+    firstSeed: 14,
+  },
   {
     name: 'promoted-job-delayed-again',
     bug: 'a promoted job keeps its start time, so the next take delays it again',

@@ -24,6 +24,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     check: 'no-harm',
     seeds,
     needs: ({ workload }) => workload.mix?.retentionMs !== undefined,
+    firstSeed: 52,
   },
   {
     name: 'mixed-write-dated-after-outage',
@@ -40,6 +41,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     check: 'timestamps',
     seeds,
     needs: hasOutage,
+    firstSeed: 11,
   },
   {
     name: 'mixed-undo-drops-lease',
@@ -54,10 +56,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     name: 'mixed-undo-keeps-added-ttl',
     bug: 'an undo compares only values, so a TTL that was added stays',
     edits: [{ file: 'src/client/undo/snapshots.ts', text: 'old.lease !== now.lease || ', replacement: '' }],
-    scenario,
-    mix: { workloads: ['config'], operators: ['undo'] },
-    check: 'outcome',
-    seeds,
+    test: {
+      file: 'src/client/undo/undo.long.test.ts',
+      name: 'undo reverts a key’s lease with its value, and names a lease that is gone',
+    },
   },
   {
     name: 'mixed-undo-reverts-queue-by-key',
@@ -73,6 +75,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     mix: { workloads: ['queue'], operators: ['undo'] },
     check: 'queue-undone',
     seeds,
+    firstSeed: 50,
   },
   {
     name: 'mixed-restore-overwrites-live-values',
@@ -88,10 +91,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     await marker.delete()`,
       },
     ],
-    scenario,
-    mix: { workloads: ['counter'], operators: ['restore'] },
-    check: 'outcome',
-    seeds,
+    test: {
+      file: 'src/ops/restore/available.long.test.ts',
+      name: 'a restore keeps the writes that clients make meanwhile, and the last record of each value',
+    },
   },
   {
     name: 'mixed-restore-doubles-counters',
@@ -135,6 +138,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     check: 'token',
     seeds,
     needs: ({ plan }) => plan.some(({ kind }) => kind === 'wall-jump'),
+    firstSeed: 46,
   },
   {
     name: 'mixed-doctor-blames-the-witness',
@@ -150,6 +154,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     mix: { workloads: ['counter'], operators: ['doctor'] },
     check: 'doctor-blames',
     seeds,
+    firstSeed: 88,
   },
   {
     name: 'mixed-undo-revives-jobs-before-limits',
@@ -176,10 +181,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
         replacement: 'if (before?.lastRevisionNow === 0 && !precedes',
       },
     ],
-    scenario,
-    mix: { workloads: ['queue'], operators: ['undo'] },
-    check: 'queue-rules',
-    seeds,
+    test: {
+      file: 'src/client/undo/queue-rules.long.test.ts',
+      name: 'undo names a group exactly if it loses its order: the first jobs were completed',
+    },
   },
   {
     name: 'mixed-restore-writes-jobs-before-limits',
@@ -191,10 +196,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
         replacement: "restrictedQueueOf(kv)?.name === ''",
       },
     ],
-    scenario,
-    mix: { workloads: ['counter'], operators: ['restore'] },
-    check: 'queue-rules',
-    seeds,
+    test: {
+      file: 'src/ops/restore/queues.test.ts',
+      name: 'a restore by value writes limits first, and names the groups that it reorders',
+    },
   },
   {
     name: 'mixed-restore-publishes',
@@ -210,6 +215,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     mix: { workloads: ['counter'], operators: ['restore-bucket'] },
     check: 'published',
     seeds,
+    firstSeed: 15,
   },
   {
     name: 'mixed-restore-stops-backups',
@@ -219,6 +225,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     mix: { workloads: ['counter'], operators: ['restore'] },
     check: 'terminates',
     seeds,
+    firstSeed: 196,
   },
   {
     name: 'mixed-half-restore-saved-as-whole',

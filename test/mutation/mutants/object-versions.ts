@@ -92,7 +92,10 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
         replacement: 'Math.max(added.modifiedMs, current?.modifiedMs ?? 0)',
       },
     ],
-    ...found('version-times', 100),
+    test: {
+      file: 'src/objects/s3/versioning/version-ops.test.ts',
+      name: 'a version is dated after the one that it replaces, whatever the clock says',
+    },
   },
   {
     name: 'files-undelete-over-new',

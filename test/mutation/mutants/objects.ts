@@ -30,7 +30,10 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
         replacement: "invocation === '' && head?.invocation === invocation",
       },
     ],
-    ...found('lock', 30),
+    test: {
+      file: 'test/compatibility/s3/s3.test.ts',
+      name: 'exactly one of a hundred If-None-Match puts succeeds, and so does its retry',
+    },
   },
   {
     name: 'files-late-write-counts',

@@ -1,5 +1,5 @@
 /** Mutants in the groups and limits of queues. */
-import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import type { CaughtBySeeds, Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const INDEX = 'src/storage/mvcc/queue/group-index.ts'
 const PLAN = 'src/storage/mvcc/queue/take-plan.ts'
@@ -9,7 +9,12 @@ const TURNS = {
   name: 'ungrouped jobs lose their turn when each take uses up the rate',
 }
 
-const inScenario = (name: string, bug: string, check: string, edit: Mutant['edits'][number]): Mutant => ({
+const inScenario = (
+  name: string,
+  bug: string,
+  check: string,
+  edit: Mutant['edits'][number],
+): Mutant & CaughtBySeeds => ({
   name,
   bug,
   edits: [edit],
@@ -24,11 +29,14 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     text: 'turnAt(createRevision, storedSub(job))',
     replacement: 'turnAt(createRevision, 1_000 - storedSub(job))',
   }),
-  inScenario('concurrency-per-take', 'the concurrency limit ignores earlier claims', 'queue-concurrency', {
-    file: PLAN,
-    text: '(flow?.concurrency ?? Infinity) - active',
-    replacement: '(flow?.concurrency ?? Infinity) - active * 0',
-  }),
+  {
+    ...inScenario('concurrency-per-take', 'the concurrency limit ignores earlier claims', 'queue-concurrency', {
+      file: PLAN,
+      text: '(flow?.concurrency ?? Infinity) - active',
+      replacement: '(flow?.concurrency ?? Infinity) - active * 0',
+    }),
+    firstSeed: 16,
+  },
   inScenario('group-forgets-starts', 'a group’s rate counts only the starts of its last turn', 'queue-rate', {
     file: 'src/storage/mvcc/queue/take-turns.ts',
     text: 'group.record?.starts ?? []',
@@ -39,19 +47,22 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     text: 'state === STATE.claimed || (hasSlot && state !== STATE.gone)',
     replacement: 'state === STATE.claimed',
   }),
-  inScenario('latest-turn-goes-first', 'the group that has waited longest is passed over', 'queue-starved', {
-    file: PLAN,
-    text: 'compareBytes(a.turn, b.turn)',
-    replacement: 'compareBytes(b.turn, a.turn)',
-  }),
+  {
+    ...inScenario('latest-turn-goes-first', 'the group that has waited longest is passed over', 'queue-starved', {
+      file: PLAN,
+      text: 'compareBytes(a.turn, b.turn)',
+      replacement: 'compareBytes(b.turn, a.turn)',
+    }),
+    firstSeed: 22,
+  },
   {
     name: 'take-ignores-group-limits',
     bug: 'a take applies the queue’s limits, but not those for each group',
     edits: [{ file: PLAN, text: 'flow?.groups ?? {}', replacement: '{}' }],
-    scenario: 'mixed',
-    mix: { workloads: ['queue'], operators: [] },
-    check: 'queue-slots',
-    seeds: 200,
+    test: {
+      file: 'src/storage/mvcc/queue/take-plan.test.ts',
+      name: 'groups and ungrouped jobs take turns, within every limit',
+    },
   },
   {
     name: 'undrained-jobs-count-as-lost',

@@ -186,9 +186,10 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
         replacement: ': core.vote === received.from || core.leader === undefined',
       },
     ],
-    scenario: 'dense-faults',
-    check: 'raft votes',
-    seeds: 60,
+    test: {
+      file: 'src/raft/election.test.ts',
+      name: 'a vote goes to one up-to-date candidate in a term without a leader, and is sent once durable',
+    },
   },
   {
     name: 'ack-before-durable',

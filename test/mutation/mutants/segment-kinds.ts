@@ -1,5 +1,5 @@
 /** Mutants in delayed and grouped segments, and in the pacing of a stream of pushes. */
-import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import type { CaughtBySeeds, Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const QUEUE = 'src/storage/mvcc/queue'
 const STORE_TESTS = `${QUEUE}/segment-kinds.test.ts`
@@ -19,7 +19,7 @@ type Edit = readonly [file: string, text: string, replacement: string]
 
 const editsOf = ([file, text, replacement]: Edit): Mutant['edits'] => [{ file, text, replacement }]
 
-const inScenario = (name: string, bug: string, check: string, edit: Edit): Mutant => ({
+const inScenario = (name: string, bug: string, check: string, edit: Edit): Mutant & CaughtBySeeds => ({
   name: `kinds-${name}`,
   bug,
   edits: editsOf(edit),
@@ -51,16 +51,22 @@ export const SEGMENT_KIND_MUTANTS: readonly Mutant[] = [
     '...withDefaults(fields, defaults), writes: 0, slot: true',
     '...withDefaults(fields, defaults && undefined), writes: 0, slot: true',
   ]),
-  inScenario('job-stays-in-segment', 'a claimed job stays in its grouped segment', 'invariant job-in-one-place', [
-    `${QUEUE}/grouped-segments.ts`,
-    'filterSegment(segment, (i) => !taken.has(i))',
-    'filterSegment(segment, () => true)',
-  ]),
-  inScenario('batch-uncounted', 'the jobs of a batch do not count for their groups', 'invariant groups-counted', [
-    `${QUEUE}/queue-index.ts`,
-    'groups.followBatch(writer, queue, id, groupsInBatch(queue, to))',
-    'groups.followBatch(writer, queue, id, groupsInBatch(queue, undefined))',
-  ]),
+  {
+    ...inScenario('job-stays-in-segment', 'a claimed job stays in its grouped segment', 'invariant job-in-one-place', [
+      `${QUEUE}/grouped-segments.ts`,
+      'filterSegment(segment, (i) => !taken.has(i))',
+      'filterSegment(segment, () => true)',
+    ]),
+    firstSeed: 16,
+  },
+  {
+    ...inScenario('batch-uncounted', 'the jobs of a batch do not count for their groups', 'invariant groups-counted', [
+      `${QUEUE}/queue-index.ts`,
+      'groups.followBatch(writer, queue, id, groupsInBatch(queue, to))',
+      'groups.followBatch(writer, queue, id, groupsInBatch(queue, undefined))',
+    ]),
+    firstSeed: 16,
+  },
   inTest('no-slot', 'a packed job loses its group’s slot when it is unpacked', MODEL, [
     `${QUEUE}/job-record.ts`,
     'writes: 0, slot: true',

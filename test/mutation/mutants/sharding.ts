@@ -72,9 +72,10 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
         replacement: 'if (open.size >= 0) resolved',
       },
     ],
-    scenario: 'cross-shard',
-    check: 'sum',
-    seeds: 60,
+    test: {
+      file: 'src/cluster/spaces/sharding/resolver.test.ts',
+      name: 'a decision is forgotten only once every secondary has carried it out',
+    },
   },
   {
     name: 'cross-shard-split-leaves-intent',

@@ -286,6 +286,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     mix: { workloads: ['counter'], operators: ['upgrade'] },
     check: 'stale-refusal',
     seeds: 200,
+    firstSeed: 40,
   },
   {
     name: 'mixed-dialler-ignores-accepted-key',
@@ -297,10 +298,10 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
         replacement: 'acceptedKey: undefined',
       },
     ],
-    scenario: 'mixed',
-    mix: { workloads: ['counter'], operators: ['rotate-key'] },
-    check: 'peers',
-    seeds: 200,
+    test: {
+      file: 'src/server/peer-port.test.ts',
+      name: 'during a rotation, peer ports serve both keys and hand over none',
+    },
   },
   {
     name: 'mixed-rotation-safe-too-early',
@@ -310,5 +311,6 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     mix: { workloads: ['counter'], operators: ['rotate-key'] },
     check: 'rotation-advice',
     seeds: 200,
+    firstSeed: 35,
   },
 ]

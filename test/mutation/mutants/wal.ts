@@ -146,9 +146,10 @@ export const WAL_MUTANTS: readonly Mutant[] = [
         replacement: 'return { header, payload }',
       },
     ],
-    scenario: 'dense-faults',
-    check: 'starts',
-    seeds: 60,
+    test: {
+      file: 'src/storage/wal/recovery.test.ts',
+      name: 'a corrupt last batch without a sync marker is a torn tail, which is truncated',
+    },
   },
   {
     name: 'torn-tail-cut-too-far',
