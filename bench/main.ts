@@ -7,6 +7,7 @@ import { benchBacklog } from './backlog.ts'
 import { benchCapacity } from './capacity/index.ts'
 import { benchCost } from './cost/index.ts'
 import { benchFlow } from './flow.ts'
+import { benchGrowth } from './growth/index.ts'
 import { benchLargeCluster } from './large-cluster/index.ts'
 import { benchOtherBuild, benchPerformance } from './performance/index.ts'
 import { benchHistogram } from './histogram.ts'
@@ -68,6 +69,8 @@ sharded-indexes [RECORDS]
     CPU time of a page within one partition key, and of one across all, at 1 and 100 shards.
 index-build [RECORDS]
     An index of a million records on three servers: elections, the slowest put, and a restart halfway.
+growth [RECORDS]
+    One instance with 150,000 indexed and migrated records grows to three: a newcomer's CPU time, against installing a snapshot.
 steps
     Durable steps against DBOS on PostgreSQL. It installs DBOS from npm into a temporary directory.
 sleepers [RUNS]
@@ -118,6 +121,7 @@ else if (what === 'reads') await benchReads(Number(count ?? (isSmoke ? 1_000 : 2
 else if (what === 'tables') await benchTables(Number(count ?? (isSmoke ? 1_000 : 100_000)))
 else if (what === 'sharded-indexes') await benchShardedIndexes(Number(count ?? (isSmoke ? 1_000 : 50_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
+else if (what === 'growth') await benchGrowth(Number(count ?? (isSmoke ? 2_000 : 150_000)))
 else if (what === 'steps') await benchSteps(isSmoke)
 else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'archive') await benchArchive(count === undefined ? [] : [count, ...more], isSmoke)

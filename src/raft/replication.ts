@@ -62,7 +62,7 @@ export function sendAppends(core: Core, peer: Progress): void {
     }
     const prevIndex = logIndex(peer.next - 1)
     const prevTerm = log.termAt(prevIndex)
-    if (prevTerm === undefined) {
+    if (prevTerm === undefined || (prevIndex === 0 && options.prefersSnapshot?.() === true)) {
       sendSnapshot(core, peer)
       return
     }

@@ -288,6 +288,11 @@ export type RaftOptions = {
   readonly spareTailEntries?: number
   /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`lazy-replication.ts`). */
   readonly spares?: LazyReplicationOptions | undefined
+  /**
+   * Whether a follower with an empty log gets a snapshot, although the log is complete. Replaying costs it the group's
+   * whole history. May be true only once the state machine has applied an entry. Default: never.
+   */
+  readonly prefersSnapshot?: () => boolean
   /** Returns a random number in [0, 1), for election timeouts and for the first request id of forwarded reads. */
   readonly random: () => number
 }

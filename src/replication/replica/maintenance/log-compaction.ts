@@ -16,6 +16,16 @@ const RESERVE_FACTOR = 2
 /** A snapshot needs disk space too, so reachable followers may hold the log until it is this many times its budget. */
 const FOLLOWER_BUDGET_FACTOR = 4
 
+/** With the default size limit, that is 4 MiB. The first replicas of a new group may lack its first entries. */
+const CHEAP_REPLAY = { logFraction: 1 / 256, entries: 16 } as const
+
+/**
+ * Whether a new replica should get a snapshot in place of a complete log. Retention counts entries, so a bulk load and a
+ * migration fit into it, and a replay would repeat all their index updates. `logBytes` is that of all groups.
+ */
+export const isCostlyToReplay = (appliedIndex: number, logBytes: number, maxHeldLogBytes: number): boolean =>
+  appliedIndex > CHEAP_REPLAY.entries && logBytes > maxHeldLogBytes * CHEAP_REPLAY.logFraction
+
 type CompactionPoint = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
 
 export type CompactionLimits = {
