@@ -6,12 +6,15 @@ import { type Client, Skein } from '../../src/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 
 /** Just past the default handshake's timeout, and then well past it. */
-const BLOCKED_MS = [2_020, 3_000]
+const BLOCKED_MS = [2_020, 3_000, 3_000, 3_000, 3_000]
 const TURNS = 8
+let locks = 0
 const CALLS: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   get: async (client) => client.get('k'),
   put: async (client) => client.put('k', 'v'),
   watch: async (client) => client.watch({ key: 'k' }).started,
+  lease: async (client) => (await client.grantLease(60)).revoke(),
+  lock: async (client) => (await client.lock(`lock ${locks++}`, { ttlSeconds: 60 })).release(),
   push: async (client) => client.queue('mails').push(1),
   space: async (client) => client.space('orders').get('k'),
   object: async (client) => client.bucket('photos').get('k'),

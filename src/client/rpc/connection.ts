@@ -5,7 +5,7 @@
 import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
-import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
+import { setLoopTimer, type Address, type Timer, type TlsOptions, type World } from '../../platform/world/index.ts'
 import { isFromSkein, notFound, type ServerIdentity } from './handshake.ts'
 import type { ClusterGate, Endpoint, HandshakeListener } from './dialling.ts'
 import {
@@ -258,7 +258,7 @@ function stream(
   const fail = (cause: Failure, instead?: GrpcStatus): void => {
     if (settle()) handlers.onEnd(unsent(cause, instead))
   }
-  const timer = world.clock.setTimer(Math.max(0, request.deadlineMs - world.clock.monotonicMs()), () =>
+  const timer = setLoopTimer(world.clock, Math.max(0, request.deadlineMs - world.clock.monotonicMs()), () =>
     fail(failure('unreachable', `${address} ${PHRASE.callTimeout}`)),
   )
   const start = (transport: Transport): boolean => {

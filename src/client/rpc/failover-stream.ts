@@ -8,7 +8,7 @@
  */
 import { jitteredBackoffMs, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
-import type { Timer, World } from '../../platform/world/index.ts'
+import { setLoopTimer, type Timer, type World } from '../../platform/world/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from './connection.ts'
 import { endsStreams, classifyFailure, isOwnerOnly } from './classify-error.ts'
 
@@ -148,10 +148,10 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     drop()
     if (handlers.isWanted()) authorizeAndOpen(state.serverIndex)
   }
-  const setTimer = (ms: number | undefined, onDue: () => void): void => {
+  const setTimer = (start: () => Timer | undefined): void => {
     if (state.stream === undefined) return
     state.timer?.cancel()
-    state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, onDue)
+    state.timer = start()
   }
 
   const reject = (cause: Failure): void => {
@@ -223,8 +223,8 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     flushNow: () => state.stream?.flushNow?.(),
     pause: () => state.stream?.pause(),
     resume: () => state.stream?.resume(),
-    expectResponse: (ms) => setTimer(ms, failOver),
-    renewAfter: (ms) => setTimer(ms, openAnew),
+    expectResponse: (ms) => setTimer(() => (ms === undefined ? undefined : setLoopTimer(world.clock, ms, failOver))),
+    renewAfter: (ms) => setTimer(() => world.clock.setTimer(ms, openAnew)),
     succeeded() {
       state.failures = 0
       state.newTokens = 0

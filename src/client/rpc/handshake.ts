@@ -12,7 +12,7 @@ import {
   type DescribeResponse,
 } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
-import type { Address, World } from '../../platform/world/index.ts'
+import { setLoopTimer, type Address, type World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'
 import { classifyStatus } from './error-status.ts'
 
@@ -28,11 +28,6 @@ export type HandshakeResult =
 
 /** The handshake's second probe: a Range without a key, which every etcd server rejects without touching its store. */
 const RANGE_PATH = '/etcdserverpb.KV/Range'
-/**
- * The timeout elapses in steps, so that a blocked event loop uses up only one. Meanwhile no response is read, and an
- * embedded server may not run.
- */
-const TIMEOUT_STEPS = 8
 
 export type HandshakeOptions = {
   /** The server's address, for error messages. */
@@ -55,13 +50,10 @@ export function handshake(
   // Not as `user-agent`, by which servers recognise etcd's clients.
   const withVersion = new Map(metadata).set(CLIENT_VERSION_METADATA, VERSION)
   const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
-    let stepsLeft = TIMEOUT_STEPS
-    const onStep = (): void => {
-      if (--stepsLeft > 0) return void (timer = clock.setTimer(timeoutMs / TIMEOUT_STEPS, onStep))
+    const timer = setLoopTimer(clock, timeoutMs, () => {
       cancel?.()
       done(timeoutResult)
-    }
-    let timer = clock.setTimer(timeoutMs / TIMEOUT_STEPS, onStep)
+    })
     const cancel = transport.open({ path, metadata: withVersion, message: EMPTY, timeoutMs, onSilent }, (ended) => {
       timer.cancel()
       if (ended.outcome === 'not-processed') done({ type: 'turned-away' })

@@ -12,9 +12,14 @@
 import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
 import { LEASE_KEEP_ALIVE_RESPONSE, LEASE_KEEP_ALIVE_REQUEST } from '../../protocol/etcd/index.ts'
-import type { Clock, SkipParticipant, Timer } from '../../platform/world/index.ts'
+import {
+  BLOCKED_AFTER_MS,
+  setLoopTimer,
+  type Clock,
+  type SkipParticipant,
+  type Timer,
+} from '../../platform/world/index.ts'
 import { createFailoverStream, type FailoverStream, type StreamServers } from './failover-stream.ts'
-import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 import { isOtherCluster, otherCluster } from './cluster-identity.ts'
 
 /** The fraction of the TTL used both as keep-alive interval and as response timeout. */
@@ -66,8 +71,8 @@ type KeepAliveState = {
   readonly clock: Clock
   readonly stream: FailoverStream
   readonly leases: Map<bigint, TrackedLease>
-  /** Leases with an outstanding keep-alive, in send order, which is also response order. */
-  readonly unanswered: Set<TrackedLease>
+  /** Leases with an outstanding keep-alive, in send order, which is also response order. Each timer fails over. */
+  readonly unanswered: Map<TrackedLease, Timer>
   /**
    * Keep-alive responses still due for removed leases, by lease id. They must not renew a lease re-added under that id.
    */
@@ -100,7 +105,7 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
     clock,
     stream,
     leases,
-    unanswered: new Set(),
+    unanswered: new Map(),
     ignored: new Map(),
     timer: undefined,
     grace: 'none',
@@ -180,7 +185,8 @@ function onStreamLost(
   { clock, stream, leases, unanswered, ignored }: KeepAliveState,
   rejection: Failure | undefined,
 ): void {
-  const [first] = unanswered
+  const [first] = unanswered.keys()
+  for (const timer of unanswered.values()) timer.cancel()
   unanswered.clear()
   ignored.clear()
   const nowMs = clock.monotonicMs()
@@ -197,11 +203,20 @@ function onStreamLost(
   } else for (const lease of Array.from(leases.values())) if (lease.isKeptAlive) lose(leases, lease, rejection)
 }
 
-function renewIfDue({ stream, unanswered }: KeepAliveState, lease: TrackedLease, nowMs: number): void {
+/** Only the server's silence is measured in the event loop's time. The lease expires in real time, in `check`. */
+function expectRenewal({ clock, stream, leases, unanswered }: KeepAliveState, lease: TrackedLease): void {
+  const timer = setLoopTimer(clock, Math.max(MIN_TIMEOUT_MS, lease.ttlMs * RENEWAL_FRACTION), () => {
+    if (leases.get(lease.id) === lease && lease.isKeptAlive && stream.isOpen) stream.failOver()
+  })
+  timer.unref()
+  unanswered.set(lease, timer)
+}
+
+function renewIfDue(state: KeepAliveState, lease: TrackedLease, nowMs: number): void {
   if (!lease.isKeptAlive || lease.requestedMs !== undefined || lease.dueMs > nowMs) return
   lease.requestedMs = nowMs
-  unanswered.add(lease)
-  stream.send(LEASE_KEEP_ALIVE_REQUEST.encode({ id: lease.id }))
+  expectRenewal(state, lease)
+  state.stream.send(LEASE_KEEP_ALIVE_REQUEST.encode({ id: lease.id }))
 }
 
 function renewIfBlocked(state: KeepAliveState, marked: TrackedLease): void {
@@ -222,7 +237,8 @@ function renewIfBlocked(state: KeepAliveState, marked: TrackedLease): void {
   if (state.grace === 'none') state.grace = 'due'
 }
 
-function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, response: LeaseKeepAliveResponse): void {
+function onResponse(state: KeepAliveState, response: LeaseKeepAliveResponse): void {
+  const { stream, leases, unanswered, ignored } = state
   const { id, ttl: ttlSeconds, header } = response
   const toIgnore = ignored.get(id) ?? 0
   if (toIgnore > 0) return void ignored.set(id, toIgnore - 1)
@@ -231,7 +247,9 @@ function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, res
   if (lease === undefined || requestedMs === undefined) return
   stream.succeeded()
   lease.requestedMs = lease.pipelinedMs?.shift()
+  unanswered.get(lease)?.cancel()
   if (lease.requestedMs === undefined) unanswered.delete(lease)
+  else expectRenewal(state, lease)
   const answering = header?.clusterId ?? 0n
   if (isOtherCluster(lease.clusterId, answering))
     return lose(leases, lease, otherCluster(`lease ${id.toString(16)}`, lease.clusterId, answering))
@@ -243,29 +261,22 @@ function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, res
   lease.onRenewed?.(requestedMs)
 }
 
-/** Timer tick: reports expired leases, sends due keep-alives, and fails over from a silent server. */
+/** Timer tick: reports expired leases, and sends due keep-alives. */
 function check(state: KeepAliveState): void {
   const { clock, stream, leases } = state
   const nowMs = clock.monotonicMs()
   const sparesFenced = state.grace === 'due'
   state.grace = sparesFenced ? 'used' : 'none'
-  let isSilent = false
   for (const lease of Array.from(leases.values())) {
     const awaitsResponse = lease.isFenced === true && lease.requestedMs !== undefined
     if (sparesFenced && awaitsResponse) continue
     if (lease.validUntilMs <= nowMs) {
       const cause = `no server has renewed lease ${lease.id.toString(16)} within its TTL`
       lose(leases, lease, failure('lease-not-found', cause))
-    } else if (stream.isOpen) {
-      const timeoutMs = Math.max(MIN_TIMEOUT_MS, lease.ttlMs * RENEWAL_FRACTION)
-      if (lease.isKeptAlive && lease.requestedMs !== undefined && nowMs - lease.requestedMs >= timeoutMs)
-        isSilent = true
-      renewIfDue(state, lease, nowMs)
-    }
+    } else if (stream.isOpen) renewIfDue(state, lease, nowMs)
   }
   if (state.isClosed) return
   if (!isAnyKeptAlive(leases)) stream.close()
-  else if (isSilent) stream.failOver()
   schedule(state, leases.values())
 }
 

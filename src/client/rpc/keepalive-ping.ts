@@ -2,7 +2,7 @@
  * Detects an unresponsive (paused or partitioned) server while a response is due: sends an HTTP/2 PING, then notifies
  * the callers, and finally drops the connection.
  */
-import type { Timer, World } from '../../platform/world/index.ts'
+import { setLoopTimer, type Timer, type World } from '../../platform/world/index.ts'
 
 export interface PingMonitor {
   /** Records that a call or stream was opened, so that the connection is monitored. */
@@ -36,20 +36,17 @@ const PING_STREAMS_AFTER_MS = 1_500
 const ETCD_PING_INTERVAL_MS = 5_100
 const SUSPECT_AFTER_MS = 600
 const PING_TIMEOUT_MS = 2_000
-/** A timer that is this late shows that the event loop was blocked. */
-export const BLOCKED_AFTER_MS = 100
+
+/** An outstanding PING is `late` after `SUSPECT_AFTER_MS`, and `reported` once a unary call has heard of that. */
+type PingState = 'none' | 'sent' | 'late' | 'reported'
 
 export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: PingHandlers): PingMonitor {
   let open = 0
   let unary = 0
   let lastReceivedMs = clock.monotonicMs()
-  /** When the outstanding PING was sent. */
-  let requestedMs: number | undefined
+  let ping: PingState = 'none'
   /** When the last PING was sent. */
   let pingedMs = Number.NEGATIVE_INFINITY
-  let isSuspect = false
-  /** Whether the outstanding PING's timeout has been restarted. */
-  let isExtended = false
   let isSkein = false
   /**
    * True if a call was sent since the server last sent anything. Monitoring then continues even if all callers cancel,
@@ -58,28 +55,24 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   let isOwed = false
   let hasSpoken = true
   let isStopped = false
+  /** Waits for the ack of the outstanding PING, or else until the next is due. */
   let timer: Timer | undefined
   let timerDueMs = 0
 
   const dueMs = (): number => {
-    if (requestedMs !== undefined) return requestedMs + (unary > 0 && !isSuspect ? SUSPECT_AFTER_MS : PING_TIMEOUT_MS)
     const quietMs = unary > 0 ? PING_AFTER_MS : isSkein ? PING_STREAMS_AFTER_MS : ETCD_PING_INTERVAL_MS
     const allowedMs = isSkein || hasSpoken ? 0 : pingedMs + ETCD_PING_INTERVAL_MS
     return Math.max(lastReceivedMs + quietMs, allowedMs)
   }
 
-  /**
-   * Schedules the next PING check. The one timer is not reset on each response, but rechecks the time when it fires.
-   */
+  /** Schedules the next PING. The timer is not reset on each response, but rechecks the time when it fires. */
   const schedule = (): void => {
     if (timer !== undefined || isStopped || (open === 0 && !isOwed)) return
     timerDueMs = dueMs()
     timer = clock.setTimer(Math.max(1, timerDueMs - clock.monotonicMs()), () => {
       timer = undefined
-      if (open === 0 && !isOwed) return
-      const nowMs = clock.monotonicMs()
-      if (nowMs >= dueMs()) onTimer(nowMs)
-      schedule()
+      if (clock.monotonicMs() >= dueMs() && (open > 0 || isOwed)) sendPing()
+      else schedule()
     })
     holdForStreams()
   }
@@ -87,24 +80,37 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   /** A stream has no deadline whose timer would keep the process alive, and an embedded store's connection does not. */
   const holdForStreams = (): void => (open > unary ? timer?.ref?.() : timer?.unref?.())
 
-  const onTimer = (nowMs: number): void => {
-    if (requestedMs === undefined) {
-      requestedMs = nowMs
-      pingedMs = nowMs
-      hasSpoken = false
-      isExtended = false
-      handlers.ping()
-    } else if (!isExtended && nowMs >= requestedMs + PING_TIMEOUT_MS + BLOCKED_AFTER_MS) {
-      // Timers run before reads, so the ack may be waiting in the socket.
-      isExtended = true
-      requestedMs = nowMs
-    } else if (nowMs >= requestedMs + PING_TIMEOUT_MS) {
-      stop()
-      handlers.onDead(nowMs - lastReceivedMs)
-    } else {
-      isSuspect = true
-      handlers.onSuspect()
-    }
+  const awaitAck = (timeoutMs: number, onTimeout: () => void): void => {
+    timer = setLoopTimer(clock, timeoutMs, () => (open === 0 && !isOwed ? reset() : onTimeout()))
+    holdForStreams()
+  }
+
+  const sendPing = (): void => {
+    ping = 'sent'
+    pingedMs = clock.monotonicMs()
+    hasSpoken = false
+    awaitAck(SUSPECT_AFTER_MS, () => {
+      ping = 'late'
+      awaitAck(PING_TIMEOUT_MS - SUSPECT_AFTER_MS, () => {
+        stop()
+        handlers.onDead(clock.monotonicMs() - lastReceivedMs)
+      })
+      reportIfLate()
+    })
+    handlers.ping()
+  }
+
+  const reportIfLate = (): void => {
+    if (ping !== 'late' || unary === 0 || isStopped) return
+    ping = 'reported'
+    handlers.onSuspect()
+  }
+
+  const reset = (): void => {
+    ping = 'none'
+    timer?.cancel()
+    timer = undefined
+    schedule()
   }
 
   const stop = (): void => {
@@ -114,20 +120,16 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
 
   return {
     opened(isUnary) {
-      if (open === 0 && !isOwed) {
-        // The connection was idle until this call, so the server's silence counts only from now.
-        lastReceivedMs = Math.max(lastReceivedMs, clock.monotonicMs())
-        requestedMs = undefined
-        isSuspect = false
-      }
+      const wasIdle = open === 0 && !isOwed
+      // The server's silence counts only from the first call.
+      if (wasIdle) lastReceivedMs = Math.max(lastReceivedMs, clock.monotonicMs())
       isOwed = true
       open++
-      if (isUnary && unary++ === 0 && timerDueMs > dueMs()) {
-        // The timer is set to the longer delay for streams.
-        timer?.cancel()
-        timer = undefined
-      }
-      schedule()
+      const isFirstUnary = isUnary && unary++ === 0
+      // The timer may be set to the longer delay for streams.
+      if (ping === 'none' ? isFirstUnary && timerDueMs > dueMs() : wasIdle) reset()
+      else if (ping === 'late' && isFirstUnary) clock.setTimer(1, reportIfLate)
+      else schedule()
       if (!isUnary) holdForStreams()
     },
     ended(isUnary) {
@@ -137,9 +139,8 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
     },
     received(nowMs) {
       lastReceivedMs = nowMs
-      requestedMs = undefined
-      isSuspect = false
       isOwed = false
+      if (ping !== 'none') reset()
     },
     sent: () => void (hasSpoken = true),
     isSkein: () => void (isSkein = true),

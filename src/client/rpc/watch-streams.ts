@@ -8,14 +8,13 @@
  * order. Source: etcd 3.4 `clientv3/watch.go`.
  */
 import { failure, type Failure, type FailureCode } from '../../platform/base/index.ts'
-import type { Timer } from '../../platform/world/index.ts'
+import { setLoopTimer, type Timer } from '../../platform/world/index.ts'
 import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/index.ts'
 import { createWatchDecoder, WATCH_REQUEST } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { encodeShardRedirect, redirectFromCancelReason } from '../../protocol/wire/index.ts'
 import { createFailoverStream, MAX_NEW_TOKENS, type FailoverStream, type StreamServers } from './failover-stream.ts'
 import { classifyStatus } from './error-status.ts'
-import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 
 /** Timeout for opening the watch stream, and for the response to each request that creates a watch. */
 const CREATE_TIMEOUT_MS = 4_000
@@ -161,11 +160,8 @@ function endAll({ all }: SharedStream, notify: (watcher: Watcher) => void): void
 /** An HTTP/2 proxy answers PINGs itself, so only a message on the stream shows that its server lives. */
 function scheduleSilenceCheck(shared: SharedStream): void {
   const { stream, servers } = shared
-  const { clock } = servers.world
-  const dueMs = clock.monotonicMs() + SILENCE_MS
-  shared.silenceTimer = clock.setTimer(SILENCE_MS, () => {
-    // After a blocked event loop, the response may be unread.
-    const mayJudge = shared.byId.size > 0 && clock.monotonicMs() - dueMs < BLOCKED_AFTER_MS
+  shared.silenceTimer = setLoopTimer(servers.world.clock, SILENCE_MS, () => {
+    const mayJudge = shared.byId.size > 0
     if (mayJudge && shared.liveness === 'probed') return stream.failOver()
     if (mayJudge && shared.liveness === 'silent') {
       shared.liveness = 'probed'

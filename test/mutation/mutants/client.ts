@@ -337,7 +337,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'handshake-blames-server-for-stall',
     bug: 'a client whose event loop was blocked during its handshake reports a healthy server as unreachable',
-    edits: [{ file: 'src/client/rpc/handshake.ts', text: 'TIMEOUT_STEPS = 8', replacement: 'TIMEOUT_STEPS = 1' }],
+    edits: [{ file: 'src/client/rpc/handshake.ts', text: 'setLoopTimer(clock, ', replacement: 'clock.setTimer(' }],
     test: {
       file: 'test/integration/blocked-loop.long.test.ts',
       name: 'a first call outlasts a blocked event loop, whichever step it has reached',
