@@ -74,12 +74,20 @@ export class SharedHeader {
     return 'busy'
   }
 
-  isEpochCurrent(): boolean {
-    return this.#memory.load(this.#shared, WORD.epoch) === this.words[WORD.epoch]
+  /**
+   * Whether the plain loads since `load` have preceded the end of their epoch. An atomic load alone would not show that,
+   * because earlier loads may be reordered after it, as on ARM. So both sides update `SEQUENCE`, the writer after it has
+   * ended an epoch and before it overwrites anything. If the reader's update comes first, its loads happen before those
+   * writes. Otherwise it sees the end. Source: Boehm, "Can seqlocks get along with programming language memory models?".
+   */
+  isStillCurrent(): boolean {
+    this.#memory.add(this.#shared, SEQUENCE, 0)
+    return this.#memory.load(this.#shared, WORD.epoch) === this.words[WORD.epoch] && !this.hasEnded()
   }
 
   end(): void {
     this.#memory.store(this.#shared, IS_ENDED, 1)
+    this.#memory.add(this.#shared, SEQUENCE, 0)
   }
 
   hasEnded(): boolean {

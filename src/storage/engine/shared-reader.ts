@@ -68,7 +68,7 @@ export class SharedReader implements EngineReader {
   finish(): boolean {
     // An application that then blocks its thread must not pin the store's free pages.
     this.#store?.release()
-    return this.#header.isEpochCurrent() && !this.#header.hasEnded()
+    return this.#header.isStillCurrent()
   }
 
   close(): void {

@@ -34,7 +34,11 @@ export const LOCAL_READ_MUTANTS: readonly Mutant[] = [
     name: 'local-read-spans-epochs',
     bug: 'a read that ends in another epoch is kept',
     edits: [
-      { file: 'src/storage/engine/shared-reader.ts', text: 'this.#header.isEpochCurrent() && ', replacement: '' },
+      {
+        file: 'src/storage/engine/shared-reader.ts',
+        text: 'this.#header.isStillCurrent()',
+        replacement: '!this.#header.hasEnded()',
+      },
     ],
     test: interleaved,
   },
