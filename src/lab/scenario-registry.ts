@@ -25,6 +25,7 @@ import { MANY_FILES } from './scenarios/many-objects.ts'
 import { MOVED } from './scenarios/address-changes.ts'
 import { WAITING } from './scenarios/long-lock-wait.ts'
 import { WATCH } from './scenarios/watch.ts'
+import { LEDGER } from './scenarios/ledger.ts'
 import { APPEND } from './scenarios/list-append.ts'
 import { APPLICATION } from './scenarios/application.ts'
 import { ARCHIVE } from './scenarios/archive/scenario.ts'
@@ -75,6 +76,7 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(REGISTER),
   scenarioFrom(APPEND),
   scenarioFrom(BANK),
+  scenarioFrom(LEDGER),
   scenarioFrom(SET),
   scenarioFrom(COUNTER),
   scenarioFrom(ELECTION),

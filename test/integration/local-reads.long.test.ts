@@ -1,6 +1,7 @@
 /** What an embedded client's local reads return, refuse and cost, on simulated machines. */
 import assert from 'node:assert/strict'
-import { connectClient, words, type Client, type ClientOptions } from '../../src/client/index.ts'
+import { codecs, connectClient, words, type Client, type ClientOptions } from '../../src/client/index.ts'
+import { assertOwnBuffers } from '../../src/client/own-bytes.testkit.ts'
 import { invoicesOf, numbered } from '../../src/client/tables/invoices.testkit.ts'
 import { codeOf } from '../../src/platform/base/error-code.testkit.ts'
 import { ALARM_TYPE } from '../../src/protocol/etcd/index.ts'
@@ -286,4 +287,20 @@ machinesTest('gets that wait for a burst keep their keys, and settle when the cl
   const last = Promise.allSettled(getMany())
   client.close()
   assert.equal((await last).length, 3_000)
+})
+
+machinesTest('the bytes of local reads have buffers of their own', async (machines) => {
+  const { client } = await startOne(machines)
+  await client.put('k', 'v'.repeat(100))
+  const view = client.with({ codec: codecs.bytes })
+  const results: Record<string, unknown> = {}
+  const reads: Record<string, () => Promise<unknown>> = {
+    get: async () => client.get('k'),
+    entry: async () => view.get('k'),
+    range: async () => client.range({ prefix: 'k' }),
+    transact: async () => client.transact(async (tx) => tx.get(view, 'k')),
+  }
+  for (const [name, read] of Object.entries(reads))
+    await makeLocal(machines, async () => (results[name] = await read()))
+  assertOwnBuffers(results)
 })

@@ -39,9 +39,9 @@ export function changeOf<T>(codec: Codec<T>, change: WireChange | undefined): Av
   }
   if (type === VALUE_TYPE.set) {
     const change = { type: 'set', ...where, element: undefined, has: !removed } as const
-    return withDecoded(change, 'element', element, () => decode(element))
+    return withDecoded(change, 'element', new Uint8Array(element), () => decode(element))
   }
-  const stored = values.map(({ value }) => value)
+  const stored = values.map(({ value }) => new Uint8Array(value))
   return withDecoded({ type: 'register', ...where, values: undefined } as const, 'values', stored, () =>
     stored.map(decode),
   )

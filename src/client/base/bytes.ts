@@ -8,11 +8,26 @@ export type Bytes = Uint8Array | string
 export function toBytes(what: string, value: unknown): Uint8Array {
   if (typeof value === 'string') return utf8(value)
   const bytes = asBytes(value)
+  if (bytes?.length === 0 && isDetached(bytes))
+    refuse(
+      'invalid-request',
+      `${what} has lost its bytes to a stream or another thread: give those a copy, with slice()`,
+    )
   if (bytes !== undefined) return bytes
   handleRejection(value)
   const isPromise = isAwaitable(value)
   const given = isPromise ? 'a promise: await it first' : value === null ? 'null' : typeName(value)
   return refuse('invalid-request', `${what} must be a Uint8Array or a string, not ${given}`)
+}
+
+/** A transferred array looks empty. Node.js 20 lacks `ArrayBuffer.prototype.detached`. */
+function isDetached(bytes: Uint8Array): boolean {
+  try {
+    bytes.at(0)
+    return false
+  } catch {
+    return true
+  }
 }
 
 /** `toBytes` for a key or name that outlives its call, after which the caller may reuse its buffer. */

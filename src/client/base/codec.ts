@@ -41,11 +41,15 @@ export interface Codec<T> {
   readonly name: string
   /** Returns the bytes to store for a value. */
   encode(value: T): Uint8Array
-  /** Must not mutate `bytes`, which may be shared. */
+  /** Returns the value of these bytes, which are its own copy. */
   decode(bytes: Uint8Array): T
 }
 
 const bytes: Codec<Uint8Array> = { name: 'bytes', encode: (value) => toBytes('the value', value), decode: (raw) => raw }
+
+/** Marks a `decode` whose result has no reference to its bytes, which therefore need no copy. */
+const PARSES: unique symbol = Symbol.for('skein.parses')
+const parsing = <Decode extends object>(decode: Decode): Decode => Object.assign(decode, { [PARSES]: true })
 
 const utf8Text: Codec<string> = {
   name: 'text',
@@ -53,11 +57,11 @@ const utf8Text: Codec<string> = {
     if (typeof value !== 'string') throw new TypeError(`a string is required, not ${typeof value}`)
     return utf8(value)
   },
-  decode(raw) {
+  decode: parsing((raw: Uint8Array) => {
     const decoded = strictText(raw)
     if (decoded === undefined) throw new TypeError('the bytes are not valid UTF-8')
     return decoded
-  },
+  }),
 }
 
 /** The property of a schema codec's `encode` that holds its validator. That `encode` also takes a `Warn`. */
@@ -71,9 +75,13 @@ const NOT_IDEMPOTENT =
 const TRANSFORM_HINT = 'Apply the transform before the write, and give the codec a schema without it.'
 
 function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
-  if (schema === undefined) return { name: 'json', encode: encodeJson, decode: decodeJson as Codec<T>['decode'] }
+  if (schema === undefined)
+    return { name: 'json', encode: encodeJson, decode: parsing(decodeJson) as Codec<T>['decode'] }
   const validate = validatorOf(schema)
-  const decode = Object.assign((raw: Uint8Array): T => validate(decodeJson(raw)), { [DECODES_BY]: schema })
+  const decode = Object.assign((raw: Uint8Array): T => validate(decodeJson(raw)), {
+    [DECODES_BY]: schema,
+    [PARSES]: true,
+  })
   const encode = (value: T, warn?: Warn): Uint8Array => {
     const encoded = encodeJson(value)
     // Validate what readers will get. A schema may accept the value, such as a Date, and reject its JSON.
@@ -179,6 +187,7 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
     const message = `${what} needs a codec for its values, for instance codecs.json(): it has a name, encode(value) and decode(bytes)`
     refuse('invalid-request', message)
   }
+  const decode = (raw: Uint8Array): T => codec.decode(raw)
   return {
     name: codec.name,
     encode(value) {
@@ -190,7 +199,7 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
       if (loss !== undefined) refuseMistake('value-incomplete', describeLoss(loss))
       return encoded
     },
-    decode: (raw) => codec.decode(raw),
+    decode: PARSES in codec.decode ? parsing(decode) : decode,
   }
 }
 
@@ -243,10 +252,15 @@ function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Ar
 /** A table's, whose records have fields in their keys. */
 export type KeyedCodec<T> = Codec<T> & { readonly decodeAt?: (raw: Uint8Array, key: Uint8Array) => T }
 
-/** Decodes a value. Throws `codec-failed`, with the value's key and `revision`, if the codec throws. */
+/**
+ * Decodes a value. Throws `codec-failed`, with the value's key and `revision`, if the codec throws. A codec may return
+ * views of its bytes, so it gets a copy: `raw` may be part of a batch, or be needed again for a retry.
+ */
 export function decodeValue<T>(codec: Codec<T>, key: Uint8Array, revision: number, raw: Uint8Array): T {
   try {
-    return (codec as KeyedCodec<T>).decodeAt?.(raw, key) ?? codec.decode(raw)
+    return (
+      (codec as KeyedCodec<T>).decodeAt?.(raw, key) ?? codec.decode(PARSES in codec.decode ? raw : new Uint8Array(raw))
+    )
   } catch (cause) {
     throw codecFailed('decode', codec as Codec<never>, key, revision, cause)
   }

@@ -44,14 +44,24 @@ export class DeferredWrites {
     const footprint = footprintOf([request])
     footprint.reads.push(...queuesReadBy(request))
     const earlier = [...this.batches].filter(({ written }) => written.conflictsWith(footprint))
-    if (earlier.length === 0) return undefined
+    return earlier.length === 0 ? undefined : this.#flush(earlier, options)
+  }
+
+  /**
+   * Like `before`, for a read of several requests. Its first fixes the revision, so a flush for the keys of a later one
+   * would come too late.
+   */
+  beforeSnapshot(options: MarkedOptions | undefined): Promise<CallOptions> | undefined {
+    return this.batches.size === 0 || isFlush(options) ? undefined : this.#flush([...this.batches], options)
+  }
+
+  async #flush(batches: readonly DeferredBatch[], options: CallOptions | undefined): Promise<CallOptions> {
     const deadline = new Deadline(this.#host, options)
-    const message = 'the call was not sent: an earlier job’s writes to its keys did not commit in time'
-    return deadline
-      .race(
-        Promise.all(earlier.map(async (batch) => batch.flush())),
-        () => new SkeinError(failure('unreachable', message)),
-      )
-      .then(() => ({ ...options, ...deadline.limits() }))
+    const message = 'the call was not sent: an earlier job’s writes did not commit in time'
+    await deadline.race(
+      Promise.all(batches.map(async (batch) => batch.flush())),
+      () => new SkeinError(failure('unreachable', message)),
+    )
+    return { ...options, ...deadline.limits() }
   }
 }

@@ -164,7 +164,7 @@ function firstRequest(options: HistoryOptions): HistoryRequest {
 
 async function readPage(call: Call, request: HistoryRequest, options: CallOptions): Promise<HistoryResponse> {
   const message = HISTORY_REQUEST.encode(request)
-  return call({ path: HISTORY_PATH, message, writes: false, decode: HISTORY_RESPONSE.decode }, options)
+  return call({ path: HISTORY_PATH, message, writes: false, decode: HISTORY_RESPONSE.decodeOwned }, options)
 }
 
 function pastChange({ kv, isDeletion, timeMs, user }: HistoryChange): PastChange {

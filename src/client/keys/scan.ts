@@ -85,12 +85,13 @@ export function createScan<E>(
       const { kvs } = response
       const last = kvs.at(-1)
       if (last === undefined) return
-      yield kvs.map(wrap)
-      left -= kvs.length
-      if (!response.more) return
-      if (options.reverse === true) rangeEnd = last.key
+      // The position comes first, because the caller may change or transfer the page's bytes.
+      if (options.reverse === true) rangeEnd = new Uint8Array(last.key)
       else key = keyAfter(last.key)
-      if (options.pageSize === undefined) size = nextSize(kvs)
+      if (response.more && options.pageSize === undefined) size = nextSize(kvs)
+      left -= kvs.length
+      yield kvs.map(wrap)
+      if (!response.more) return
     }
   }
 

@@ -38,7 +38,8 @@ const SERVICE = '/etcdserverpb.Lease'
 export type PinHistory = (pin: HistoryPin, options: CallOptions) => Promise<Lease>
 
 function leaseTimesIn(response: LeaseTimeToLiveResponse, includeExpired: boolean): LeaseTimes | undefined {
-  const { ttl, grantedTtl, keys, name } = response
+  const { ttl, grantedTtl, name } = response
+  const keys = response.keys.map((key) => new Uint8Array(key))
   const exists = ttl >= 0 || (includeExpired && grantedTtl > 0)
   return exists ? { ttlSeconds: Math.max(0, ttl), grantedSeconds: grantedTtl, keys, name } : undefined
 }

@@ -144,7 +144,8 @@ function sourceOf(download: Download, { key, etag, sizeBytes }: ObjectInfo, firs
     // Checked before the last bytes are delivered, because a reader that knows the size may not wait for the end.
     if (offset === end && md5 !== undefined && toHex(md5.digest()) !== etag)
       throw new SkeinError(failure('connection-lost', `${JSON.stringify(key)} was corrupted in transit`))
-    return controller.enqueue(chunk)
+    // The chunk is a view of a buffer of the connection, which may hold other responses.
+    return controller.enqueue(new Uint8Array(chunk))
   }
   return {
     pull: (controller) =>

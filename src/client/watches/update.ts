@@ -4,13 +4,12 @@
  */
 import { failure, handleRejection, isAwaitable, latin1, SkeinError } from '../../platform/base/index.ts'
 import type { Bytes } from '../base/bytes.ts'
-import type { Codec } from '../base/codec.ts'
+import { decodeValue, type Codec } from '../base/codec.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts } from '../keys/conflicts.ts'
 import { Deadline } from '../keys/deadline.ts'
 import type { ExpiringPut } from '../keys/expiring-puts.ts'
 import type { PutOptions } from '../keys/operations.ts'
 import { keyStateOf, LockHolder, type KeyState } from '../keys/transact/key-locks.ts'
-import { decodeCopy } from '../keys/transact/run.ts'
 import type { TransactHost } from '../keys/transact/transact.ts'
 import { writeBackOf } from '../keys/transact/write-back.ts'
 import type { Operation } from '../keys/transaction.ts'
@@ -119,7 +118,7 @@ async function compareAndSwap<T>(
 
 function decide<T>({ view, scope, codec, key, change, options }: UpdateCall<T>, current: KeyState): Decision<T> {
   const { key: keyBytes, value: bytes, modRevision } = current
-  const before = bytes && decodeCopy(codec, keyBytes, modRevision, bytes)
+  const before = bytes && decodeValue(codec, keyBytes, modRevision, bytes)
   const value = change(before)
   if (isAwaitable(value)) throw asyncChange(value)
   if (value === undefined) return { value: before }

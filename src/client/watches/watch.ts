@@ -9,7 +9,7 @@
  */
 import { EMPTY, failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { WatchCreateRequest, WatchedEvent, WatchResponse } from '../../protocol/etcd/index.ts'
-import { EVENT_TYPE, WATCH_FILTER } from '../../protocol/etcd/index.ts'
+import { ownKeyValue, EVENT_TYPE, WATCH_FILTER } from '../../protocol/etcd/index.ts'
 import { keysOf } from '../base/bytes.ts'
 import {
   cancelled,
@@ -196,10 +196,11 @@ function createRequest(
   }
 }
 
+/** Watches of the same keys get the same decoded events, so each makes its own copy. */
 function eventOf({ type, kv, prevKv }: WatchedEvent): WatchEvent {
   return {
     type: type === EVENT_TYPE.delete ? 'delete' : 'put',
-    kv: kv ?? { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n },
-    ...(prevKv && { prevKv }),
+    kv: ownKeyValue(kv ?? { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }),
+    ...(prevKv && { prevKv: ownKeyValue(prevKv) }),
   }
 }

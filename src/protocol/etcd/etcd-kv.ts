@@ -32,7 +32,7 @@ import {
   uint64Field,
 } from './protobuf-message.ts'
 
-export const KEY_VALUE: MessageCodec<KeyValue> = message(
+const KEY_VALUE_VIEW: MessageCodec<KeyValue> = message(
   'KeyValue',
   {
     key: bytesField(1),
@@ -45,6 +45,24 @@ export const KEY_VALUE: MessageCodec<KeyValue> = message(
   },
   { empty: () => ({ key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }) },
 )
+
+/**
+ * A copy whose key and value each fill a buffer of their own, even if they are empty. A byte stream or `postMessage`
+ * takes or clones the whole buffer of a view, and with it the other results that it holds.
+ */
+export const ownKeyValue = (kv: KeyValue): KeyValue => ({
+  ...kv,
+  key: new Uint8Array(kv.key),
+  value: new Uint8Array(kv.value),
+})
+
+export const KEY_VALUE: MessageCodec<KeyValue> = {
+  ...KEY_VALUE_VIEW,
+  read(reader, where, before) {
+    const kv = KEY_VALUE_VIEW.read(reader, where, before)
+    return reader.copiesPairs ? ownKeyValue(kv) : kv
+  },
+}
 
 export const RESPONSE_HEADER: MessageCodec<ResponseHeader> = message(
   'ResponseHeader',

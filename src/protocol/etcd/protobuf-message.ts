@@ -34,6 +34,8 @@ export type MessageCodec<T> = ValueCodec<T> & {
   readonly name: string
   /** Fails with `protocol-error` if the bytes are malformed, and with `invalid-request` for numbers beyond ±2^53. */
   readonly decode: (bytes: Uint8Array) => Result<T>
+  /** `decode` for results that reach an application: each `KeyValue` in it is an `ownKeyValue`. */
+  readonly decodeOwned: (bytes: Uint8Array) => Result<T>
   readonly encode: (message: T) => Uint8Array
 }
 
@@ -245,6 +247,14 @@ export type MessageBody<T> = {
  * for each field.
  */
 export function customMessage<T>(name: string, body: MessageBody<T>): MessageCodec<T> {
+  const decoder =
+    (copiesPairs: boolean) =>
+    (bytes: Uint8Array): Result<T> => {
+      const reader = new ProtobufReader(bytes, copiesPairs)
+      const target = body.make()
+      const value = body.readFields(reader, target) ?? target
+      return reader.problem === undefined ? ok(value) : err(reader.problem)
+    }
   return {
     name,
     wireType: WIRE_TYPE.bytes,
@@ -262,12 +272,8 @@ export function customMessage<T>(name: string, body: MessageBody<T>): MessageCod
       body.writeFields(writer, value)
       writer.close(opened)
     },
-    decode(bytes) {
-      const reader = new ProtobufReader(bytes)
-      const target = body.make()
-      const value = body.readFields(reader, target) ?? target
-      return reader.problem === undefined ? ok(value) : err(reader.problem)
-    },
+    decode: decoder(false),
+    decodeOwned: decoder(true),
     encode: (value) => ProtobufWriter.encode(value, body.writeFields),
   }
 }

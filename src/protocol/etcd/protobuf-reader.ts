@@ -26,7 +26,11 @@ export class ProtobufReader {
   fieldNumber = 0
   wireType = 0
 
-  constructor(bytes: Uint8Array) {
+  /** Whether each `KeyValue` gets buffers of its own. */
+  readonly copiesPairs: boolean
+
+  constructor(bytes: Uint8Array, copiesPairs: boolean = false) {
+    this.copiesPairs = copiesPairs
     this.#bytes = bytes
     this.#end = bytes.length
   }

@@ -62,7 +62,11 @@ export const MODEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'transact-assumed-states-pass-for-snapshot',
     bug: 'a result from assumed states is not validated',
-    edits: edit('client/keys/transact/read-set.ts', '      this.#hasAssumed = true\n', ''),
+    edits: edit(
+      'client/keys/transact/read-set.ts',
+      'this.#hasUnconfirmed = true\n      this.#assumed',
+      'this.#assumed',
+    ),
     test: RUN,
   },
   {

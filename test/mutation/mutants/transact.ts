@@ -46,7 +46,7 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
   {
     name: 'transact-trusts-known-values',
     bug: 'a result that rests on a stale value reaches the caller',
-    edits: edit('keys/transact/read-set.ts', 'this.#hasAssumed = true', 'this.#hasAssumed = false'),
+    edits: edit('keys/transact/read-set.ts', 'return !this.#hasUnconfirmed && (', 'return ('),
     test: VALIDATED,
   },
   {

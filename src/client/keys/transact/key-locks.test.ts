@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { checkCases } from '../../../platform/base/cases.testkit.ts'
 import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import { keyStateOf, LockHolder, type KeyLocks } from './key-locks.ts'
+import { keyStateOf, KeyLocks, LockHolder } from './key-locks.ts'
 
 const NAMES = ['a', 'b', 'c']
 
@@ -25,7 +25,7 @@ const isDue = ({ ahead }: Request): boolean => ahead.every((earlier) => earlier.
 
 test('locks are granted in order, as soon as no earlier request conflicts', async () => {
   await checkCases({ word: 'key-locks', count: 60 }, async (dice) => {
-    const all: KeyLocks = new Map()
+    const all = new KeyLocks()
     const requests: Request[] = []
     const acquire = (): void => {
       const wanted = { shared: dice.subset(NAMES), exclusive: dice.subset(NAMES, 0.25) }
@@ -51,7 +51,7 @@ test('locks are granted in order, as soon as no earlier request conflicts', asyn
 
 test('the holders of a key share its newest state, until one has a conflict', async () => {
   await checkCases({ word: 'key-locks', count: 30 }, (dice) => {
-    const all: KeyLocks = new Map()
+    const all = new KeyLocks()
     const holders = dice.list(2, 3, () => new LockHolder(all, manualClock()))
     for (const holder of holders) holder.track('a')
     let newest: number | undefined
@@ -65,7 +65,7 @@ test('the holders of a key share its newest state, until one has a conflict', as
 })
 
 test('the commit that ends a streak is not pipelined, so the key rests behind it', () => {
-  const [all, clock] = [new Map(), manualClock()]
+  const [all, clock] = [new KeyLocks(), manualClock()]
   const first = new LockHolder(all, clock)
   first.onCommitted('a', 1, 8)
   const states = new Map([['a', keyStateOf(Uint8Array.of(97), undefined, -1)]])
@@ -79,7 +79,7 @@ test('the commit that ends a streak is not pipelined, so the key rests behind it
 })
 
 test('a streak continues if all its transactions end together, and is dropped when the key is idle', () => {
-  const [all, clock] = [new Map(), manualClock()]
+  const [all, clock] = [new KeyLocks(), manualClock()]
   const commitTogether = (count: number): boolean[] => {
     const holders = Array.from({ length: count }, () => new LockHolder(all, clock))
     for (const holder of holders) holder.onCommitted('a', 1, 8)
@@ -94,7 +94,7 @@ test('a streak continues if all its transactions end together, and is dropped wh
 })
 
 test('a key that has had a conflict is not pipelined after a moment without transactions', () => {
-  const [all, clock] = [new Map(), manualClock()]
+  const [all, clock] = [new KeyLocks(), manualClock()]
   const loser = new LockHolder(all, clock)
   for (let i = 0; i < 2; i++) loser.onCommitted('a', 1, 64)
   loser.forget()
@@ -105,7 +105,7 @@ test('a key that has had a conflict is not pipelined after a moment without tran
 })
 
 test('one waiter is enough for a rest, which is short even after a commit that waited for a failover', async () => {
-  const [all, clock] = [new Map(), manualClock()]
+  const [all, clock] = [new KeyLocks(), manualClock()]
   const [holder, waiter] = [new LockHolder(all, clock), new LockHolder(all, clock)]
   let isGranted = false
   void holder.acquire([], new Set(['a']))
@@ -121,7 +121,7 @@ test('one waiter is enough for a rest, which is short even after a commit that w
 })
 
 test('the next batch awaits the rest that the last one began', async () => {
-  const [all, clock] = [new Map(), manualClock()]
+  const [all, clock] = [new KeyLocks(), manualClock()]
   const [earlier, last, next] = [new LockHolder(all, clock), new LockHolder(all, clock), new LockHolder(all, clock)]
   earlier.onCommitted('a', 10, 2)
   void last.acquire([], new Set(['a']))
@@ -137,12 +137,12 @@ test('the next batch awaits the rest that the last one began', async () => {
 test('quick commits that share a round trip lengthen a streak as one, up to four of them', () => {
   const states = new Map([['a', keyStateOf(Uint8Array.of(97), undefined, -1)]])
   const commitsUntilRest = (inFlight: number, latencyMs: number): number => {
-    const [all, clock] = [new Map(), manualClock()]
+    const [all, clock] = [new KeyLocks(), manualClock()]
     const holder = new LockHolder(all, clock)
     for (let i = 0; i < inFlight; i++) holder.pipeline(states, new Promise(() => undefined))
     for (let commits = 1; ; commits++) {
       holder.onCommitted('a', latencyMs, 4)
-      if (all.get('a').streak.length === 0) return commits
+      if (all.get('a')?.streak.length === 0) return commits
     }
   }
   const countsAt = (latencyMs: number) => [0, 1, 2, 4, 16].map((inFlight) => commitsUntilRest(inFlight, latencyMs))

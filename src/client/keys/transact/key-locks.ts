@@ -21,7 +21,15 @@ export type KeyState = {
   /** Also true if that is unknown. */
   readonly hasLease: boolean
   readonly revision: number
+  /** Set if a transaction function of this client has written it. */
+  readonly lineage?: Lineage
 }
+
+/**
+ * A value follows from the state at `baseRevision` by this client's transactions alone, and none of them has begun on a
+ * later state. That holds only within one `epoch` of the locks.
+ */
+export type Lineage = { readonly baseRevision: number; readonly epoch: number }
 
 /** The mod revision of a value whose commit is in flight. */
 export const UNCOMMITTED = -1
@@ -54,13 +62,16 @@ type KeyLock = {
 const STREAK_KEPT_MS = 2
 
 /** By key in Latin-1. A lock exists only while a transaction uses its key, or briefly longer during a streak. */
-export type KeyLocks = Map<string, KeyLock>
+export class KeyLocks extends Map<string, KeyLock> {
+  /** Grows whenever the locks may have lost some of the writes that a known value follows from. */
+  epoch = 0
+}
 
 /** One transaction's use of the locks. It must be closed. */
 export class LockHolder {
   readonly #all: KeyLocks
   readonly #clock: Clock
-  readonly #used: KeyLocks = new Map()
+  readonly #used = new Map<string, KeyLock>()
   #unlock: (() => void) | undefined
   #restMs = 0
 
@@ -124,11 +135,35 @@ export class LockHolder {
 
   learn(name: string, state: KeyState): void {
     const lock = this.#lockOf(name)
-    if (state.revision >= (lock.latest?.revision ?? 0)) lock.latest = state
+    const { latest } = lock
+    if (state.revision < (latest?.revision ?? 0)) return
+    const lineage = state.modRevision > 0 && state.modRevision === latest?.modRevision ? latest.lineage : undefined
+    lock.latest = lineage === undefined ? state : { ...state, lineage }
+  }
+
+  /** A snapshot at this revision or later, with the writes that the locks know, has everything that led to `state`. */
+  baseRevisionOf(name: string, state: KeyState): number {
+    const latest = this.latest(name)
+    const isLatest = state.modRevision > 0 && state.modRevision === latest?.modRevision
+    const { lineage } = isLatest ? latest : state
+    if (lineage?.epoch === this.#all.epoch) return lineage.baseRevision
+    if (state.revision === UNCOMMITTED) return Infinity
+    // A missing key may have been deleted just before it was read.
+    return state.modRevision === 0 ? state.revision : state.modRevision
+  }
+
+  lineageFrom(baseRevision: number): Lineage {
+    return { baseRevision, epoch: this.#all.epoch }
+  }
+
+  /** After a pipelined commit has failed, on whose values others may have run. */
+  endLineages(): void {
+    this.#all.epoch++
   }
 
   /** After a conflict, which does not say what is stale. */
   forget(): void {
+    this.endLineages()
     for (const lock of this.#used.values()) {
       lock.latest = undefined
       lock.uncommitted = undefined

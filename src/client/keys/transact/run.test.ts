@@ -7,7 +7,7 @@ import { failure, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import { manualClock } from '../../../platform/world/manual-clock.testkit.ts'
 import { codecs, type Tx } from '../../index.ts'
 import type { Deadline } from '../deadline.ts'
-import { keyStateOf, LockHolder, UNCOMMITTED } from './key-locks.ts'
+import { KeyLocks, keyStateOf, LockHolder, UNCOMMITTED } from './key-locks.ts'
 import { MemoryStore, space, table, unconnected } from './memory-store.testkit.ts'
 import { drawProgram, interpret, KEYS, runProgram } from './programs.testkit.ts'
 import { NO_HINT, ReadSet, type Hint } from './read-set.ts'
@@ -26,7 +26,7 @@ function runOn(memory: MemoryStore, hint: Hint = NO_HINT): Run {
     commit: () => assert.fail(),
   }
   const deadline = { limits: () => undefined } as Deadline
-  return new Run(space, new ReadSet(store, deadline, hint), new LockHolder(new Map(), manualClock()))
+  return new Run(space, new ReadSet(store, deadline, hint), new LockHolder(new KeyLocks(), manualClock()))
 }
 
 /** The states of some keys, which a change may then outdate. */
@@ -34,16 +34,17 @@ function drawHint(dice: Dice, memory: MemoryStore): Hint {
   const stateOf = (name: string) => keyStateOf(utf8(name), memory.read([utf8(name)], 0).found[0], memory.revision)
   const keys = new Map(dice.subset(KEYS).map((name) => [name, stateOf(name)]))
   memory.commit({ compares: [], operations: [dice.pick(...CHANGES)] })
-  return { type: dice.pick('assume', 'prefetch'), keys }
+  return { type: dice.pick('assume', 'prefetch'), keys, drained: () => undefined }
 }
 
 test('a run commits only where it would have read the same, and has then its net effect', async () => {
-  await checkCases({ word, count: 700, reaches: ['commits', 'conflicts', 'invalid'] }, async (dice, reach) => {
+  await checkCases({ word, count: 700, reaches: ['commits', 'conflicts', 'invalid', 'void'] }, async (dice, reach) => {
     const memory = new MemoryStore()
     memory.commit({ compares: [], operations: dice.subset(KEYS, 0.6).map((key, i) => table.op.put(key, i)) })
     const run = runOn(memory, dice.chance(0.4) ? drawHint(dice, memory) : NO_HINT)
     const program = { ...drawProgram(dice, 0, { hasRanges: true, hasTtls: true }), throws: false }
     const outcome = await run.call(async (tx) => runProgram(program, tx, table, async () => undefined))
+    if (run.reads.isVoid) return reach('void')
     const report = outcome.type === 'returned' ? outcome.result : assert.fail(String(outcome.error))
     const isValid = await run.reads.validate()
     if (isValid) assert.deepEqual(report, interpret(program, memory.rowsAt(0)).report)
@@ -75,7 +76,7 @@ test('a run on an uncommitted write commits only over exactly that state', async
   ]
   const commitsOver = async (value: Uint8Array | undefined): Promise<boolean[]> => {
     const state = keyStateOf(utf8('a'), value && { value, modRevision: UNCOMMITTED, lease: 0n }, UNCOMMITTED)
-    const run = runOn(new MemoryStore(), { type: 'assume', keys: new Map([['a', state]]) })
+    const run = runOn(new MemoryStore(), { type: 'assume', keys: new Map([['a', state]]), drained: () => undefined })
     await run.call(async (tx) => tx.get(table, 'a'))
     const compares = run.reads.compares().map((compare) => ({ compare, space }))
     return stored.map((operation) => {

@@ -11,7 +11,7 @@ import {
   type SkeinError,
 } from '../../../platform/base/index.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import { decodeValue, type Codec } from '../../base/codec.ts'
+import { decodeValue } from '../../base/codec.ts'
 import { checkOptionNames, positionAmong } from '../indexes/conditions.ts'
 import { positionIn } from '../indexes/cursors.ts'
 import { isCountedByServers, plansOf } from '../indexes/selection.ts'
@@ -213,7 +213,7 @@ export class Run {
     value: Uint8Array,
   ): T {
     if (writeBack !== undefined) this.#writeBacks.set(latin1(key), (next) => writeBack(key, value, next))
-    return decodeCopy(codec, key, modRevision, value)
+    return decodeValue(codec, key, modRevision, value)
   }
 
   async #getMany<T>(parts: ViewParts<T>, keys: readonly Bytes[]): Promise<(T | undefined)[]> {
@@ -342,7 +342,7 @@ export class Run {
     if (own?.put !== undefined) throw exists()
     if (own !== undefined) return put
     const checking = this.reads
-      .get(key, latin1(key))
+      .check(key, latin1(key))
       .then(({ value }) => (value ? Promise.reject(exists()) : undefined))
     handleRejection(checking)
     this.#insertions.push(checking)
@@ -403,7 +403,3 @@ function checkRange(range: TxRange): void {
     refuse('invalid-request', `limit must be a whole number from 0, not ${limit}`)
   if (typeof (range.reverse ?? false) !== 'boolean') refuse('invalid-request', 'reverse must be true or false')
 }
-
-/** A codec may return the bytes themselves, which the function may change while other runs still start from them. */
-export const decodeCopy = <T>(codec: Codec<T>, key: Uint8Array, modRevision: number, value: Uint8Array): T =>
-  decodeValue(codec, key, modRevision, new Uint8Array(value))

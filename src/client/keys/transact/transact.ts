@@ -5,7 +5,8 @@
  *
  * Guarantees: (1) a commit compares everything that its run has read; (2) a result or an error without a commit reaches
  * the caller only if its reads held at one instant during the call; (3) the function runs again only if no commit can
- * have taken effect. Source: Kung and Robinson (TODS 1981); FoundationDB's retry loop.
+ * have taken effect; (4) every run, even one that does not commit, sees a consistent state (opacity): a revision, and
+ * perhaps whole transactions of this client on top of it. Source: Kung and Robinson (TODS 1981); FoundationDB's retry loop.
  */
 import {
   excerpt,
@@ -22,7 +23,7 @@ import type { CallOptions, Calls } from '../../rpc/index.ts'
 import { CONFLICT, RETRY_NOW, retryConflicts, type Attempted } from '../conflicts.ts'
 import { Deadline, type DeadlineHost } from '../deadline.ts'
 import type { DirectCalls } from './direct-calls.ts'
-import { LockHolder, UNCOMMITTED, type KeyLocks, type KeyState } from './key-locks.ts'
+import { KeyLocks, LockHolder, UNCOMMITTED, type KeyState, type Lineage } from './key-locks.ts'
 import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
 import { Run, type RunOutcome } from './run.ts'
 import { MAX_LARGE_TXN_ITEMS, MAX_TXN_ITEMS, type Commit, type Proposal, type Store } from './store.ts'
@@ -40,7 +41,7 @@ type HostContext = { readonly space: string; readonly warnOnce: WarnOnce; readon
 
 export function transactHostOf(calls: Calls, closed: AbortSignal, context: HostContext, store: Store): TransactHost {
   const { world, signals, deadlineOf } = calls
-  return { ...context, world, signals, deadlineOf, closed, store, locks: new Map() }
+  return { ...context, world, signals, deadlineOf, closed, store, locks: new KeyLocks() }
 }
 
 /** How long a function may run while others wait for it. It doubles with each overrun, or a slow one would starve. */
@@ -88,6 +89,7 @@ class TransactCall<R> {
   readonly #locks: LockHolder
   #holdMs: number = HOLD_MS.first
   #hint: Hint = NO_HINT
+  #firstReads: ReadSet | undefined
   #lastReads: ReadSet | undefined
   #conflicts = 0
   #outages = 0
@@ -109,6 +111,7 @@ class TransactCall<R> {
     const { space, store } = this.#host
     this.#checkTime()
     const run = new Run(space, new ReadSet(store, this.#deadline, this.#hint), this.#locks)
+    this.#firstReads ??= run.reads
     const verdict = await this.#attempt(run)
     if (verdict.type === 'returned') return verdict.result
     if (verdict.type === 'threw') throw verdict.error
@@ -163,6 +166,7 @@ class TransactCall<R> {
   async #conclude(run: Run, outcome: RunOutcome<R>): Promise<Verdict<R>> {
     const { space, store } = this.#host
     const { reads, writes } = run
+    if (reads.isVoid) return { type: 'conflict' }
     if (reads.outage !== undefined) return { type: 'outage', error: reads.outage }
     if (store.hasRevisions) for (const [name, state] of reads.keys) this.#locks.learn(name, state)
     const operations = writes.operations(space)
@@ -202,7 +206,28 @@ class TransactCall<R> {
     if (acquired !== undefined && isForgotten) return { type: 'prefetch', keys: reads.keys }
     const keys = new Map(Array.from(reads.keys, ([name, read]) => [name, this.#latest(name) ?? read]))
     const isStale = [...reads.keys].some(([name, read]) => keys.get(name)?.modRevision !== read.modRevision)
-    return isStale ? { type: 'assume', keys } : undefined
+    if (!isStale) return undefined
+    const drained = (): Promise<unknown> | undefined => this.#locks.drained()
+    // A value that follows from another client's later commit would show the run a part of that commit.
+    const fitsSnapshot = ([name, state]: readonly [string, KeyState]): boolean =>
+      state.modRevision === reads.keys.get(name)?.modRevision ||
+      this.#locks.baseRevisionOf(name, state) <= reads.revision
+    const isConsistent = keys.size === 1 || [...keys].every(fitsSnapshot)
+    if (isConsistent) return { type: 'assume', keys, drained }
+    await this.#wait(drained() ?? Promise.resolve())
+    return { type: 'prefetch', keys: reads.keys }
+  }
+
+  /** That of the run's writes. The call's first snapshot has all that was committed before the call began. */
+  #lineageOf({ reads }: Run): Lineage {
+    const first = this.#firstReads ?? reads
+    let baseRevision = first.revision || Infinity
+    for (const [name, state] of reads.keys) {
+      const isAsAtFirst = state.modRevision === first.keys.get(name)?.modRevision
+      if (!isAsAtFirst && !reads.isOnlyChecked(name))
+        baseRevision = Math.max(baseRevision, this.#locks.baseRevisionOf(name, state))
+    }
+    return this.#locks.lineageFrom(reads.ranges.length > 0 ? Math.max(baseRevision, reads.revision) : baseRevision)
   }
 
   #latest(name: string): KeyState | undefined {
@@ -215,16 +240,17 @@ class TransactCall<R> {
     const itemCount = Math.max(proposal.compares.length, proposal.operations.length)
     if (itemCount > maxItems)
       return this.#validated(run, { type: 'threw', error: overLimit(proposal, maxItems, 'invalid-request') })
-    const uncommitted = this.#pipelinedWrites(run)
+    const lineage = this.#lineageOf(run)
+    const uncommitted = this.#pipelinedWrites(run, lineage)
     const isPipelined = uncommitted !== undefined || run.reads.hasUncommitted()
     const startMs = world.clock.monotonicMs()
     let revision: number | undefined
     try {
       const committing = (this.#customCommit ?? store.commit)({ ...proposal, isPipelined }).then((committed) => {
-        if (committed !== undefined) this.#publish(run, committed, world.clock.monotonicMs() - startMs)
+        if (committed !== undefined) this.#publish(run, committed, lineage, world.clock.monotonicMs() - startMs)
         return committed
       })
-      if (uncommitted !== undefined) this.#locks.pipeline(uncommitted, Promise.allSettled([committing]))
+      if (uncommitted !== undefined) this.#locks.pipeline(uncommitted, this.#settled(committing))
       revision = await committing
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -241,24 +267,30 @@ class TransactCall<R> {
     return { type: 'returned', result: proposal.result }
   }
 
+  async #settled(committing: Promise<number | undefined>): Promise<void> {
+    const revision = await committing.catch(() => undefined)
+    if (revision === undefined) this.#locks.endLineages()
+  }
+
   /** Undefined unless the commit releases its locks early. Only small values without a lease can be compared exactly. */
-  #pipelinedWrites({ reads, writes }: Run): ReadonlyMap<string, KeyState> | undefined {
+  #pipelinedWrites({ reads, writes }: Run, lineage: Lineage): ReadonlyMap<string, KeyState> | undefined {
     const isPlain = this.#mayPipeline && reads.ranges.length === 0
     if (!isPlain || writes.keys.size > MAX_PIPELINED.keys || writes.jobKeys.length > 0) return undefined
     if (!this.#locks.shouldPipeline(writes.keys.keys(), COMMITS_PER_REST)) return undefined
     const states = new Map<string, KeyState>()
     for (const [name, write] of writes.keys) {
-      const state = stateAfter(write, UNCOMMITTED)
+      const state = stateAfter(write, UNCOMMITTED, lineage)
       if (state.hasLease || (state.value?.length ?? 0) > MAX_PIPELINED.valueBytes) return undefined
       states.set(name, state)
     }
     return states
   }
 
-  #publish({ writes }: Run, revision: number, latencyMs: number): void {
+  #publish({ writes }: Run, revision: number, { baseRevision, epoch }: Lineage, latencyMs: number): void {
+    const lineage = { baseRevision: Math.min(baseRevision, revision), epoch }
     for (const [name, write] of writes.keys) {
       this.#locks.onCommitted(name, latencyMs, COMMITS_PER_REST)
-      if (this.#host.store.hasRevisions) this.#locks.learn(name, stateAfter(write, revision))
+      if (this.#host.store.hasRevisions) this.#locks.learn(name, stateAfter(write, revision, lineage))
     }
   }
 
@@ -310,11 +342,11 @@ class TransactCall<R> {
   }
 }
 
-function stateAfter({ key, put, keepsTtl }: KeyWrite, revision: number): KeyState {
+function stateAfter({ key, put, keepsTtl }: KeyWrite, revision: number, lineage: Lineage): KeyState {
   // The kept lease is unknown after a blind write, and the next writer must not remove it.
   const keepsLease = keepsTtl || put?.ignoreLease === true
   const hasLease = put !== undefined && (keepsLease || put.lease !== 0n || put.ttlSeconds !== undefined)
-  return { key, value: put?.value, modRevision: put ? revision : 0, hasLease, revision }
+  return { key, value: put?.value, modRevision: put ? revision : 0, hasLease, revision, lineage }
 }
 
 /** Rejections without effect that depend on what the run has written, and so on what it has read. */

@@ -1,5 +1,6 @@
 /** Tests handlers that read and write data: `job.transact`, returned transactions, and reads of earlier jobs' writes. */
 import assert from 'node:assert/strict'
+import { text } from '../../../platform/base/index.ts'
 import type { Client, Job, Tx, View } from '../../index.ts'
 import type { Comparison } from '../../keys/transaction.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
@@ -154,6 +155,9 @@ clusterTest('a handler’s calls follow the writes that earlier jobs returned', 
     get: async () => deposit((await Promise.all([sumOf(ann), sumOf(ann)]))[1]),
     scan: async () => deposit((await data.scan().all())[0]?.value),
     transact: async (job) => job.transact(async (tx) => add(tx, ann, 5)),
+    'second read': async () =>
+      deposit(await ann.transact(async (tx) => tx.get(data, 'x').then(() => tx.get(data, 'sum')))),
+    getMany: async () => deposit((await data.getMany([...numbers(100), 'sum'])).at(-1)?.value),
     put: async () => data.put('sum', 105),
     complete: async (job) => job.complete(deposit(100)),
   }
@@ -171,6 +175,28 @@ clusterTest('a handler’s calls follow the writes that earlier jobs returned', 
       job.value === '1' ? opening() : job.value === '2' && handle(job),
     )
     assert.deepEqual([name, await sumOf(ann), errors], [name, 105, []])
+  }
+})
+
+clusterTest('a handler’s include and history have the writes that earlier jobs returned', async (scene) => {
+  const [ann] = scene.clients
+  const [customers, orders] = [ann.table<{ name: string }>('customers'), ann.table<{ customer: string }>('orders')]
+  await Promise.all([orders.put('1', { customer: 'c' }), customers.put('c', { name: 'before' })])
+  const reads: Record<string, () => Promise<unknown>> = {
+    include: async () => (await orders.include({ customer: customers }).first())?.customer?.name,
+    async history() {
+      let last = ''
+      for await (const { kv } of ann.history({ prefix: '' })) last = /"name":"(\w+)"/.exec(text(kv.value))?.[1] ?? last
+      return last
+    },
+  }
+  for (const [name, read] of Object.entries(reads)) {
+    await queueOf(ann).pushMany(numbers(32))
+    const errors = await workOff(scene, async ({ value }) => {
+      if (value === '2') assert.equal(await read(), name)
+      return value === '1' && customers.op.put('c', { name })
+    })
+    assert.deepEqual(errors, [])
   }
 })
 
