@@ -35,7 +35,12 @@ import type { View, ViewOptions } from './watches/view-types.ts'
 import type { ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
 import type { ShardedSnapshot } from './sharded/snapshot.ts'
 
-import { refuseUnknownOptions, withCheckedNames as check, type OptionTable } from './base/unknown-options.ts'
+import {
+  withoutOptions,
+  refuseUnknownOptions,
+  withCheckedNames as check,
+  type OptionTable,
+} from './base/unknown-options.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }
@@ -431,7 +436,11 @@ export function withNameChecks(client: Client, directCalls: DirectCalls): Client
   const overlaps = createOverlapCheck()
   const view = <T>(target: View<T>, prefix: string | undefined): View<T> => {
     const checked = check('view', target, VIEW as OptionTable<View<T>>)
-    const op = check('view.op', directCalls.tracking(target.op), OPERATIONS as OptionTable<Operations<T>>)
+    const op = check(
+      'view.op',
+      withoutOptions('view.op', directCalls.tracking(target.op), { get: 1 }),
+      OPERATIONS as OptionTable<Operations<T>>,
+    )
     return { ...checked, op, with: (options) => view(checked.with(options), overlaps.useView(options, prefix)) }
   }
   const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
@@ -443,7 +452,11 @@ export function withNameChecks(client: Client, directCalls: DirectCalls): Client
     dead: check('queue.dead', target.dead, DEAD as OptionTable<JobQueue<T>['dead']>),
     done: check('queue.done', target.done, DONE as OptionTable<JobQueue<T>['done']>),
     schedules: check('queue.schedules', target.schedules, SCHEDULES as OptionTable<JobQueue<T>['schedules']>),
-    op: check('queue.op', directCalls.tracking(target.op), PUSHES as OptionTable<JobQueue<T>['op']>),
+    op: check(
+      'queue.op',
+      withoutOptions('queue.op', directCalls.tracking(target.op), { cancel: 1, promote: 1, wake: 1 }),
+      PUSHES as OptionTable<JobQueue<T>['op']>,
+    ),
   })
   const checked = check('client', client, CLIENT)
   const { space } = client
@@ -546,7 +559,11 @@ export function shardedWithNameChecks(space: ShardedSpace, directCalls: DirectCa
   }
   const view = <T>(target: ShardedSpace<T>): ShardedView<T> => {
     const checked = check('space', target, SHARDED_SPACE as OptionTable<ShardedSpace<T>>)
-    const op = check('space.op', directCalls.tracking(target.op), OPERATIONS as OptionTable<Operations<T>>)
+    const op = check(
+      'space.op',
+      withoutOptions('space.op', directCalls.tracking(target.op), { get: 1 }),
+      OPERATIONS as OptionTable<Operations<T>>,
+    )
     return {
       ...checked,
       op,

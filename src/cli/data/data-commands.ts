@@ -49,7 +49,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     ],
     examples: [
       'put User_Balance 100',
-      'put session/ann on --ttl 30m',
+      'put session/ann on --ttl 30min',
       'put photo < photo.jpg',
       'put -- --strange-key value',
     ],

@@ -1,5 +1,5 @@
 /** `skein get | put | del | txn`: etcd's key-value API on the command line. */
-import { EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
+import { refuseIfMonths, EMPTY, fromHex, strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
 import { SORT_ORDER, SORT_TARGET, type KeyValue, type ResponseOp, type TxnResponse } from '../../protocol/etcd/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput, readInputText } from '../input.ts'
@@ -30,7 +30,10 @@ export const WRITTEN_OPTIONS: OptionSpecs = {
   ...REPLICAS_OPTION,
   ttl: duration('time until the value expires; not in sharded spaces (default: never)', { unitMs: 1_000 }),
 }
-export const ttlSecondsOf = (parsed: Parsed): number | undefined => secondsOf(parsed, 'ttl', 999_999_999)
+export function ttlSecondsOf(parsed: Parsed): number | undefined {
+  refuseIfMonths('--ttl', parsed.text('ttl'))
+  return secondsOf(parsed, 'ttl', 999_999_999)
+}
 
 export const RANGE_OPTIONS: OptionSpecs = {
   prefix: flag('all keys with the prefix KEY'),

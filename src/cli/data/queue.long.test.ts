@@ -37,12 +37,15 @@ test('an operator lists, promotes, cancels and retries jobs', async (t) => {
   await skein('queue configure mails --time-limit 1500ms')
   assert.deepEqual((await mails.settings()).defaults, { backoffMs: 30_000, timeLimitMs: 1_500 })
   await skein('queue configure --rate 5/1s', 3)
-  assert.match(await skein('queue configure mails --keep-dead 1d12h --keep-done 30m'), /deleted after 36h\n.* for 30m/)
+  assert.match(
+    await skein('queue configure mails --keep-dead 1d12h --keep-done 30min'),
+    /deleted after 36h\n.* for 30m/,
+  )
   for (const bad of ['14', '0s', '1500ms']) await skein(`queue configure mails --keep-dead ${bad}`, 3)
   assert.match(await skein('queue show mails --json'), /"keepDead":"36h"/)
   await skein('queue configure mails --keep-dead none')
   const { keepDead, keepDone, batched } = await mails.settings()
-  assert.deepEqual([keepDead, keepDone, batched], [undefined, '30m', true])
+  assert.deepEqual([keepDead, keepDone, batched], [undefined, '30min', true])
 
   const failing = client.queue('failing')
   for (const error of [...Array.from({ length: 25 }, () => 'an old failure'), 'the newest failure']) {
@@ -51,7 +54,7 @@ test('an operator lists, promotes, cancels and retries jobs', async (t) => {
   }
   assert.match(await skein('queue show failing'), /failed in attempt 1.*\n +Error: the newest failure/)
 
-  await skein('put session on --ttl 5m')
+  await skein('put session on --ttl 5min')
   const { kvs } = await client.range({ key: 'session' })
   assert.ok(((await client.leaseTimeToLive(kvs[0]?.lease ?? 0n))?.grantedSeconds ?? 0) >= 300)
 })

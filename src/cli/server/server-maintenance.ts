@@ -4,7 +4,7 @@ import { jwtOf } from './auth-token.ts'
 import { durationMs, durationOrCountMs, durationText, HOUR_MS } from '../duration.ts'
 import { usage } from '../exit.ts'
 import { duration, flag, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
-import { DEFAULT_VOTERS, SERVER_DEFAULTS } from '../../platform/base/index.ts'
+import { refuseIfMonths, DEFAULT_VOTERS, SERVER_DEFAULTS } from '../../platform/base/index.ts'
 
 /** The shortest interval of progress notifications, as in etcd. */
 export const MIN_WATCH_PROGRESS_MS = 100
@@ -136,10 +136,11 @@ function autoCompactionOf(parsed: Parsed): ServerOptions['autoCompaction'] {
     const revisions = parsed.number('auto-compaction-retention', 0, Number.MAX_SAFE_INTEGER) ?? 0
     return { mode, revisions }
   }
+  refuseIfMonths('--auto-compaction-retention', text)
   const retentionMs = durationOrCountMs(text, HOUR_MS)
   if (retentionMs === undefined)
     usage(
-      `--auto-compaction-retention must be a time like 10m or 1h30m, or a number of hours, not ${JSON.stringify(text)}`,
+      `--auto-compaction-retention must be a time like 10min or 1h30m, or a number of hours, not ${JSON.stringify(text)}`,
     )
   return { mode, retentionMs }
 }

@@ -1,5 +1,5 @@
 /** The options that take a time such as `'3d'`. Each stands for the option of the same name with `Ms`. */
-import { durationMs, refuse, UNITS_MS } from '../../platform/base/index.ts'
+import { durationMs, refuse, refuseIfMonths, UNITS_MS } from '../../platform/base/index.ts'
 import { keepSecondsOf } from '../../protocol/wire/index.ts'
 
 /** A time with its unit, such as `'500ms'`, `'1h30m'` or `'3d'`. */
@@ -21,9 +21,10 @@ export function knownNames(options: unknown, names: readonly string[]): readonly
   return names.filter((name) => !NAMES.includes(name) || isKnown(name))
 }
 
-/** Converts those options to milliseconds. Throws `invalid-request` for a malformed time, or if both forms are given. */
+/** Converts those options to milliseconds. Throws `invalid-request` for a malformed or ambiguous time, or if both forms are given. */
 export function inMilliseconds<Options>(options: Options, names: readonly string[] = OF_JOBS): Options {
   const fields = options as GivenOptions | null | undefined
+  if (fields?.['keepResult'] !== undefined) refuseIfMonths('keepResult', fields['keepResult'])
   const given = names.filter((name) => typeof fields?.[name] === 'string')
   if (given.length === 0) return options
   const converted = Object.fromEntries(Object.entries(fields ?? {}).filter(([name]) => !given.includes(name)))
@@ -46,3 +47,6 @@ export function inOneUnit<Time>(time: Time): Time {
   const converted = `${ms / unitMs}${unit}`
   return keepSecondsOf(converted) === undefined ? time : (converted as Time)
 }
+
+/** A stored retention time as calls accept it. */
+export const withMinutesSpelt = (stored: unknown): string => String(stored).replace(/m$/, 'min')

@@ -84,3 +84,29 @@ function entriesOf(table: object): Entries {
   const entries = Object.entries(table as Readonly<Record<string, MethodOptions<object>>>)
   return entries.map(([name, [at, names, refusal]]) => [name, [at, Object.keys(names), refusal]])
 }
+
+/**
+ * Wraps builders of operations that have no options, so that they refuse any. `counts` has the number of their parameters.
+ * An index and an array pass, because `ids.map(op.delete)` adds them.
+ */
+export function withoutOptions<T extends object>(
+  owner: string,
+  target: T,
+  counts: { readonly [Name in keyof T]?: number },
+): T {
+  const checked = { ...target } as Record<string, Function>
+  for (const [name, count] of Object.entries(counts as Readonly<Record<string, number>>)) {
+    const build = checked[name] as Function
+    checked[name] = (...given: readonly unknown[]): unknown => {
+      const extra = given[count]
+      const [option] = typeof extra === 'object' && extra !== null ? Object.keys(extra) : []
+      if (option !== undefined)
+        refuseMistake(
+          'unknown-option',
+          `${owner}.${name} takes no options: remove ${option}, or make that call outside the transaction`,
+        )
+      return Reflect.apply(build, target, given)
+    }
+  }
+  return checked as T
+}

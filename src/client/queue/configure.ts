@@ -32,6 +32,7 @@ export async function configureQueue(
   if (typeof given !== 'object' || (given as unknown) === null)
     throw new SkeinError(failure('invalid-request', 'configure takes an object of settings'))
   const { keepDone, batched } = given
+  refuseIfMonths('keepDone', keepDone)
   // `{}` turns retention off, but a misspelt setting must not.
   const retention = 'keepDone' in given || Object.keys(given).length === 0 ? { keepDone: inOneUnit(keepDone) } : {}
   if (batched !== undefined && typeof batched !== 'boolean')

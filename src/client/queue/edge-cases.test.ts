@@ -34,11 +34,11 @@ clusterTest(
     assert.deepEqual([await codeOf(queue.pause()), (await keys.get('settings'))?.value], ['invalid-request', 'blue'])
     await keys.put('settings', '{"later":1}')
     assert.equal(await codeOf(queue.configure({ keepDone: '0s' })), 'invalid-request')
-    for (let i = 0; i < 2; i++) await queue.configure({ keepDone: '1m' })
+    for (let i = 0; i < 2; i++) await queue.configure({ keepDone: '1min' })
     const { value, version } = (await keys.get('settings')) ?? {}
     assert.deepEqual(
       [value, version, await queue.settings()],
-      ['{"later":1,"keepDone":"1m"}', 3, { paused: false, keepDone: '1m' }],
+      ['{"later":1,"keepDone":"1m"}', 3, { paused: false, keepDone: '1min' }],
     )
   },
 )

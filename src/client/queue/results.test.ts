@@ -7,7 +7,7 @@ clusterTest(
   async ({ clients: [producer, consumer], simulation }) => {
     const sums = producer.queue('sums', codecs.json<number[]>())
     const log = consumer.with({ codec: codecs.text })
-    const id = await sums.push([1, 2], { keepResult: '1m', backoffMs: 100 })
+    const id = await sums.push([1, 2], { keepResult: '1min', backoffMs: 100 })
     const waiting = sums.result(id)
     await using _ = consumer.queue('sums', codecs.json<number[]>()).work(
       async ({ value, attempt }) => {

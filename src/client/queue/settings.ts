@@ -1,4 +1,5 @@
 /** Queue-wide settings, stored as JSON under `QUEUE/settings`. Workers get them in `take` responses. */
+import { withMinutesSpelt } from '../base/durations.ts'
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import {
   flowIn,
@@ -35,7 +36,9 @@ export type QueueSettings = FlowSettings & {
   readonly batched?: boolean
 }
 
-export { keepSecondsOf as secondsOf }
+/** Parses a retention time as it is stored, or as `settingsOf` returns it. */
+export const secondsOf = (time: unknown): number | undefined =>
+  keepSecondsOf(typeof time === 'string' ? time.replace(/min$/, 'm') : time)
 
 /**
  * Parses a queue's `settings` key. Other content is ignored: an application may have used the key before settings
@@ -48,9 +51,8 @@ export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   const flowSettings = flowIn(flow)
   return {
     paused: paused === true,
-    keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
-    // As `configure` accepts it.
-    ...(keepSecondsOf(keepDead) !== undefined && { keepDead: String(keepDead).replace(/m$/, 'min') as KeepTime }),
+    keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (withMinutesSpelt(keepDone) as KeepTime),
+    ...(keepSecondsOf(keepDead) !== undefined && { keepDead: withMinutesSpelt(keepDead) as KeepTime }),
     ...(typeof batched === 'boolean' && !isAutoBatched(stored) && { batched }),
     ...flowSettings,
     // Workers apply it, so it is stored outside `flow`, which servers of every version must read alike.
@@ -81,7 +83,7 @@ export async function changeSettings(
   options?: CallOptions,
 ): Promise<void> {
   if (change.keepDone !== undefined && keepSecondsOf(change.keepDone) === undefined) {
-    const message = `keepDone is a time such as 30m, 12h or 1d, up to ten years, not ${change.keepDone as string}`
+    const message = `keepDone is a time such as 30min, 12h or 1d, up to ten years, not ${change.keepDone as string}`
     throw new SkeinError(failure('invalid-request', message))
   }
   await all.update(

@@ -43,7 +43,7 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   assert.deepEqual(done.toSorted(), ids.toSorted())
 
   // An older worker completes a job with options, and its producer stops waiting.
-  await ours.push('last', { id: 'custom', priority: -1, keepResult: '1m' })
+  await ours.push('last', { id: 'custom', priority: -1, keepResult: '1min' })
   const result = ours.result('custom')
   const ended = assert.doesNotReject(result)
   await drain(older, 'mails', done)

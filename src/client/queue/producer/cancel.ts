@@ -1,5 +1,5 @@
 /** Cancels a job that has not started, or the follow-up of one that has. */
-import { equalBytes, refuse, refuseMistake } from '../../../platform/base/index.ts'
+import { equalBytes, failure, refuse, refuseMistake, SkeinError } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -9,9 +9,10 @@ import { observe, withDueTime } from '../inspection/observe-job.ts'
 import { keyIn } from '../key-layout.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
+import { followUpOf } from '../state/job-state.ts'
 import { cancelPacked } from '../state/segments.ts'
 import { branch } from '../state/transition.ts'
-import { cancel, type ObservedJob } from '../state/unclaimed.ts'
+import { cancel, hasBegun, type ObservedJob } from '../state/unclaimed.ts'
 import { cancelWithDescendants, wakeParentOf } from '../steps/cancel-run.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
 import { checkBoolean } from './push-options.ts'
@@ -53,7 +54,19 @@ export async function cancelJob(
   return true
 }
 
-/** `cancelJob` as a transaction operation. */
+/** A run's cancellation takes several commits, and a push that follows a failed cancellation would be a duplicate. */
+export function uncancellableError(id: string, isRun: boolean): SkeinError {
+  const reason = isRun ? 'it has begun its steps' : 'it is active, and the push of its id would be dropped'
+  const hint = isRun
+    ? 'Call queue.cancel(id, { active: true }) outside the transaction. A reminder that moves with its record is a delayed job without steps: op.push(value, { id, delay, replace: true, afterActive: true }).'
+    : 'Use op.push(value, { id, replace: true, afterActive: true }) in place of both, which runs after the active job.'
+  return new SkeinError({
+    ...failure('already-exists', `a transaction cannot cancel the job ${id}, because ${reason}`),
+    hint,
+  })
+}
+
+/** `cancelJob` as a transaction operation. It refuses a run that has begun. */
 export function cancelOperation(host: CancelHost, id: string): Operation<boolean> {
   const { client, records } = host
   const change: Cancellation = { type: 'cancel', records, id, wasPacked: false }
@@ -67,6 +80,7 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
       commitUnconditionally(client, [observe(host, id)], options),
       planPackedCancellations(client, change, siblings, options),
     ])
+    if (hasBegun(results[0]) && followUpOf(results[0].state) === undefined) throw uncancellableError(id, true)
     const { guards, removal } = cancel(records, await withDueTime(host, results[0], options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
     return {

@@ -18,7 +18,7 @@ import { branch, exists, missing, placeholder } from '../state/transition.ts'
 import { hasBegun, isUnchanged, resetFollowUp, type ObservedJob } from '../state/unclaimed.ts'
 import { wake } from '../state/wake.ts'
 import { wakeOperation } from '../steps/wake.ts'
-import { cancelOperation } from './cancel.ts'
+import { cancelOperation, uncancellableError } from './cancel.ts'
 import { datedPush, inClusterTime } from './due-time.ts'
 import { NO_JOB, runSequence, type JobCall, type PushCall, type SequenceState } from './job-sequence.ts'
 import { promoteOperation } from './promote.ts'
@@ -149,6 +149,7 @@ function sequenceOperation(
     )
     const played = runSequence(stateOfStored(records, stored), dated, time.clusterMs())
     if (played.outcomes.includes('active')) throw activeJobError(id, hasBegun(stored))
+    if (played.outcomes.includes('uncancelled')) throw uncancellableError(id, hasBegun(stored))
     outcomes = played.outcomes.map((outcome) => (typeof outcome === 'object' ? { id, ...outcome } : outcome))
     plan = { guards, change: await changeTo(host, stored, played.state, options) }
     success.splice(0, success.length, ...(plan.change === undefined ? [] : [plan.change.request]))
@@ -202,6 +203,7 @@ function stateOfStored(records: Records, stored: ObservedJob): SequenceState {
     isDelayed: isLater(state),
     isWakeable: wake(records, stored).writes.length > 0,
     worker: state.type === 'active' ? 'running' : hasBegun(stored) ? 'paused' : 'none',
+    isRun: hasBegun(stored),
     followUp: followUpOf(state) && { push: 'stored', dueMs: 'stored' },
     movedBy: undefined,
   }

@@ -14,6 +14,8 @@ export type SequenceState = {
   readonly isWakeable: boolean
   /** A run that is `paused` between two steps has no worker, but cannot be cancelled or replaced either. */
   readonly worker: 'none' | 'paused' | 'running'
+  /** Whether it has begun its steps. */
+  readonly isRun: boolean
   readonly followUp: { readonly push: PushCall | 'stored'; readonly dueMs: number | 'stored' } | undefined
   /** Which call has ended the delay of the stored job. */
   readonly movedBy: 'promote' | 'wake' | undefined
@@ -24,12 +26,16 @@ export const NO_JOB: SequenceState = {
   isDelayed: false,
   isWakeable: false,
   worker: 'none',
+  isRun: false,
   followUp: undefined,
   movedBy: undefined,
 }
 
-/** `active` stands for a replacement of an active job or a run, which fails the transaction. */
-type CallOutcome = Pick<PushOutcome, 'isNew'> | boolean | 'active'
+/**
+ * Two outcomes fail the transaction. `active` is a replacement of an active job or a run. `uncancelled` is a cancellation
+ * of a run, or a push that would be a duplicate of the active job that a cancellation has spared.
+ */
+type CallOutcome = Pick<PushOutcome, 'isNew'> | boolean | 'active' | 'uncancelled'
 
 export function runSequence(
   initial: SequenceState,
@@ -37,7 +43,11 @@ export function runSequence(
   nowMs: number,
 ): { readonly state: SequenceState; readonly outcomes: readonly CallOutcome[] } {
   let state = initial
-  const outcomes = calls.map((call) => {
+  let isSpared = false
+  const outcomes = calls.map((call): CallOutcome => {
+    if (call.type === 'cancel' && state.isRun && state.followUp === undefined) return 'uncancelled'
+    if (call.type === 'push' && call.options.replace !== true && isSpared) return 'uncancelled'
+    isSpared ||= call.type === 'cancel' && state.worker !== 'none'
     const [next, outcome] = call.type === 'push' ? afterPush(state, call, nowMs) : afterChange(state, call.type, nowMs)
     state = next
     return outcome

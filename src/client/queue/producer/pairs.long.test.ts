@@ -82,7 +82,10 @@ async function compare(scene: Scene, state: string, names: readonly string[]): P
       await apart.promote(id)
   }
   const actual = await commit(client, operationsOn(together)).catch(({ code }) => code)
-  const isRefused = expected.includes('already-exists')
+  const hasWorker = state === 'active' || state === 'followed'
+  const afterCancel = names.includes('cancel') ? names.slice(names.indexOf('cancel')) : []
+  const dropsPush = hasWorker && afterCancel.some((name) => name.startsWith('push'))
+  const isRefused = dropsPush || expected.includes('already-exists')
   assert.deepEqual(actual, isRefused ? 'already-exists' : expected, what)
   assert.deepEqual(
     await contentsOf(scene, `${what}-together`),
@@ -143,12 +146,15 @@ clusterTest('a sequence is planned again if a worker takes the job meanwhile', a
     await queue.push('old', { id })
     const last = round % 2 === 0 ? queue.op.push('new', { id, withOutcome }) : queue.op.promote(id)
     const [results, taken] = await Promise.all([
-      simulation.sleep(Math.max(0, 6 - round / 10)).then(async () => commit(clients[0], [queue.op.cancel(id), last])),
+      simulation
+        .sleep(Math.max(0, 6 - round / 10))
+        .then(async () => commit(clients[0], [queue.op.cancel(id), last]).catch(({ code }) => code)),
       simulation.sleep(Math.max(0, round / 10 - 6)).then(async () => other.tryTake()),
     ])
     const isCancelled = taken?.value !== 'old'
     outcomes.add(isCancelled)
-    assert.deepEqual(results, [isCancelled, round % 2 === 0 && { id, isNew: isCancelled }], `round ${round}`)
+    const withPush = isCancelled ? [true, { id, isNew: true }] : 'already-exists'
+    assert.deepEqual(results, round % 2 === 0 ? withPush : [isCancelled, false], `round ${round}`)
   }
   assert.equal(outcomes.size, 2)
 })

@@ -66,7 +66,7 @@ inEveryDispatchMode('get follows a job through its states', async ({ clients: [a
 
 clusterTest('a queue has JSON values by default, and a type for its results', async ({ clients: [ann] }) => {
   const queue = ann.queue<number, { square: number }>('q')
-  const id = await queue.push(3, { keepResult: '1m' })
+  const id = await queue.push(3, { keepResult: '1min' })
   assert.equal(
     await queueOf(ann)
       .get(id)

@@ -1,4 +1,6 @@
 /** `queue.schedules`. */
+import { withMinutesSpelt } from '../../base/durations.ts'
+import type { KeepTime } from '../settings.ts'
 import { decodeScheduleRecord } from '../../../protocol/wire/index.ts'
 import { decodeValue, type Codec } from '../../base/codec.ts'
 import type { Entry } from '../../keys/entry.ts'
@@ -42,13 +44,17 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>, changes: Lat
 function describe<T>(entry: Entry<Uint8Array>, codec: Codec<T>): StoredSchedule<T> | undefined {
   const record = decodeScheduleRecord(entry.bytes)
   if (record === undefined) return undefined
+  const { keepResult } = record.options
   return {
     name: entry.key,
     schedule: record.schedule as StoredSchedule<T>['schedule'],
     get value() {
       return decodeValue(codec, entry.keyBytes, entry.modRevision, record.value)
     },
-    options: record.options,
+    options: {
+      ...record.options,
+      ...(keepResult !== undefined && { keepResult: withMinutesSpelt(keepResult) as KeepTime }),
+    },
     lastMs: record.lastMs,
     nextMs: record.nextMs,
     ...(record.skippedTicks !== undefined && { skippedTicks: record.skippedTicks }),

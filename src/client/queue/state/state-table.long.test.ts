@@ -292,7 +292,12 @@ row('afterActive', {
   cells: { ...replacing('new'), active: 'false: new', followed: 'false: ~new' },
 })
 
-row('cancel', { calls: change('cancel'), cells: removing('false', 'true', 'true') })
+row('cancel', { calls: change('cancel').slice(0, 1), cells: removing('false', 'true', 'true') })
+
+row('op.cancel', {
+  calls: change('cancel').slice(1),
+  cells: { ...removing('false', 'true', 'true'), ...ofRuns('already-exists'), activeRun: 'already-exists' },
+})
 
 row('cancel with force', {
   calls: [

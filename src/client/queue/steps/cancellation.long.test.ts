@@ -43,11 +43,9 @@ stepsTest('cancel, replace and purge spare a run, whether it waits or is ready',
   await worker.stop()
   for (const state of ['delayed', 'waiting']) {
     await queue.push('unstarted', { delay: state === 'delayed' ? '1d' : '0s' })
-    assert.deepEqual(
-      [await queue.cancel('a'), await commit(queue.op.cancel('a')), await queue.purge()],
-      [false, [false], 1],
-    )
-    assert.deepEqual(await commit(queue.op.push(1, { id: 'a' }), queue.op.cancel('a')), ['a', false])
+    assert.deepEqual([await queue.cancel('a'), await queue.purge()], [false, 1])
+    await assert.rejects(commit(queue.op.cancel('a')), { code: 'already-exists' })
+    await assert.rejects(commit(queue.op.push(1, { id: 'a' }), queue.op.cancel('a')), { code: 'already-exists' })
     for (const options of [REPLACING, { ...REPLACING, afterActive: true }]) {
       const refusal = { code: 'already-exists', message: /has begun its steps/ }
       await assert.rejects(queue.push(1, options), refusal)

@@ -104,7 +104,7 @@ clusterTest('a child that completes cannot drop its parent', async ({ clients: [
   await shop.parts.pause()
   await shop.begin('a', { pause: 'map' })
   await shop.parts.resume()
-  await (await shop.parts.take()).complete(shop.orders.op.cancel('a'))
+  await assert.rejects((await shop.parts.take()).complete(shop.orders.op.cancel('a')), { code: 'already-exists' })
   assert.notEqual(await shop.orders.get('a'), undefined)
 })
 

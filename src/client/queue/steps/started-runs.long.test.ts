@@ -49,7 +49,7 @@ stepsTest('operations on one run combine while it waits', async (scene) => {
       await reaches('delayed')
       ran.splice(0, ran.length, ...new Set(ran))
     }
-  assert.deepEqual((await client.txn().do(op.wake('a'), op.cancel('a')).commit()).results, [true, false])
+  await assert.rejects(client.txn().do(op.wake('a'), op.cancel('a')).commit(), { code: 'already-exists' })
 })
 
 stepsTest('a run that an undo returns checks its waits again', async (scene) => {

@@ -77,10 +77,10 @@ queueTest('finished jobs are kept for as long as the queue says', async (it, que
   await (await queue.take()).complete()
   assert.equal(await queue.done.get('a'), undefined)
   const texts = client.with({ codec: codecs.text, prefix: '' })
-  await queue.configure({ keepDone: '1m' })
+  await queue.configure({ keepDone: '1min' })
   await queue.pause()
   await queue.resume()
-  assert.deepEqual(await queue.settings(), { paused: false, keepDone: '1m' })
+  assert.deepEqual(await queue.settings(), { paused: false, keepDone: '1min' })
   for (const value of ['first', 'second']) {
     assert.equal(await queue.push(value, { id: 'a' }), 'a')
     const job = await queue.take()
