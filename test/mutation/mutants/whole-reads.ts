@@ -63,9 +63,9 @@ export const WHOLE_READ_MUTANTS: readonly Mutant[] = [
       ...edit('client/keys/transact/read-set', '    await drained()\n', ''),
       ...edit('client/keys/transact/read-set', '!isConfirmedBy(assumed, state)', 'assumed === state'),
     ],
-    scenario: 'ledger',
-    check: 'opacity',
-    seeds: 4,
+    test: testIn('src/client/keys/transact/run')(
+      'a run commits only where it would have read the same, and has then its net effect',
+    ),
   },
   {
     name: 'run-assumes-half-a-commit',
