@@ -71,3 +71,17 @@ test('one command restores a snapshot, and the unchanged application opens it', 
   await run(['restore', path('backup'), '--data', path('failed')], 1)
   assert.ok(!existsSync(path('failed/identity.json')))
 })
+
+test('one backup file, or an etcd snapshot, is restored the same way', async (t) => {
+  const { path, run, serve } = labOf(t)
+  const { address, client } = await serve('old')
+  await client.put('kept', '1')
+  for (const [file, ...format] of [
+    ['default.skein', '--space', 'default'],
+    ['etcd.db', '--as', 'etcd'],
+  ] as const) {
+    await run(['backup', 'create', path(file), ...format, '--endpoints', address])
+    await run(['restore', path(file), '--data', path(`from-${file}`)])
+    assert.equal(await valueOf((await serve(`from-${file}`)).client, 'kept'), '1')
+  }
+})

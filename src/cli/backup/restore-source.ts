@@ -1,6 +1,7 @@
 /** Opens what `skein restore` reads: a backup file, a directory of them, or a snapshot of a backup target. */
 import { connectObjectBackup, type ObjectBackupCalls } from '../../client/index.ts'
 import { chooseSnapshot, type BackupContext, type ChosenSnapshot } from '../../ops/backup/index.ts'
+import { allSpaceFilesIn } from '../../ops/node/backup-files/index.ts'
 import { openTemporarySorter, spacesInFiles, withScratchFile } from '../../ops/node/backup/index.ts'
 import { MIN_SKIPPED_REVISIONS, spacesInSnapshot, withQueuesPaused } from '../../ops/restore/index.ts'
 import type { Restore, SavedSpaces } from '../../ops/restore/index.ts'
@@ -36,7 +37,10 @@ export async function openSource(
   const asAsked = (saved: SavedSpaces): SavedSpaces =>
     pausesQueues(parsed) ? withQueuesPaused(world, saved, withScratchFile) : saved
   if (!isTarget(location)) {
-    const saved = asAsked(spacesInFiles(location, await cipherOf(parsed)))
+    const inFiles = spacesInFiles(location, await cipherOf(parsed))
+    // One backup file, or etcd's data, is a whole store that has only the space `default`.
+    const isOneSpace = isIntoSingleServer(parsed) && allSpaceFilesIn(location).length === 0
+    const saved = asAsked(isOneSpace ? { ...inFiles, others: () => [] } : inFiles)
     if (parsed.text('space') === undefined) await printIfNoInstant(location, output)
     if ((parsed.flag('whole-cluster') || parsed.flag('all-spaces')) && !output.json) output.print(WITHOUT_OBJECTS)
     return { place: location, saved }
