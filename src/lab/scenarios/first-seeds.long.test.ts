@@ -1,17 +1,10 @@
-/** Smoke test: runs the first seeds of the long scenarios. The other `*.long.test.ts` files run more. */
+/** Smoke test: runs the first seeds of the long scenarios that no test of their own runs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { passSeeds } from './seeds.testkit.ts'
 
 /** Per scenario, the number of seeds and the minimum responses for a meaningful run. */
 const SCENARIOS = {
-  kv: [2, 50],
-  watch: [1, 20],
-  members: [1, 50],
-  lease: [1, 4],
-  lock: [1, 1],
-  spaces: [1, 50],
-  available: [1, 50],
   users: [1, 20],
   'crdt-replica-changes': [1, 50],
   application: [1, 50],
