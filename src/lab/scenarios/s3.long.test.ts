@@ -18,10 +18,14 @@ test('objects survive server faults', async () => {
 })
 
 test('small objects are packed, moved and freed under faults', async () => {
-  const { problems, tally } = await runScenario(FILES, FILES.draw(5), { yieldMacrotask })
-  assert.deepEqual(problems, [])
-  for (const name of ['packs', 'durablePacks', 'freedPacks', 'movedPointers'])
-    assert.ok((tally[name] ?? 0) > 0, `no ${name}`)
+  let missing = ['packs', 'durablePacks', 'freedPacks', 'movedPointers']
+  // Every third seed packs. Whether a pack is freed depends on timing, so no single seed keeps reaching that.
+  for (let seed = 2; seed < 30 && missing.length > 0; seed += 3) {
+    const { problems, tally } = await runScenario(FILES, FILES.draw(seed), { yieldMacrotask })
+    assert.deepEqual(problems, [], `seed ${seed}`)
+    missing = missing.filter((name) => (tally[name] ?? 0) === 0)
+  }
+  assert.deepEqual(missing, [])
 })
 
 test('client.bucket keeps its guarantees under faults', async () => {
