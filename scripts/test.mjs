@@ -39,7 +39,7 @@ const { V8_FLAGS } = await import(new URL('../dist/src/cli/lab/v8-tuning.js', im
 const tuning = V8_FLAGS.length === 0 ? [] : [...V8_FLAGS, '--max-semi-space-size=64', '--single-threaded-gc']
 const flags = [
   ...tuning,
-  ...['shift-seeds.mjs', 'watch-tests.mjs', 'test-times.mjs'].flatMap((name) => [
+  ...['test-deadline.mjs', 'shift-seeds.mjs', 'watch-tests.mjs', 'test-times.mjs'].flatMap((name) => [
     '--import',
     new URL(name, import.meta.url).href,
   ]),
@@ -66,7 +66,7 @@ async function relay(runner) {
   const summary = []
   for await (const line of createInterface({ input: runner.stdout })) {
     console.log(line)
-    if (/^(?:failed|stderr|left behind): |^\d+ passed, /.test(line)) summary.push(line)
+    if (/^(?:failed|stderr|left behind|not run): |^\d+ passed, /.test(line)) summary.push(line)
   }
   return summary
 }
