@@ -39,10 +39,14 @@ const { V8_FLAGS } = await import(new URL('../dist/src/cli/lab/v8-tuning.js', im
 const tuning = V8_FLAGS.length === 0 ? [] : [...V8_FLAGS, '--max-semi-space-size=64', '--single-threaded-gc']
 const flags = [
   ...tuning,
-  ...['test-deadline.mjs', 'shift-seeds.mjs', 'watch-tests.mjs', 'test-times.mjs'].flatMap((name) => [
-    '--import',
-    new URL(name, import.meta.url).href,
-  ]),
+  '--import',
+  new URL('test-deadline.mjs', import.meta.url).href,
+  '--import',
+  new URL('shift-seeds.mjs', import.meta.url).href,
+  '--import',
+  new URL('watch-tests.mjs', import.meta.url).href,
+  '--import',
+  new URL('test-times.mjs', import.meta.url).href,
   '--enable-source-maps',
   '--test',
   `--test-timeout=${longestMs}`,
