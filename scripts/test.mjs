@@ -40,8 +40,6 @@ const tuning = V8_FLAGS.length === 0 ? [] : [...V8_FLAGS, '--max-semi-space-size
 const flags = [
   ...tuning,
   '--import',
-  new URL('test-deadline.mjs', import.meta.url).href,
-  '--import',
   new URL('shift-seeds.mjs', import.meta.url).href,
   '--import',
   new URL('watch-tests.mjs', import.meta.url).href,
@@ -70,7 +68,7 @@ async function relay(runner) {
   const summary = []
   for await (const line of createInterface({ input: runner.stdout })) {
     console.log(line)
-    if (/^(?:failed|stderr|left behind|not run): |^\d+ passed, /.test(line)) summary.push(line)
+    if (/^(?:failed|stderr|left behind): |^\d+ passed, /.test(line)) summary.push(line)
   }
   return summary
 }

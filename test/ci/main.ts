@@ -19,8 +19,8 @@ const USAGE = `usage: npm run test:all
 const MINUTE_MS = 60_000
 const NEAREST_TESTS_MS = 4 * MINUTE_MS
 const NEAREST_MUTANTS_MS = 3 * MINUTE_MS
-/** After this time CI starts only its core, so that it ends within the hour even on a slow machine. */
-const LAST_START_MS = 48 * MINUTE_MS
+/** CI starts no test or mutant of a changed file after this time, so that the last one ends within the hour. */
+const LAST_START_MS = 50 * MINUTE_MS
 
 function usage(problem = USAGE): never {
   console.error(problem)
@@ -37,12 +37,6 @@ const testCommand = (files: readonly string[]): readonly string[] => [
 
 const mutate = (...options: readonly string[]): boolean =>
   node('--single-threaded-gc', 'dist/src/cli/main.js', 'lab', 'mutants', ...options)
-
-/** `endMs` is a time of `performance.now()`. */
-function runUntil(files: readonly string[], endMs: number): boolean {
-  const env = { ...process.env, SKEIN_TEST_DEADLINE: String(performance.timeOrigin + endMs) }
-  return spawnSync(process.execPath, testCommand(files), { stdio: 'inherit', env }).status === 0
-}
 
 /** Prints the output in one piece, because several tests run at once. */
 function runTest(file: string): Promise<boolean> {
@@ -133,15 +127,14 @@ function plan(): readonly Step[] {
     }
     case 'ci': {
       const gateMs = 1000 * (parseNumber(argument ?? '') ?? usage())
-      const endMs = LAST_START_MS - gateMs
       // The core joins the slice, so that no CPU idles while the core's longest test finishes.
-      const planned = [...core, ...sliceOf(round, all, core)]
-      const others = all.filter((file) => !planned.includes(file))
-      return listOr(planned, [
+      const certain = [...core, ...sliceOf(round, all, core)]
+      const others = all.filter((file) => !certain.includes(file))
+      return listOr(certain, [
         SEEDS,
         RELEASE,
-        { name: `core and slice ${round % SLICES}`, run: () => runUntil(planned, endMs) },
-        ...changeSteps(readChange(), others, endMs),
+        testStep(`core and slice ${round % SLICES}`, certain),
+        ...changeSteps(readChange(), others, LAST_START_MS - gateMs),
       ])
     }
     default:
