@@ -49,7 +49,7 @@ clusterTest(
     await queue.configure({ keepDone: '1h30m', keepDead: '1d12h', rate, groups: { rate } })
     const stored = { limit: 5, windowMs: 90_000 }
     const { keepDone, keepDead, rate: own, groups } = await queue.settings()
-    assert.deepEqual([keepDone, keepDead, own, groups?.rate], ['90m', '36h', stored, stored])
+    assert.deepEqual([keepDone, keepDead, own, groups?.rate], ['90min', '36h', stored, stored])
     await queue.schedules.set('s', { every: '1h30m' }, 0, { keepResult: '1m30s' })
     const { schedule, options } = (await queue.schedules.get('s')) ?? {}
     assert.deepEqual([schedule, options], [{ everyMs: 5_400_000 }, { keepResult: '90s' }])

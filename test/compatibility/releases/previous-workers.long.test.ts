@@ -96,7 +96,7 @@ async function sharesSegmentKinds(today: Client, older: Client): Promise<void> {
     await theirs.push('3', { group: 'g' }),
   ]
   await ours.push('4', { group: 'g' })
-  assert.equal((await today.range({ prefix: 'orders/segments/', countOnly: true })).count, 3)
+  assert.equal((await today.range({ prefix: 'orders/segments/', countOnly: true })).count, 4)
   const first = await theirs.get(grouped[0] ?? '')
   assert.equal(first?.state === 'waiting' && first.group, 'g')
   assert.equal(await theirs.cancel(far[0] ?? ''), true)

@@ -1,6 +1,5 @@
 /** Embedded servers finish an upgrade once every member has run the new version for long enough. */
 import assert from 'node:assert/strict'
-import { connectClient } from '../../../client/index.ts'
 import { FLOOR_LEVEL, MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { ServerOptions } from '../index.ts'
@@ -114,29 +113,3 @@ clusterTest('a member’s consent ends when it is stopped, or rolled back', { ..
   assert.equal(late.running?.status().level, FLOOR_LEVEL)
   assert.equal(await run(it, early, 8 * FINISH_MS, ROLLED_BACK), FLOOR_LEVEL)
 })
-
-clusterTest(
-  'the first use of a table finishes, unless a member or a caller is older',
-  { ...ALONE, servers: 3 },
-  async (it) => {
-    const [one, other] = (await it.followers()) as [SimServer, SimServer]
-    const client = connectClient(it.simulation.process('application').world, { endpoints: [one.address] })
-    const insert = async () => client.table<{ n: number }>('notes').insert({ n: 1 })
-    const message = new RegExp(`the member ${other.name}`)
-    await run(it, other, 3_000, ROLLED_BACK)
-    await assert.rejects(insert(), { code: 'unimplemented', message })
-    await run(it, other, 3_000)
-    for (const server of [other, one]) {
-      const leave = server.running?.onOlderCaller()
-      server.running?.onOlderCaller()()
-      await it.simulation.sleep(100)
-      await assert.rejects(insert(), { message: server === other ? message : /an older process/ })
-      leave?.()
-      await it.simulation.sleep(100)
-    }
-    assert.equal(one.running?.status().level, FLOOR_LEVEL)
-    await insert()
-    assert.equal(one.running?.status().level, MAX_SUPPORTED_LEVEL)
-    client.close()
-  },
-)
