@@ -63,7 +63,10 @@ async function load(site: Site, records: number): Promise<void> {
       Array.from({ length: Math.min(LOAD_BATCH, records - at) }, (_, i) => invoiceOf(at + i)),
       SLOW,
     )
-  await invoices.migrate('add-month', { fields: ['month'] }, (old) => ({ ...old, month: old.month ?? '2027-01' }))
+  const up = (old: Invoice): Invoice => ({ ...old, month: old.month ?? '2027-01' })
+  await server.client
+    .table<Invoice>('invoices', { migrations: [{ name: 'add-month', fields: ['month'], up }] })
+    .migrated()
   assert.equal(await invoices.where({ month: '2027-01' }).count(SLOW), records)
 }
 

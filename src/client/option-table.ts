@@ -78,7 +78,7 @@ const WITH: OptionNames<ViewOptions<unknown>> = {
   perPartition: true,
   indexNestedKeys: true,
 }
-const TABLE = { schema: true, perTenant: true, indexes: true, unique: true, search: true } as const
+const TABLE = { schema: true, perTenant: true, indexes: true, unique: true, search: true, migrations: true } as const
 const ATTEMPTS = {
   attempts: true,
   maxStalls: true,
@@ -150,6 +150,7 @@ const CLIENT: OptionTable<Client> = {
   indexes: [0, { ...CALL, prefix: true, shardKeys: true }, 'rejects'],
   table: [1, TABLE],
   tables: [0, CALL],
+  dropTable: [1, CALL],
   memberList: [0, { ...CALL, linearizable: true }, 'rejects'],
   memberAdd: [1, CALL],
   memberRemove: [1, CALL],
@@ -287,6 +288,7 @@ const SHARDED_SPACE: OptionTable<ShardedSpace> = {
   indexes: [0, { ...CALL, prefix: true, shardKeys: true }, 'rejects'],
   table: [1, TABLE],
   tables: [0, CALL],
+  dropTable: [1, CALL],
   snapshot: [0, CALL, 'rejects'],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }

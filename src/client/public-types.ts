@@ -202,7 +202,6 @@ export type { WordsField, WordsOptions } from './keys/search/words-field.ts'
 export type {
   Aggregation,
   Includes,
-  MigrationOptions,
   NewRecord,
   NumberField,
   PerTenantTable,
@@ -212,12 +211,13 @@ export type {
   SchemaOutput,
   Storable,
   StoredFields,
+  StoredRecord,
   Table,
   TableCalls,
   TableConditions,
-  TableDeclaration,
   TableField,
   TableGroup,
+  TableMigration,
   TableMigrations,
   TableOperations,
   TableOptions,
@@ -230,3 +230,4 @@ export type {
   TenantRecord,
   WithIncluded,
 } from './tables/types.ts'
+export type { TableDeclaration } from '../protocol/wire/index.ts'

@@ -59,6 +59,7 @@ import { SHARDING } from './scenarios/sharding.ts'
 import { BOOTSTRAP_CRASHES } from './scenarios/bootstrap-crashes.ts'
 import { DEPLOYS } from './scenarios/deploys/scenario.ts'
 import { LOCAL_READS } from './scenarios/deploys/local-reads.ts'
+import { TABLE_GUARDS } from './scenarios/table-guards/scenario.ts'
 import { MIXED } from './scenarios/mixed/scenario.ts'
 import { withDataServers } from './with-data-servers.ts'
 import { scenarioFrom } from './scenarios/scenario-template.ts'
@@ -129,6 +130,7 @@ export const SCENARIOS: readonly Scenario[] = [
   AGEING,
   ARCHIVE,
   LOCAL_READS,
+  TABLE_GUARDS,
 ].map(withDataServers)
 
 export function scenarioOf(name: string): Scenario | undefined {

@@ -76,6 +76,7 @@ const STORE: Readonly<Record<NonNullable<ReturnType<typeof recordKindOf>>, strin
   index: COPIED,
   entry: DERIVED,
   stamps: DERIVED,
+  table: DERIVED,
 }
 
 const NOT_SAVED_OF_OBJECTS: Readonly<Record<string, string>> = {

@@ -166,7 +166,8 @@ export const TABLES: Tour = {
       ),
     )
     await write('migrate', size, async () => {
-      await table.migrate('cents', { fields: ['cents'] }, (old) => ({ ...old, cents: (old.cents ?? 0) | 1 }))
+      const odd = { name: 'cents', fields: ['cents'], up: (old: Ticket) => ({ ...old, cents: old.cents | 1 }) }
+      await client.table('tickets', { schema: TICKET, perTenant: true, migrations: [odd] }).migrated()
     })
     await write('delete a tenant', size / 2, () => client.tenant(LARGEST_TENANT).delete())
   },

@@ -5,7 +5,14 @@
 import { FULL_METADATA, parseFull, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import { encodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { ETCD_ERRORS } from '../../protocol/etcd/index.ts'
-import { DUPLICATE_METADATA, encodeDuplicate, MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
+import {
+  DUPLICATE_METADATA,
+  encodeDuplicate,
+  encodeTableError,
+  MAX_KEYS_METADATA,
+  MOVED_METADATA,
+  TABLE_METADATA,
+} from '../../protocol/wire/index.ts'
 
 type Text = { readonly code: number; readonly message: string }
 
@@ -98,6 +105,7 @@ export function toStatus(failure: Failure): GrpcStatus {
   const maxKeys = failure.details?.['maxKeys']
   if (maxKeys !== undefined) metadata.set(MAX_KEYS_METADATA, String(maxKeys))
   if (failure.code === 'unique-violation') metadata.set(DUPLICATE_METADATA, encodeDuplicate(failure))
+  if (failure.details?.['table'] !== undefined) metadata.set(TABLE_METADATA, encodeTableError(failure))
   const named = failure.details?.['etcd']
   const text = (typeof named === 'string' ? ETCD_ERRORS[named] : undefined) ?? TEXTS[failure.code]
   if (text !== undefined) {

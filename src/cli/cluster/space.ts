@@ -1,10 +1,10 @@
 /** `skein space`: lists, creates, splits, resizes, moves and deletes spaces, and sets leader zones and permissions. */
-import { createInterface } from 'node:readline/promises'
 import { DEFAULT_REPLICAS, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
-import { EXIT, refuse, usage } from '../exit.ts'
+import { confirmDeletion } from '../confirm.ts'
+import { EXIT, usage } from '../exit.ts'
 import { findMember } from './member-lookup.ts'
 import { followUp } from '../follow-up.ts'
 import { commandName } from '../command-name.ts'
@@ -118,7 +118,7 @@ export const SPACE_COMMAND: Command = noun({
       options: { yes: flag('do not ask for the space’s name') },
       examples: ['delete orders --yes'],
       async run([name = ''], parsed, output) {
-        if (!parsed.flag('yes')) await confirm(name)
+        if (!parsed.flag('yes')) await confirmDeletion('space', name)
         return withClient(parsed, async (client) => {
           await remove(client, name, output)
           return EXIT.ok
@@ -174,17 +174,6 @@ function printMoves(space: SpaceInfo, event: string, output: Output): void {
     output.print(
       `Replicas of ${space.name} are moving, and it stays available: ${commandName()} space list shows them.`,
     )
-}
-
-/** Deleting a space deletes all its data, so a person must type its name again, and a script must add `--yes`. */
-async function confirm(name: string): Promise<void> {
-  const { stdin, stderr } = process
-  if (!stdin.isTTY) usage(`this deletes everything in the space ${name}: add --yes`)
-  const asking = createInterface({ input: stdin, output: stderr })
-  const typed = await asking.question(`This deletes everything in the space ${name}. Type its name to confirm: `)
-  asking.close()
-  if (typed.trim() !== name)
-    refuse('cancelled', `the space ${name} was not confirmed, so nothing was deleted`, `Type ${name}, or add --yes.`)
 }
 
 async function create(

@@ -3,12 +3,13 @@ import { DATA_OPTIONS } from '../client-session.ts'
 import type { Command, Subcommand } from '../command.ts'
 import { noun } from '../noun.ts'
 import { flag, option } from '../options.ts'
+import { dropTable } from './drop.ts'
 import { DEFAULT_LIMIT, listTables, queryTable } from './query.ts'
 
 export const TABLE_COMMAND: Command = noun({
   name: 'table',
   group: 'keys',
-  summary: 'list tables, and filter, order and aggregate their records',
+  summary: 'list, query and drop tables',
   options: DATA_OPTIONS,
   examples: ['table list', 'table query invoices --group-by month --sum total'],
   verbs: [
@@ -19,7 +20,7 @@ export const TABLE_COMMAND: Command = noun({
       usage: 'TABLE',
       details: [
         'CONDITIONS are those of where, in JSON, such as {"status":{"oneOf":["new","open"]},"total":{"gte":100}}.',
-        'The command sees records as they are stored, without the defaults and migrations of an application.',
+        'The command has no schema and no migrations. It refuses a question about fields that a migration has yet to rewrite.',
       ],
       options: {
         tenant: option('NAME', 'read one tenant (default: all)'),
@@ -40,6 +41,15 @@ export const TABLE_COMMAND: Command = noun({
         'query invoices --group-by tenant --sum total',
       ],
       run: queryTable,
+    },
+    {
+      name: 'drop',
+      summary: 'delete a table with its records and indexes',
+      usage: 'TABLE [--yes]',
+      options: { yes: flag('do not ask for the table’s name') },
+      details: ['Writes to the table fail from the first moment. An interrupted drop continues when it is run again.'],
+      examples: ['drop drafts --yes'],
+      run: dropTable,
     },
   ],
 })

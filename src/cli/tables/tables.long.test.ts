@@ -156,7 +156,7 @@ test('the tables of an export have one revision, also in a sharded space', async
     const declarations = (await space.tables()).filter(({ name }) => ['plain', 'orders'].includes(name)).toReversed()
     const sources = declarations.map((declaration) => openStoredTable(space, declaration).source(undefined))
     const seen: unknown[] = []
-    await withPagesAtOnce(sources, async (tables) => {
+    await withPagesAtOnce(sources, { needsMigrated: false }, async (tables) => {
       for (const pages of tables) {
         for await (const page of pages()) seen.push(...page.map((record) => record['n']))
         await orders.of('z').put('1', { n: 2 })
@@ -188,4 +188,18 @@ test('an import sees unique values by tenant, and a field that its row lacks', a
   const rows = ['a', 'b', 'c'].map((tenant) => JSON.stringify({ tenant, id: '1', email: 'ann@x' }))
   writeFileSync(pathOf('people.jsonl'), rows.join('\n'))
   assert.equal(await skein('import people @people.jsonl --existing replace'), '2 inserted, 1 replaced\n')
+})
+
+test('table drop needs a confirmation, and a migration that lags refuses a sum and a CSV export', async () => {
+  const up = (old: { total: number }) => ({ ...old, cents: old.total * 100 })
+  await client
+    .table<{ total: number }>('drafts', { migrations: [{ name: 'add-cents', fields: ['cents'], up }] })
+    .migrated()
+  await client.table('drafts').put('1', { total: 1 })
+  for (const line of ['table query drafts --sum cents', 'export drafts --as csv'])
+    assert.match(await skein(line, 1), /migration add-cents/)
+  assert.match(await skein('table drop drafts', 2), /add --yes/)
+  assert.match(await skein('table drop draft --yes', 1), /did you mean drafts/)
+  assert.match(await skein('table drop drafts --yes'), /is dropped/)
+  assert.equal((await client.range({ prefix: '~/~drafts/' })).count, 0)
 })

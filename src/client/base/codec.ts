@@ -249,18 +249,17 @@ function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Ar
   }
 }
 
-/** A table's, whose records have fields in their keys. */
-export type KeyedCodec<T> = Codec<T> & { readonly decodeAt?: (raw: Uint8Array, key: Uint8Array) => T }
+/** A table's, whose records have fields in their keys. It words its own errors. */
+export type KeyedCodec<T> = Codec<T> & { readonly decodeAt: (raw: Uint8Array, key: Uint8Array) => T }
 
 /**
  * Decodes a value. Throws `codec-failed`, with the value's key and `revision`, if the codec throws. A codec may return
  * views of its bytes, so it gets a copy: `raw` may be part of a batch, or be needed again for a retry.
  */
 export function decodeValue<T>(codec: Codec<T>, key: Uint8Array, revision: number, raw: Uint8Array): T {
+  if ('decodeAt' in codec) return (codec as KeyedCodec<T>).decodeAt(raw, key)
   try {
-    return (
-      (codec as KeyedCodec<T>).decodeAt?.(raw, key) ?? codec.decode(PARSES in codec.decode ? raw : new Uint8Array(raw))
-    )
+    return codec.decode(PARSES in codec.decode ? raw : new Uint8Array(raw))
   } catch (cause) {
     throw codecFailed('decode', codec as Codec<never>, key, revision, cause)
   }

@@ -13,7 +13,7 @@ import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { DirectCalls } from './transact/direct-calls.ts'
 import type { Operation } from './transaction.ts'
-import { tableWriteOf } from './table-guards.ts'
+import { hasOwnCondition } from './table-guards.ts'
 import { constraintsOf } from './unique/constraints.ts'
 
 export type Merged = {
@@ -171,9 +171,7 @@ export function keysIfMergeable(requests: readonly RequestOp[]): readonly string
 export function onlyWrites(request: RequestOp): boolean {
   // A unique put has compares, and may wait for its index. An insertion has a compare too.
   if (request.type === 'put')
-    return (
-      !request.put.prevKv && constraintsOf(request.put) === undefined && tableWriteOf(request.put)?.exists === undefined
-    )
+    return !request.put.prevKv && constraintsOf(request.put) === undefined && !hasOwnCondition(request.put)
   if (request.type === 'deleteRange') return !request.deleteRange.prevKv && request.deleteRange.rangeEnd.length === 0
   return request.type === 'txn' && request.txn.compare.length === 0 && request.txn.success.every(onlyWrites)
 }

@@ -11,7 +11,14 @@ import {
   type FailureCode,
 } from '../../platform/base/index.ts'
 import { decodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
-import { decodeDuplicate, DUPLICATE_METADATA, MAX_KEYS_METADATA, MOVED_METADATA } from '../../protocol/wire/index.ts'
+import {
+  decodeDuplicate,
+  decodeTableError,
+  DUPLICATE_METADATA,
+  MAX_KEYS_METADATA,
+  MOVED_METADATA,
+  TABLE_METADATA,
+} from '../../protocol/wire/index.ts'
 import type { CallResult } from './connection.ts'
 import { classifyStatus, TOO_LARGE } from './error-status.ts'
 import { FEWER_KEYS, hintFor } from './error-hints.ts'
@@ -143,6 +150,9 @@ function rejectionError(
   if (duplicate !== undefined) return duplicate
   const detail = status.metadata?.get('skein-detail')
   const reported = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
+  const ofTable = decodeTableError(status.metadata?.get(TABLE_METADATA))
+  if (ofTable.hint !== undefined && code === reportedCode)
+    return { ...reported, hint: ofTable.hint, details: { ...details, ...ofTable.details } }
   const error = code === 'certificate-refused' ? withTlsHint(reported) : reported
   const specificHint = code === reportedCode ? hintFor(code, error.message, writes, details) : undefined
   if (specificHint !== undefined) return { ...error, hint: specificHint }

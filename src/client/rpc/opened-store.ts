@@ -5,8 +5,16 @@
 import type { Failure, FailureCode } from '../../platform/base/index.ts'
 import type { ClientOptions } from './options.ts'
 
+/** A table with migrations or constraints. `name` has its space too, and `declaration` is in JSON. */
+export type TableSetUp = {
+  readonly name: string
+  readonly declaration: string
+  readonly declare: (signal: AbortSignal) => Promise<void>
+  readonly migrate: (signal: AbortSignal) => Promise<void>
+}
+
 /** Shared by the client and those of its spaces. A shutdown waits for their calls. */
-export type OpenedStore = { onCallBegin(): void; onCallEnd(): void }
+export type OpenedStore = { onCallBegin(): void; onCallEnd(): void; readonly onTable: (table: TableSetUp) => void }
 
 /** A handover fails all calls in flight at once, which would exhaust the retry budget. */
 export const HANDOVER_ERRORS: ReadonlySet<FailureCode> = new Set<FailureCode>([

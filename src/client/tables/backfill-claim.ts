@@ -6,7 +6,7 @@ import { EMPTY, fromLatin1, SkeinError } from '../../platform/base/index.ts'
 import { backfillKeyOf } from '../../protocol/wire/index.ts'
 import { deletion, hasModRevision } from '../keys/messages.ts'
 import type { Backfill } from './backfill.ts'
-import { plainPut } from './declarations.ts'
+import { plainPut } from './rows.ts'
 
 const TAKEOVER_MS = 5_000
 

@@ -5,7 +5,7 @@ import { text } from '../../platform/base/index.ts'
 import { connectClient, gte, type Client } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import { idsOf } from './invoices.testkit.ts'
-import { addCents, newerOf, olderOf, ordersUpTo, withCents, type OldOrder } from './releases.testkit.ts'
+import { newerOf, olderOf, ordersUpTo, withCents, type OldOrder } from './releases.testkit.ts'
 
 const migratedCount = async (client: Client): Promise<number> =>
   (await client.range({ prefix: '~a/' })).kvs.filter(({ value }) => text(value).includes('cents')).length
@@ -14,10 +14,10 @@ clusterTest('of two instances, one runs the backfill', async ({ clients }) => {
   await olderOf(clients[0]).of('a').insertMany(ordersUpTo(2_500))
   const reachedTheLast = new Set<Client>()
   const migrating = clients.map(async (client) =>
-    newerOf(client).migrate('cents', { fields: ['cents'] }, (old: OldOrder) => {
+    newerOf(client, (old: OldOrder) => {
       if (old.total >= 1_000) reachedTheLast.add(client)
       return withCents(old)
-    }),
+    }).migrated(),
   )
   await Promise.race(migrating)
   assert.equal(await migratedCount(clients[0]), 2_500)
@@ -29,12 +29,12 @@ clusterTest(
   'another instance resumes the backfill of one that has gone, through a crash of all servers',
   async ({ clients: [ann, bob], cluster }) => {
     await olderOf(ann).of('a').insertMany(ordersUpTo(1_500))
-    const first = addCents(newerOf(ann))
+    const first = newerOf(ann).migrated()
     while (!text((await bob.get('~a/~orders/0300'))?.value ?? new Uint8Array()).includes('cents'));
     ann.close()
     await assert.rejects(first)
     assert.ok((await migratedCount(bob)) < 1_500)
-    const second = addCents(newerOf(bob))
+    const second = newerOf(bob).migrated()
     for (const server of cluster.servers) server.crash()
     for (const server of cluster.servers) server.start()
     await second
@@ -49,7 +49,7 @@ clusterTest(
 clusterTest('queries are right, and end, while an older release writes without a pause', async ({ clients }) => {
   const [old, orders] = [olderOf(clients[0]).of('a'), newerOf(clients[1])]
   await old.insertMany(ordersUpTo(40))
-  await addCents(orders)
+  await orders.migrated()
   const stop = new AbortController()
   const swapping = Array.from({ length: 20 }, async (_, at) => {
     const ids = [at, 39 - at].map((n) => String(n).padStart(4, '0'))
@@ -72,7 +72,7 @@ clusterTest('queries are right, and end, while an older release writes without a
 
 clusterTest('a transaction waits for a backlog, and then runs again', async ({ clients: [ann, bob] }) => {
   const orders = newerOf(bob)
-  await addCents(orders)
+  await orders.migrated()
   await olderOf(ann).of('a').insertMany(ordersUpTo(300))
   const large = orders.of('a').where({ cents: gte(10_000) })
   assert.equal(await bob.transact(async (tx) => tx.count(large).catch(() => 0)), 200)
@@ -92,7 +92,7 @@ clusterTest('a tenant’s user migrates its own records, and a reader gets right
   const [admin] = scene.clients
   const [old, other] = [olderOf(admin).of('a'), olderOf(admin).of('b')]
   await old.insertMany(ordersUpTo(6))
-  await addCents(newerOf(admin))
+  await newerOf(admin).migrated()
   for (const id of ['0001', '0004']) await old.patch(id, ({ total }) => ({ total: 5 - total }))
   await other.put('1', { total: 1 })
   const users = [await connectAs(scene, 'reader', 'read'), await connectAs(scene, 'writer', 'readwrite')] as const
@@ -100,15 +100,15 @@ clusterTest('a tenant’s user migrates its own records, and a reader gets right
   const [reader, writer] = [users[0](), users[1]()]
 
   const read = newerOf(reader).of('a')
-  await assert.rejects(addCents(read), { code: 'permission-denied' })
+  await assert.rejects(read.migrated(), { code: 'permission-denied' })
   const large = read.where({ cents: gte(200) }).orderBy('cents')
   const first = await large.page({ limit: 3, count: true })
   const second = await large.page({ after: first.next })
   assert.deepEqual([idsOf(first.records), idsOf(second.records), first.count], ['0002,0003,0001', '0005', 4])
   assert.deepEqual(await large.aggregate({ sum: ['cents'] }), [{ count: 4, sum: { cents: 1_400 } }])
 
-  await assert.rejects(addCents(newerOf(writer)), { code: 'permission-denied' })
-  await addCents(newerOf(writer).of('a'))
+  await assert.rejects(newerOf(writer).migrated(), { code: 'permission-denied' })
+  await newerOf(writer).of('a').migrated()
   assert.equal(text((await writer.get('~a/~orders/0001'))?.value ?? new Uint8Array()), '{"~v":1,"cents":400,"total":4}')
   for (const client of [reader, writer]) client.close()
 })
@@ -118,7 +118,7 @@ clusterTest('a migration reaches every shard, also during a split', async ({ cli
   const [old, app] = [olderOf(ann.space('app', { kind: 'sharded' })), bob.space('app', { kind: 'sharded' })]
   for (const tenant of ['a', 'f', 'z']) await old.of(tenant).insertMany(ordersUpTo(600))
   const orders = newerOf(app)
-  await Promise.all([addCents(orders), ann.spaces.split('app', '~c/')])
+  await Promise.all([orders.migrated(), ann.spaces.split('app', '~c/')])
   const stored = app.table('orders', { perTenant: true }).acrossTenants()
   assert.equal(await stored.where({ cents: null }).count(), 0)
 
@@ -126,15 +126,4 @@ clusterTest('a migration reaches every shard, also during a split', async ({ cli
   const large = { cents: gte(59_900) }
   assert.equal(await app.transact(async (tx) => tx.count(orders.of('z').where(large))), 2)
   assert.equal(await orders.acrossTenants().where(large).count(), 5)
-})
-
-clusterTest('a migration whose values break a unique constraint can be corrected', async ({ clients }) => {
-  const people = clients[0].table<{ name: string; slug?: string }>('people', { unique: [['slug']] })
-  await people.insertMany(['Ann', 'ANN'].map((name) => ({ id: name, name })))
-  const migrate = async (): Promise<void> =>
-    people.migrate('slug', { fields: ['slug'] }, (old) => ({ ...old, slug: old.slug ?? old.name?.toLowerCase() }))
-  await migrate()
-  assert.equal(await people.where({ slug: 'ann' }).count(), 2)
-  await people.patch('ANN', { slug: 'ann2' })
-  assert.equal(await people.where({ slug: 'ann' }).count(), 1)
 })

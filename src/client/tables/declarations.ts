@@ -1,217 +1,131 @@
 /**
- * Stores a table's declaration at its first use. Declarations add up, so that two releases can run side by side. Indexes and
- * constraints are created before the declaration names them, so a client that finds its own there has nothing to do.
+ * Remembers how far each declaration is stored, so that only a table's first use waits for `declare.ts`.
+ *
+ * A write needs the whole declaration: its migrations number the stamp, and its constraints must be in force. A read or
+ * a delete needs only that the stored one does not contradict it, so those also work on a full store.
  */
-import { failure, fromLatin1, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
-import type { KeyInterval, Select } from '../../protocol/wire/index.ts'
-import { declarationKeyOf, DECLARATIONS_PREFIX, indexedKeys, parseIndexedRecord } from '../../protocol/wire/index.ts'
-import { keyAfter } from '../base/bytes.ts'
-import { CONFLICT, retryConflicts } from '../keys/conflicts.ts'
+import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { DECLARATIONS_PREFIX, indexedKeys, parseDeclaration, type TableDeclaration } from '../../protocol/wire/index.ts'
 import { Deadline } from '../keys/deadline.ts'
-import { FLUSHING } from '../keys/deferred-writes.ts'
-import { hasModRevision } from '../keys/messages.ts'
 import { createScan } from '../keys/scan.ts'
-import { words } from '../keys/search/words-field.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { indexOfTable, keysOfTable, type TableDefinition } from './definition.ts'
+import { NewConstraints } from './constraints.ts'
+import { declareForRead, declareForWrite, type Declaring } from './declare.ts'
+import type { TableDefinition } from './definition.ts'
 import type { TableHost } from './host.ts'
-import { STAMP_FIELD } from './stamps.ts'
-import type { TableDeclaration } from './types.ts'
 
-/** Awaits the declaration, and returns undefined once it is stored. `tenant` is the caller's. */
-export type AwaitDeclaration = (tenant: string | undefined, options?: CallOptions) => Promise<void> | undefined
-
-type ProposedTable = TableDefinition & {
-  /** Rejects if its new migrations must not be stored. */
-  readonly rehearse: (limits: () => CallOptions) => Promise<void>
-}
-type FieldLists = TableDeclaration['indexes']
-type StoredDeclaration = { readonly declaration: TableDeclaration; readonly modRevision: number }
-
-const LISTS = ['indexes', 'unique', 'search'] as const
 /** A program may declare a table for each of its users. */
 const MAX_REMEMBERED = 10_000
+/** How long a client does without the part that it could not store, or without the servers' guard. */
+const RETRY_MS = 60_000
 
-export const NO_FILTER: Pick<Select, 'conditions' | 'search' | 'isGuarded'> = {
-  conditions: [],
-  search: undefined,
-  isGuarded: false,
-}
-
-export const plainPut = (key: Uint8Array, value: Uint8Array): RequestOp => ({
-  type: 'put',
-  put: { key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
-})
-
-const missingFrom = (known: FieldLists, wanted: FieldLists): FieldLists =>
-  wanted.filter((fields) => !known.some((other) => JSON.stringify(other) === JSON.stringify(fields)))
-
-/** A worker's flush of deferred writes may be what declares the table, and must not wait for itself. */
-const withoutFlush = (deadline: Deadline): CallOptions => ({ ...deadline.limits(), ...FLUSHING })
+/** What is lacking is undefined if nothing is. */
+type DeclarationOutcome = { readonly lacking: SkeinError | undefined; readonly untilMs: number }
+type DeclarationAttempt = DeclarationOutcome | Promise<void> | undefined
+type Purpose = 'read' | 'write'
+type DeclarationState = Record<Purpose, DeclarationAttempt> & { readonly migratedTenants: Set<string> }
 
 export class Declarations {
   readonly #host: TableHost
-  /** By the declaration in JSON: the attempt in progress, or `stored`. */
-  readonly #states = new Map<string, Promise<void> | 'stored'>()
+  readonly #constraints: NewConstraints
+  /** By the declaration in JSON. */
+  readonly #states = new Map<string, DeclarationState>()
 
   constructor(host: TableHost) {
     this.#host = host
+    this.#constraints = new NewConstraints(host)
   }
 
-  of(definition: ProposedTable): AwaitDeclaration {
+  of(definition: TableDefinition): Declaration {
     const name = JSON.stringify(definition.declaration)
-    return (tenant, options) =>
-      this.#states.get(name) === 'stored' ? undefined : this.#await(name, definition, tenant, options)
+    const state = this.#states.get(name) ?? { read: undefined, write: undefined, migratedTenants: new Set() }
+    if (this.#states.size >= MAX_REMEMBERED) this.#states.clear()
+    this.#states.set(name, state)
+    return new Declaration({ host: this.#host, definition, constraints: this.#constraints }, state)
   }
 
   async list(options: CallOptions): Promise<readonly TableDeclaration[]> {
     const keys = indexedKeys(utf8(DECLARATIONS_PREFIX))
-    return [...(await createScan(this.#host.client.range, keys, options, decode).all())]
+    const found = await createScan(this.#host.client.range, keys, options, ({ value }) => parseDeclaration(value)).all()
+    // Another program's key there is no table.
+    return found.filter((declaration) => declaration !== undefined)
+  }
+
+  /** After a drop, the next use declares the table again. */
+  forget(name: string): void {
+    for (const [json, state] of this.#states)
+      if ((JSON.parse(json) as TableDeclaration).name === name)
+        Object.assign(state, { read: undefined, write: undefined })
+  }
+}
+
+/** Each method returns undefined if it need not wait. `tenant` is the caller's, whose keys its user may read. */
+export class Declaration {
+  readonly #of: Omit<Declaring, 'tenant' | 'deadline'>
+  readonly #state: DeclarationState
+
+  constructor(of: Omit<Declaring, 'tenant' | 'deadline'>, state: DeclarationState) {
+    this.#of = of
+    this.#state = state
+  }
+
+  /** The tenants whose lagging records this client has migrated before its first write. */
+  get migratedTenants(): Set<string> {
+    if (this.#state.migratedTenants.size > MAX_REMEMBERED) this.#state.migratedTenants.clear()
+    return this.#state.migratedTenants
+  }
+
+  /** Whether the servers are known to check the table's writes. */
+  get isGuarded(): boolean {
+    const outcome = this.#outcomeOf('write')
+    return outcome !== undefined && outcome.lacking === undefined
+  }
+
+  forRead(tenant: string | undefined, options?: CallOptions): Promise<void> | undefined {
+    return this.#isDone('read') ? undefined : this.#await('read', tenant, options)
+  }
+
+  forWrite(tenant: string | undefined, options?: CallOptions): Promise<void> | undefined {
+    return this.#isDone('write') ? undefined : this.#await('write', tenant, options)
+  }
+
+  /** For the backfill of a read, which needs the migrations to be stored, and no constraint. */
+  async forStamps(tenant: string | undefined, options?: CallOptions): Promise<void> {
+    await this.forRead(tenant, options)
+    const lacking = this.#isDone('write') ? undefined : this.#outcomeOf('read')?.lacking
+    if (lacking !== undefined) throw lacking
+  }
+
+  #isDone(purpose: Purpose): boolean {
+    return (this.#outcomeOf(purpose) ?? this.#outcomeOf('write')) !== undefined
+  }
+
+  #outcomeOf(purpose: Purpose): DeclarationOutcome | undefined {
+    const attempt = this.#state[purpose]
+    if (attempt === undefined || attempt instanceof Promise) return undefined
+    const isCurrent =
+      attempt.lacking === undefined || this.#of.host.transactions.world.clock.monotonicMs() < attempt.untilMs
+    return isCurrent ? attempt : undefined
   }
 
   /** Concurrent calls wait for one attempt. If that fails, perhaps by its own timeout, the next makes another. */
-  async #await(
-    name: string,
-    definition: ProposedTable,
-    tenant: string | undefined,
-    options: CallOptions | undefined,
-  ): Promise<void> {
-    const { transactions } = this.#host
-    const deadline = new Deadline(transactions, options)
-    for (let state = this.#states.get(name); state !== undefined; state = this.#states.get(name)) {
-      if (state === 'stored') return
-      await deadline.race(state, () => notDeclared(definition))
-    }
-    if (this.#states.size >= MAX_REMEMBERED) this.#states.clear()
+  async #await(purpose: Purpose, tenant: string | undefined, options: CallOptions | undefined): Promise<void> {
+    const [state, { host, definition }] = [this.#state, this.#of]
+    const deadline = new Deadline(host.transactions, options)
+    for (let other = state[purpose]; other instanceof Promise; other = state[purpose])
+      await deadline.race(other, () => notDeclared(definition))
+    if (this.#isDone(purpose)) return
+    const declare = purpose === 'read' ? declareForRead : declareForWrite
     // It is no write of the transaction function that happens to use the table first.
-    const attempt = transactions.directCalls.unchecked(async () => this.#declare(definition, tenant, deadline))
+    const attempt = host.transactions.directCalls.unchecked(async () => declare({ ...this.#of, tenant, deadline }))
     const settled = attempt.then(
-      () => void this.#states.set(name, 'stored'),
-      () => void this.#states.delete(name),
+      (lacking) => void (state[purpose] = { lacking, untilMs: deadline.nowMs() + RETRY_MS }),
+      () => void (state[purpose] = undefined),
     )
-    this.#states.set(name, settled)
+    state[purpose] = settled
     await settled
     await attempt
   }
-
-  async #declare(definition: ProposedTable, tenant: string | undefined, deadline: Deadline): Promise<void> {
-    const { table, declaration: own } = definition
-    await retryConflicts<void>({ deadline, action: () => `declare the table ${own.name}` }, async () => {
-      const stored = await this.#read(table, tenant, deadline)
-      const known = stored?.declaration ?? {
-        name: own.name,
-        perTenant: own.perTenant,
-        indexes: [],
-        unique: [],
-        search: [],
-      }
-      if (known.perTenant !== own.perTenant) throw otherTenancy(known)
-      const addsMigrations = newMigrations(known, own).length > 0
-      const addsLists = LISTS.some((list) => missingFrom(known[list], own[list]).length > 0)
-      if (stored !== undefined && !addsLists && !addsMigrations) return undefined
-      try {
-        if (stored === undefined && (await this.#hasKeys(definition, deadline))) {
-          if ((await this.#read(table, tenant, deadline)) !== undefined) return CONFLICT
-          throw inOtherUse(own)
-        }
-        if (addsMigrations) await definition.rehearse(() => withoutFlush(deadline))
-        return (await this.#extend(definition, known, stored?.modRevision ?? 0, deadline)) ? undefined : CONFLICT
-      } catch (error) {
-        if (!(error instanceof SkeinError) || error.code !== 'permission-denied') throw error
-        const message = `the table ${own.name} is not yet declared with these options, which needs permission to read and write all keys`
-        throw new SkeinError(failure('permission-denied', message), { cause: error })
-      }
-    })
-  }
-
-  async #read(table: string, tenant: string | undefined, deadline: Deadline): Promise<StoredDeclaration | undefined> {
-    const key = fromLatin1(declarationKeyOf(table))
-    // A tenant's user may read only its own keys. In a sharded space, permissions cover all, and the key has its own shard.
-    const isByOwnKey = tenant === undefined || this.#host.snapshot !== undefined
-    const keys: KeyInterval = isByOwnKey ? { key, rangeEnd: keyAfter(key) } : keysOfTable(table, tenant)
-    const select = { ...NO_FILTER, table, goal: { type: 'declaration' } } as const
-    const [result] = await this.#host.indexes.requests.select(keys, select, 0, withoutFlush(deadline))
-    const kv = result?.kvs[0]
-    return kv && { declaration: decode(kv), modRevision: kv.modRevision }
-  }
-
-  async #hasKeys({ table, declaration }: TableDefinition, deadline: Deadline): Promise<boolean> {
-    const keys = keysOfTable(table, declaration.perTenant ? undefined : '')
-    const order = { fields: [], isKeyDescending: false }
-    const goal = { type: 'rows', order, after: undefined, limit: 1, sortedLimit: 1 } as const
-    const results = await this.#host.indexes.requests.select(
-      keys,
-      { ...NO_FILTER, table, goal },
-      0,
-      withoutFlush(deadline),
-    )
-    return results.some(({ summary }) => summary.examined > 0)
-  }
-
-  /** Resolves with false if another client has changed the declaration meanwhile. */
-  async #extend(
-    { table, declaration: own }: TableDefinition,
-    known: TableDeclaration,
-    modRevision: number,
-    deadline: Deadline,
-  ): Promise<boolean> {
-    const { client, indexes } = this.#host
-    const [plain = [], unique = [], search = []] = LISTS.map((list) => missingFrom(known[list], own[list]))
-    const migrations = [...(known.migrations ?? []), ...newMigrations(known, own)]
-    const stamps = known.migrations === undefined && migrations.length > 0 ? [[STAMP_FIELD]] : []
-    for (const fields of [...plain, ...search.map((texts) => [words(texts)]), ...stamps])
-      await indexes.requests.create(indexOfTable(table, fields), deadline.limits())
-    for (const fields of unique) await indexes.requests.constrain(indexOfTable(table, fields), deadline.limits())
-    const sum = {
-      ...known,
-      indexes: [...known.indexes, ...plain],
-      unique: [...known.unique, ...unique],
-      search: [...known.search, ...search],
-      ...(migrations.length > 0 && { migrations }),
-    }
-    const key = fromLatin1(declarationKeyOf(table))
-    const success = [plainPut(key, utf8(JSON.stringify(sum)))]
-    const request = { compare: [hasModRevision(key, modRevision)], success, failure: [] }
-    return (await client.txn(request, deadline.limits())).succeeded
-  }
-}
-
-/** A stamp counts migrations, so every release must list the same ones in the same order, as far as it knows them. */
-function newMigrations({ name, migrations: known = [] }: TableDeclaration, own: TableDeclaration): readonly string[] {
-  const { migrations = [] } = own
-  const at = known.findIndex((other, position) => (migrations[position] ?? other) !== other)
-  if (at < 0) return migrations.slice(known.length)
-  return refuse(
-    'invalid-request',
-    `the table ${name} has the migration ${known[at]} where this client declares ${migrations[at]}`,
-    `Declare these first, in this order: ${known.join(', ')}. One that is abandoned may return its record unchanged.`,
-  )
-}
-
-function decode({ key, value }: KeyValue): TableDeclaration {
-  const found: Partial<TableDeclaration> = parseIndexedRecord(value) ?? {}
-  const hasLists = LISTS.every((list) => Array.isArray(found[list]) && found[list].every((one) => Array.isArray(one)))
-  if (typeof found.name === 'string' && typeof found.perTenant === 'boolean' && hasLists)
-    return found as TableDeclaration
-  return refuse(
-    'invalid-request',
-    `the key ${JSON.stringify(text(key))} is reserved for a table, but has another value`,
-  )
-}
-
-function otherTenancy({ name, perTenant }: TableDeclaration): SkeinError {
-  const message = `the table ${name} is declared ${perTenant ? 'with' : 'without'} perTenant, which decides its keys and cannot change`
-  return new SkeinError({
-    ...failure('invalid-request', message),
-    hint: 'Declare another table, and copy the records.',
-  })
-}
-
-function inOtherUse({ name, perTenant }: TableDeclaration): SkeinError {
-  const message = `cannot declare the table ${name}: keys under ~${perTenant ? 'TENANT' : ''}/~${name}/ are already in other use`
-  const hint = `Choose another name. If they are its own records, restore its key under ${DECLARATIONS_PREFIX} too.`
-  return new SkeinError({ ...failure('invalid-request', message), hint })
 }
 
 const notDeclared = ({ declaration }: TableDefinition): SkeinError =>

@@ -1,6 +1,6 @@
 /** Checks the arguments of `client.table`, and turns them into names, fields and index definitions. */
 import { EMPTY, fromLatin1, refuse, text, utf8 } from '../../platform/base/index.ts'
-import type { IndexDefinition, KeyInterval } from '../../protocol/wire/index.ts'
+import type { IndexDefinition, KeyInterval, TableDeclaration } from '../../protocol/wire/index.ts'
 import {
   checkIndexDefinition,
   escapeName,
@@ -17,7 +17,8 @@ import { encodeWritableName } from '../base/well-formed-names.ts'
 import { isPlain } from '../keys/indexes/conditions.ts'
 import { withSchemaDefaults, type InferredDefaults } from '../keys/indexes/inferred-defaults.ts'
 import { words } from '../keys/search/words-field.ts'
-import type { TableDeclaration, TableOptions } from './types.ts'
+import { checkedMigrations, type Migration } from './migration.ts'
+import type { TableOptions } from './types.ts'
 
 export type GivenTableOptions = TableOptions<unknown> & {
   readonly schema?: StandardSchema<object> | undefined
@@ -29,6 +30,7 @@ export type TableDefinition = {
   readonly table: string
   readonly declaration: TableDeclaration
   readonly codec: Codec<object>
+  readonly migrations: readonly Migration[]
   /** The field of its text index. */
   readonly wordsField: string | undefined
   /** Adds the schema's default to a field, if it has a constant one. */
@@ -64,6 +66,7 @@ export function defineTable(name: string, options: GivenTableOptions, defaults: 
       refuse('invalid-request', `${option} takes a list of lists of fields, such as [['email'], ['status', 'issued']]`)
     return lists.map((fields: readonly string[]) => checkedFields(option, fields, perTenant).map(withDefault))
   }
+  const migrations = checkedMigrations(options.migrations ?? [], perTenant)
   const wordsField = Array.isArray(search) && search.length === 0 ? undefined : words(search)
   const texts = parseField(wordsField)?.words?.texts.map((path) => path.name)
   const declaration = {
@@ -72,8 +75,12 @@ export function defineTable(name: string, options: GivenTableOptions, defaults: 
     indexes: listsOf('indexes', indexes),
     unique: listsOf('unique', unique),
     search: texts === undefined ? [] : [checkedFields('search', texts, perTenant)],
+    ...(migrations.length > 0 && {
+      migrations: migrations.map((migration) => migration.name),
+      migratedFields: migrations.map(({ fields }) => fields),
+    }),
   }
-  return { table, declaration, codec, wordsField, withDefault }
+  return { table, declaration, codec, migrations, wordsField, withDefault }
 }
 
 function checkedFields(option: string, fields: readonly string[], perTenant: boolean): readonly string[] {

@@ -1,11 +1,10 @@
 /** What tables need of a space, strong or sharded. */
-import type { Warn } from '../../platform/base/index.ts'
 import type { KeyInterval, Select } from '../../protocol/wire/index.ts'
 import type { IndexHost } from '../keys/indexes/declare-index.ts'
 import type { SelectResult } from '../keys/indexes/index-requests.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import type { TransactHost } from '../keys/transact/transact.ts'
-import type { CallOptions } from '../rpc/index.ts'
+import type { CallOptions, OpenedStore } from '../rpc/index.ts'
 import type { TableCalls } from './types.ts'
 
 /** The records of a space as they were at one instant. */
@@ -21,7 +20,8 @@ export type TableHost = {
   readonly client: Pick<KeyCalls, 'range' | 'txn'>
   readonly transactions: TransactHost
   readonly indexes: IndexHost
-  readonly warn: Warn
+  /** Only for the client of `Skein.open`, whose start sets up the tables that are declared so far. */
+  readonly onTable?: OpenedStore['onTable'] | undefined
   /** Only in a sharded space, where a revision holds for one partition key. */
   readonly snapshot?: (limits: CallOptions | undefined) => Promise<TableSnapshot>
 }

@@ -12,10 +12,14 @@ import { filterOf, type QuerySpec } from './query-spec.ts'
 import { positionOf } from './rows.ts'
 import { hasReached } from './stamps.ts'
 
-/** The records that lag behind `needed` at one revision, with their upgraded values. */
-export type Lagging = { readonly needed: number; readonly kvs: readonly KeyValue[] }
+/** The records that lag behind `needed` at one revision, with their upgraded values and as they are stored. */
+export type Lagging = {
+  readonly needed: number
+  readonly kvs: readonly KeyValue[]
+  readonly stored: readonly KeyValue[]
+}
 
-export const NONE_LAGGING: Lagging = { needed: 0, kvs: [] }
+export const NONE_LAGGING: Lagging = { needed: 0, kvs: [], stored: [] }
 
 /** The fields whose stored values decide the result. */
 export function fieldsOf(spec: QuerySpec, goal: SelectGoal): readonly string[] {
@@ -25,20 +29,36 @@ export function fieldsOf(spec: QuerySpec, goal: SelectGoal): readonly string[] {
   ]
 }
 
-/** The version that a record must have for the servers to evaluate it. */
-export function neededVersion(spec: QuerySpec, goal: SelectGoal): number {
-  const { version } = spec.of.migrations.current
-  if (version.number === 0) return 0
+/** The same with the field of its search. */
+export function allFieldsOf(spec: QuerySpec, goal: SelectGoal): readonly string[] {
   const { wordsField } = spec.of
-  return version.neededFor([...fieldsOf(spec, goal), ...(spec.text === undefined || !wordsField ? [] : [wordsField])])
+  return [...fieldsOf(spec, goal), ...(spec.text === undefined || !wordsField ? [] : [wordsField])]
 }
 
-export const conditionsBeside = ({ conditions }: QuerySpec, { needed, kvs }: Lagging): readonly SelectCondition[] =>
-  kvs.length === 0 ? conditions : [...conditions, hasReached(needed)]
+/** The version that a record must have for the servers to evaluate it. */
+export const neededVersion = (spec: QuerySpec, goal: SelectGoal): number =>
+  spec.of.version.number === 0 ? 0 : spec.of.version.neededFor(allFieldsOf(spec, goal))
 
-/** What a shard with only these records would answer. */
-export function resultOfLagging(spec: QuerySpec, goal: SelectGoal, { kvs }: Lagging): SelectResult {
-  const rowOf = ({ key, value }: KeyValue): TableRow => ({ key: latin1(key), record: parseIndexedRecord(value) ?? {} })
+/** A count keeps its conditions, so that an index can still answer it alone. `miscountOf` corrects it. */
+export const conditionsBeside = (
+  { conditions }: QuerySpec,
+  goal: SelectGoal,
+  { needed, kvs }: Lagging,
+): readonly SelectCondition[] =>
+  kvs.length === 0 || goal.type === 'count' ? conditions : [...conditions, hasReached(needed)]
+
+const rowOf = ({ key, value }: KeyValue): TableRow => ({ key: latin1(key), record: parseIndexedRecord(value) ?? {} })
+
+/** How many lagging records the servers have counted by their old fields. */
+export function miscountOf(spec: QuerySpec, { stored }: Lagging): number {
+  if (stored.length === 0) return 0
+  const isMatch = matcherOf(filterOf(spec))
+  return stored.filter((kv) => isMatch(rowOf(kv))).length
+}
+
+/** What a shard with only these records would answer, less what the servers have miscounted. */
+export function resultOfLagging(spec: QuerySpec, goal: SelectGoal, lagging: Lagging): SelectResult {
+  const { kvs } = lagging
   const isMatch = matcherOf(filterOf(spec))
   const matches = kvs.filter((kv) => isMatch(rowOf(kv)))
   const groups = goal.type === 'groups' ? new RowGroups(goal) : undefined
@@ -55,7 +75,7 @@ export function resultOfLagging(spec: QuerySpec, goal: SelectGoal, { kvs }: Lagg
   return {
     kvs: matches.filter(isWanted),
     more: false,
-    count: matches.length,
+    count: matches.length - (goal.type === 'count' ? miscountOf(spec, lagging) : 0),
     incomplete: kvs,
     revision: 0,
     summary: { ...summary, groups: [...(groups?.results() ?? [])] },

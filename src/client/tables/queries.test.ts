@@ -76,6 +76,8 @@ clusterTest(
 
 clusterTest('a slow query does not hold up its client’s later ones', async ({ clients: [ann] }) => {
   const mine = await loaded(ann, 1_500)
+  // Simulated work takes no time, so both must travel together, as they do after a first query.
+  await mine.first()
   const finished: string[] = []
   await Promise.all([
     mine

@@ -1,6 +1,6 @@
 /** A query as data: what `where`, `orderBy`, `search` and `include` have added, and its cursors. */
 import { concatBytes, crc32c, equalBytes, fromLatin1, latin1, refuse, utf8 } from '../../platform/base/index.ts'
-import type { KeyInterval, RowOrder, RowPosition } from '../../protocol/wire/index.ts'
+import type { KeyInterval, RowOrder, RowPosition, TableDeclaration } from '../../protocol/wire/index.ts'
 import type { SelectCondition, SelectFilter, SelectOrder } from '../../protocol/wire/index.ts'
 import {
   ID_FIELD,
@@ -15,16 +15,21 @@ import {
 } from '../../protocol/wire/index.ts'
 import { boundedInterval, encodeCondition, isPlain } from '../keys/indexes/conditions.ts'
 import { boundsIn, isOneOf } from '../keys/indexes/operators.ts'
-import type { AwaitDeclaration } from './declarations.ts'
+import type { TableAudit } from './audit.ts'
+import type { Declaration } from './declarations.ts'
 import { keysOfTable, type TableDefinition } from './definition.ts'
 import type { TableHost } from './host.ts'
 import type { Migrations } from './migrations.ts'
+import type { TableVersion } from './table-version.ts'
 
 export type DeclaredTable = TableDefinition & {
   readonly host: TableHost
-  readonly migrations: Migrations
-  /** That of the current version. */
-  readonly declared: AwaitDeclaration
+  readonly version: TableVersion
+  readonly stored: Declaration
+  readonly backfills: Migrations
+  readonly auditOf: (tenant: string | undefined) => TableAudit | undefined
+  /** For a tool, the stored declaration, whose migrations it cannot run. */
+  readonly withoutFunctions: TableDeclaration | undefined
 }
 
 /** A table and an escaped tenant, which is empty for a table without tenants, and undefined for all tenants. */

@@ -1,10 +1,13 @@
-/** The order of stored records, and the merge of several results' rows. */
+/** The order of stored records, the merge of several results' rows, and plain reads of a table in the order of its keys. */
 import { latin1 } from '../../platform/base/index.ts'
-import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { RowOrder, RowPosition } from '../../protocol/wire/index.ts'
+import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
+import type { RowOrder, RowPosition, Select, SelectCondition } from '../../protocol/wire/index.ts'
 import { parseIndexedRecord, positionReaderOf, sortKeyOf } from '../../protocol/wire/index.ts'
 import type { SelectResult } from '../keys/indexes/index-requests.ts'
 import type { Pair } from '../keys/transact/read-set.ts'
+import type { CallOptions } from '../rpc/index.ts'
+import { keysOfTable } from './definition.ts'
+import type { TableHost } from './host.ts'
 
 /** `next` is the position of the last, if more follow. */
 export type Rows = { readonly kvs: readonly KeyValue[]; readonly next: RowPosition | undefined }
@@ -34,4 +37,48 @@ export function merged(
   const known = all.findIndex((kv) => lasts.has(kv)) + 1 || all.length
   const kvs = all.slice(0, Math.min(known, limit))
   return { kvs, more: lasts.size > 0 || kvs.length < all.length }
+}
+
+export const NO_FILTER: Pick<Select, 'conditions' | 'search' | 'isGuarded'> = {
+  conditions: [],
+  search: undefined,
+  isGuarded: false,
+}
+
+export const plainPut = (key: Uint8Array, value: Uint8Array): RequestOp => ({
+  type: 'put',
+  put: { key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
+})
+
+const BY_KEY: RowOrder = { fields: [], isKeyDescending: false }
+
+export function selectByKey(
+  table: string,
+  conditions: readonly SelectCondition[],
+  limit: number,
+  after?: RowPosition,
+): Select {
+  return { ...NO_FILTER, conditions, table, goal: { type: 'rows', order: BY_KEY, after, limit, sortedLimit: limit } }
+}
+
+export type RowSource = {
+  readonly host: TableHost
+  readonly table: string
+  /** Undefined for all. */
+  readonly tenant: string | undefined
+  readonly limits: () => CallOptions | undefined
+}
+
+/** Each page, and in it each shard, has a revision of its own. */
+export async function readByKey(
+  { host, table, tenant, limits }: RowSource,
+  conditions: readonly SelectCondition[],
+  limit: number,
+  after?: RowPosition,
+): Promise<Rows> {
+  const select = selectByKey(table, conditions, limit, after)
+  const results = await host.indexes.requests.select(keysOfTable(table, tenant), select, 0, limits())
+  const { kvs, more } = results.length === 1 ? (results[0] as SelectResult) : merged(BY_KEY, results, limit)
+  const last = more ? kvs.at(-1) : undefined
+  return { kvs, next: last && positionOf(BY_KEY, last) }
 }

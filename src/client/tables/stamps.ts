@@ -38,9 +38,10 @@ export const lagsBehind = (version: number): SelectCondition => ({
   values: Array.from({ length: version }, (_, older) => encodeComparable(older)),
 })
 
+/** Spelled unlike the index of the stamps, so that it only filters, and changes no plan. */
 export const hasReached = (version: number): SelectCondition => ({
   type: 'range',
-  field: STAMP_FIELD,
+  field: `${STAMP}[default=-1]`,
   from: encodeComparable(version),
   to: encodeComparable(Number.MAX_SAFE_INTEGER),
 })

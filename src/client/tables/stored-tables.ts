@@ -1,12 +1,13 @@
 /** Tables for operators' tools, which have a stored declaration and no schema. */
 import { refuse } from '../../platform/base/index.ts'
-import { MAX_PAGE_RECORDS, type RowPosition } from '../../protocol/wire/index.ts'
+import { MAX_PAGE_RECORDS, type RowPosition, type TableDeclaration } from '../../protocol/wire/index.ts'
 import type { QuerySpec } from './query-spec.ts'
 import { allOf } from './query-spec.ts'
 import { scopeOfTable } from './query.ts'
+import { WITHOUT_FUNCTIONS } from './table.ts'
 import { Reading } from './reading.ts'
 import type { AnyRecord } from './records.ts'
-import type { PerTenantTable, Table, TableCalls, TableDeclaration, TableQuery } from './types.ts'
+import type { PerTenantTable, Table, TableCalls, TableQuery } from './types.ts'
 
 export type StoredTable = {
   readonly declaration: TableDeclaration
@@ -25,8 +26,9 @@ export type TablePages = () => AsyncIterable<readonly AnyRecord[]>
 export function openStoredTable(space: Pick<TableCalls, 'table'>, declaration: TableDeclaration): StoredTable {
   const { name, perTenant } = declaration
   const search = declaration.search.at(-1) ?? []
+  const stored = { [WITHOUT_FUNCTIONS]: declaration }
   if (perTenant) {
-    const tenants: PerTenantTable<AnyRecord> = space.table<AnyRecord>(name, { perTenant, search })
+    const tenants: PerTenantTable<AnyRecord> = space.table<AnyRecord>(name, { perTenant, search, ...stored })
     return {
       declaration,
       of: (tenant) => tenants.of(tenant ?? ''),
@@ -34,15 +36,19 @@ export function openStoredTable(space: Pick<TableCalls, 'table'>, declaration: T
       source: (tenant) => (tenant === undefined ? tenants : tenants.of(tenant)),
     }
   }
-  const table = space.table<AnyRecord>(name, { search })
+  const table = space.table<AnyRecord>(name, { search, ...stored })
   const of = (tenant: string | undefined): Table<AnyRecord> =>
     tenant === undefined ? table : refuse('invalid-request', `the table ${name} has no tenants`, 'Name no tenant.')
   return { declaration, of, query: of, source: of }
 }
 
-/** Lets `use` read several tables of one space, as often as it likes, all at one revision. */
+/**
+ * Lets `use` read several tables of one space, as often as it likes, all at one revision. With `needsMigrated`, it
+ * refuses tables whose records lag behind a migration.
+ */
 export async function withPagesAtOnce<T>(
   sources: readonly object[],
+  { needsMigrated }: { readonly needsMigrated: boolean },
   use: (tables: readonly TablePages[]) => Promise<T>,
 ): Promise<T> {
   const specs = sources.map((source) => allOf(scopeOfTable(source) ?? refuse('internal', 'a source is no table')))
@@ -60,6 +66,7 @@ export async function withPagesAtOnce<T>(
     } while (after !== undefined)
   }
   try {
+    if (needsMigrated) for (const spec of specs) await reading.checkMigrated(spec, undefined)
     return await use(specs.map((spec) => () => pagesOf(spec)))
   } finally {
     await reading.close()

@@ -34,7 +34,7 @@ clusterTest(
   'insertMany writes nothing if a record is invalid, and says how far it has come',
   async ({ clients: [ann] }) => {
     const people = customersOf(ann).of('acme')
-    await assert.rejects(people.insertMany([{ name: 'a' }, { name: 7 as never }]), { code: 'codec-failed' })
+    await assert.rejects(people.insertMany([{ name: 'a' }, { name: 7 as never }]), { code: 'invalid-request' })
     const twice = { id: 'x', name: 'a' }
     await assert.rejects(people.insertMany([twice, twice]), { code: 'already-exists' })
     assert.equal(await people.count(), 0)
@@ -43,7 +43,7 @@ clusterTest(
     await mine.insertMany(all.slice(220, 221))
     await assert.rejects(mine.insertMany(all), {
       code: 'already-exists',
-      details: { id: '00220', done: 200, maybe: 200 },
+      details: { table: 'invoices', id: '00220', done: 200, maybe: 200 },
     })
     assert.equal(await mine.count(), 201)
   },
@@ -128,7 +128,7 @@ clusterTest(
     const id = await events.insert({ at: new Date(5_000) })
     assert.deepEqual(await events.where({ at: gte(new Date(0)) }).first(), { id, at: new Date(5_000) })
     const doubled = ann.table('doubled', { schema: z.object({ n: z.number().transform((n) => 2 * n) }) })
-    await assert.rejects(doubled.insert({ n: 1 }), { code: 'codec-failed', message: /not idempotent/ })
+    await assert.rejects(doubled.insert({ n: 1 }), { code: 'invalid-request', message: /not idempotent/ })
   },
 )
 

@@ -27,10 +27,10 @@ import type { Overlay } from '../keys/transact/write-buffer.ts'
 import { scopeOf } from '../watches/view-scope.ts'
 import { selectOfLagging } from './backfill.ts'
 import { indexOfTable } from './definition.ts'
-import { conditionsBeside, neededVersion, NONE_LAGGING, resultOfLagging, type Lagging } from './lagging.ts'
+import { conditionsBeside, miscountOf, neededVersion, NONE_LAGGING, resultOfLagging, type Lagging } from './lagging.ts'
 import { stillMigrating } from './migrations.ts'
 import { filterOf, orderOf, positionIn, type QuerySpec } from './query-spec.ts'
-import { checkResult } from './reading.ts'
+import { audit, checkResult } from './reading.ts'
 import { checkedId, withId } from './records.ts'
 import { inOrder, positionOf } from './rows.ts'
 import { STAMP_FIELD } from './stamps.ts'
@@ -45,7 +45,7 @@ export function txSourceOf(spec: QuerySpec): TableSource {
   if (tenant === undefined) refuse('invalid-request', 'a transaction reads the records of a tenant, not acrossTenants')
   if (spec.includes.size > 0)
     refuse('invalid-request', 'a transaction takes no include: read those records with tx.getMany')
-  const { version } = of.migrations.current
+  const { version } = of
   const { codec, writeBack } = version
   const { naming } = scopeOf({ prefix: keys.key })
   const matcher = matcherOf(filterOf(spec))
@@ -60,7 +60,7 @@ export function txSourceOf(spec: QuerySpec): TableSource {
     checkedId,
     recordOf: withId,
     async isHidden(reads) {
-      const declaring = of.declared(tenant)
+      const declaring = of.stored.forRead(tenant)
       if (declaring !== undefined) await declaring
       const mark = deletionMarkOf(tenant)
       return tenant !== '' && (await reads.get(fromLatin1(mark), mark)).value !== undefined
@@ -86,7 +86,7 @@ export function txSourceOf(spec: QuerySpec): TableSource {
       const states = await Promise.all(written.map(async ({ key }) => reads.get(key, latin1(key))))
       const replaced = states.flatMap(({ key, value }) => (value === undefined ? [] : { key, value }))
       const countOf = (pairs: readonly Pair[]): number => upgraded(pairs, lagging).filter(matches).length
-      return count + countOf(lagging.kvs) - countOf(replaced) + countOf(own.puts)
+      return count - miscountOf(spec, lagging) + countOf(lagging.kvs) - countOf(replaced) + countOf(own.puts)
     },
   }
 }
@@ -123,7 +123,7 @@ async function laggingIn(spec: QuerySpec, reads: ReadSet, goal: SelectGoal): Pro
   const needed = neededVersion(spec, goal)
   if (needed === 0) return NONE_LAGGING
   const { of, tenant = '', keys } = spec
-  const { version } = of.migrations.current
+  const { version } = of
   const select = { ...selectOfLagging(of.table, needed, MAX_LAGGING), isGuarded: true }
   const result = await send(spec, reads, select).catch((error: unknown) => {
     // It has examined too many records, because the index of the stamps is still being built.
@@ -132,11 +132,13 @@ async function laggingIn(spec: QuerySpec, reads: ReadSet, goal: SelectGoal): Pro
   })
   if (result !== undefined && !result.more && result.summary.examined <= MAX_LAGGING) {
     await guard(spec, reads, result)
-    const lagging = { needed, kvs: version.allUpgraded(result.kvs) }
+    const lagging = { needed, kvs: version.allUpgraded(result.kvs), stored: result.kvs }
     checkResult(spec, goal, resultOfLagging(spec, COUNT, lagging))
     return lagging
   }
-  await of.migrations.catchUp(tenant, () => reads.limits())
+  const report = await of.backfills.catchUp(tenant, () => reads.limits())
+  // Another pass would skip the same records.
+  if (report?.storedCount === 0) report.throwIfIncomplete()
   const stamps = { ...indexOfTable(of.table, [STAMP_FIELD]), partition: tenantPrefixOf(tenant), keys }
   await of.host.indexes.requests.query(stamps, NO_READ, reads.limits())
   reads.outage ??= stillMigrating(version.migrations[needed - 1]?.name ?? '')
@@ -149,7 +151,9 @@ async function selectGuarded(
   goal: SelectGoal,
   lagging: Lagging,
 ): Promise<SelectResult> {
-  const filter = { ...filterOf(spec), conditions: conditionsBeside(spec, lagging) }
+  const auditing = audit(spec, goal, () => reads.limits())
+  if (auditing !== undefined) await auditing
+  const filter = { ...filterOf(spec), conditions: conditionsBeside(spec, goal, lagging) }
   const select = { ...filter, table: spec.of.table, goal, isGuarded: true }
   const result = await send(spec, reads, select)
   await guard(spec, reads, result)

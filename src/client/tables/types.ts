@@ -1,4 +1,5 @@
 /** The public types of tables. */
+import type { TableDeclaration } from '../../protocol/wire/index.ts'
 import type { Following, FollowOptions } from '../base/following.ts'
 import type { StandardSchema } from '../base/standard-schema.ts'
 import type { BoundValue, FieldRange, OneOf } from '../keys/indexes/operators.ts'
@@ -72,14 +73,33 @@ export type TableConditions<T> = {
     | FieldRange<BoundValue<IndexValue<T, IndexedPath<Field>>>>
 }
 
+/** A record as JSON has it, where a date is a string. */
+export type StoredRecord<T> = T extends Date
+  ? string
+  : T extends object
+    ? { [Name in keyof T]: StoredRecord<T[Name]> }
+    : T
+
+/** A change of the shape of a table's records. Reads, queries and writes all see its result. */
+export type TableMigration<T, Found = TableRecord<T>> = {
+  /** It is stored, so every later release lists it in the same place. */
+  readonly name: string
+  /** The record's own fields that it may add, change or remove. Only queries of these wait for it. */
+  readonly fields: readonly string[]
+  /** Returns the new record. It must be pure and idempotent. `old` may lack what this and later migrations add. */
+  readonly up: (old: StoredRecord<Found>) => Partial<StoredRecord<T>>
+}
+
 /** What `client.table` declares. */
-export type TableOptions<T> = {
+export type TableOptions<T, Found = TableRecord<T>> = {
   /** Lists of fields, such as `[['status', 'issued']]`. They make queries faster, and change no result. Default: none. */
   readonly indexes?: readonly (readonly NoInfer<TableField<T>>[])[]
   /** Lists of fields whose values no two records of one tenant may share, whichever client writes them. Default: none. */
   readonly unique?: readonly (readonly NoInfer<TableField<T>>[])[]
   /** The fields whose words `search` finds. The first counts most in `best`. Default: none. */
   readonly search?: readonly NoInfer<IndexField<T>>[]
+  /** All migrations that the table has ever had, oldest first. Default: none. */
+  readonly migrations?: readonly NoInfer<TableMigration<T, Found>>[]
 }
 
 /** Which page of a table's query to read. */
@@ -209,33 +229,18 @@ export interface TableQuery<T, Found = T> extends TxRecords<Found> {
   follow(options?: TablePageOptions & FollowOptions & Pick<CallOptions, 'signal'>): Following<TablePage<Found>>
 }
 
-/** The options of `migrate`. It has no timeout by default. */
-export type MigrationOptions = CallOptions & {
-  /** The record's own fields that it may add, change or remove. Only queries of these wait for it. */
-  readonly fields: readonly string[]
-}
-
-/* oxlint-disable no-unnecessary-type-parameters -- It lets a migration state the old shape. */
-
-/** The call that changes the shape of a table's stored records. */
-export interface TableMigrations<T> {
+/** The call that stores what a table's declaration asks for. */
+export interface TableMigrations {
   /**
-   * Declares the table's next migration, and resolves once the stored records have passed through it. Reads and queries
-   * see its result at once, also for what an older release writes later. Every instance declares all migrations, in the
-   * same order. `change` gets a record's stored JSON, without its id, and must be pure and idempotent.
+   * Resolves once the table's constraints are in force, and all stored records have passed through its migrations.
+   * Rejects with the ids of records that cannot. It has no timeout by default, and `skein.start()` calls it by itself.
    *
    * ```ts
-   * await invoices.migrate('add-currency', { fields: ['currency'] }, (old) => ({ ...old, currency: old.currency ?? 'EUR' }))
+   * await invoices.migrated()
    * ```
    */
-  migrate<Old = Partial<T> & Record<string, unknown>>(
-    name: string,
-    options: MigrationOptions,
-    change: (old: Old) => object,
-  ): Promise<void>
+  migrated(options?: CallOptions): Promise<void>
 }
-
-/* oxlint-enable no-unnecessary-type-parameters */
 
 /** A table's builders of operations, for `tx.do`, `txn` and the commit of a job. */
 export interface TableOperations<Input> {
@@ -249,7 +254,7 @@ export interface TableOperations<Input> {
 
 /** The records of a table without tenants, or of one tenant. As a query, it matches them all in the order of their ids. */
 export interface Table<T, Input = Storable<T>>
-  extends TableQuery<TableRecord<T>>, TxTable<TableRecord<T>>, TableMigrations<T> {
+  extends TableQuery<TableRecord<T>>, TxTable<TableRecord<T>>, TableMigrations {
   /** Reads a record, or resolves with undefined. */
   get(id: string, options?: CallOptions): Promise<TableRecord<T> | undefined>
   /** Adds a record, and resolves with its id. Rejects with `already-exists` if it has an `id` that exists. */
@@ -281,7 +286,7 @@ export interface Table<T, Input = Storable<T>>
 }
 
 /** A table with `perTenant`. It has no records but its tenants', so a forgotten tenant does not compile. */
-export interface PerTenantTable<T, Input = Storable<T>> extends TableMigrations<T> {
+export interface PerTenantTable<T, Input = Storable<T>> extends TableMigrations {
   /** Returns one tenant's records. Any string that is not empty names a tenant. */
   of(tenant: string): Table<T, Input>
   /** Returns the query of all tenants' records, in which `tenant` is a field. */
@@ -294,25 +299,11 @@ export interface Tenant {
   readonly prefix: string
   /**
    * Deletes its records in all tables, and waits until they are gone: by default without a limit. From its first commit
-   * they are hidden, and their writes reject with `precondition-failed`. The servers finish even if the caller does not.
+   * they are hidden, and writes reject with `precondition-failed` until `reopen`. The servers finish even if the caller does not.
    */
   delete(options?: CallOptions): Promise<void>
-}
-
-/** A table's stored declaration: the sum of what all its clients have declared. */
-export type TableDeclaration = {
-  /** As given to `client.table`. */
-  readonly name: string
-  /** Whether its records belong to tenants. */
-  readonly perTenant: boolean
-  /** Spelled as in `IndexStatus.fields`. */
-  readonly indexes: readonly (readonly string[])[]
-  /** The same for the unique ones. */
-  readonly unique: readonly (readonly string[])[]
-  /** The fields of each text index, oldest first. */
-  readonly search: readonly (readonly string[])[]
-  /** The names of its migrations, in order, if it has any. */
-  readonly migrations?: readonly string[]
+  /** Lets a deleted tenant's name take records again. It first waits for a deletion in progress. */
+  reopen(options?: CallOptions): Promise<void>
 }
 
 /** The calls for tables. Experimental. */
@@ -328,7 +319,10 @@ export interface TableCalls {
    */
   table<Schema extends StandardSchema<object>>(
     name: string,
-    options: TableOptions<SchemaOutput<Schema>> & { readonly schema: Schema; readonly perTenant: true },
+    options: TableOptions<SchemaOutput<Schema>, TenantRecord<SchemaOutput<Schema>>> & {
+      readonly schema: Schema
+      readonly perTenant: true
+    },
   ): PerTenantTable<SchemaOutput<Schema>, Storable<SchemaInput<Schema>, Date>>
   /** The same without tenants. */
   table<Schema extends StandardSchema<object>>(
@@ -338,7 +332,7 @@ export interface TableCalls {
   /** The same with a type, which nothing checks at run time. */
   table<T = Record<string, unknown>>(
     name: string,
-    options: TableOptions<T> & { readonly schema?: undefined; readonly perTenant: true },
+    options: TableOptions<T, TenantRecord<T>> & { readonly schema?: undefined; readonly perTenant: true },
   ): PerTenantTable<T>
   /** The same with a type, and without tenants. */
   table<T = Record<string, unknown>>(
@@ -347,6 +341,11 @@ export interface TableCalls {
   ): Table<T>
   /** Lists the stored declarations, by name. */
   tables(options?: CallOptions): Promise<readonly TableDeclaration[]>
+  /**
+   * Deletes a table with its records and indexes, in batches, and resolves with false if there is none. From its first
+   * commit, the table takes no writes. An interrupted drop finishes when it is repeated.
+   */
+  dropTable(name: string, options?: CallOptions): Promise<boolean>
   /** Returns a tenant, without a request. */
   tenant(name: string): Tenant
 }

@@ -9,6 +9,7 @@ import { queueSteps } from './queue-steps.ts'
 import { isDeletedChildResult } from './revert-run.ts'
 import { hasCode, hasLease, type Snapshots, type Versions } from './snapshots.ts'
 import type { UndoStep } from './step.ts'
+import { catalogueSteps, refuseIfTablesBreak } from './table-steps.ts'
 
 /** The other keys of jobs are read for this many differences at once. */
 const MAX_READ_AHEAD_KEYS = 64
@@ -35,6 +36,7 @@ async function* planInKeyOrder(snapshots: Snapshots, includeLeased: boolean): As
   const order = new JobOrder(snapshots, async (difference) => stepsOf(reader, difference, includeLeased))
   for await (const differences of inGroups(snapshots.differences())) {
     snapshots.clearCache()
+    await refuseIfTablesBreak(snapshots, differences)
     const unleased = differences.filter(({ old, now }) => !hasLease(old) && !hasLease(now))
     await reader.jobs.load(unleased.flatMap(({ key }) => jobsNamedBy(latin1(key)))).catch(unlessDenied)
     for (const difference of differences) {
@@ -68,6 +70,8 @@ async function stepsOf(
 ): Promise<readonly UndoStep[]> {
   const { snapshots } = reader
   const { old, now } = difference
+  const ofCatalogue = catalogueSteps(difference)
+  if (ofCatalogue !== undefined) return ofCatalogue
   const write: UndoStep = { type: 'write', changes: [difference] }
   // Deleting such a key would admit a second holder, and one that came back would belong to no running process.
   const isOwned = [old, now].every((kv) => kv === undefined || isOfProcess(kv))

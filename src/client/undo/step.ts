@@ -12,7 +12,7 @@ export type KeyChange = {
 export type Write = {
   readonly type: 'write'
   readonly changes: readonly KeyChange[]
-  /** It restricts a queue, and so is applied before all other steps. */
+  /** It restricts a queue or declares a table, and so is applied before all other steps. */
   readonly isRestriction?: boolean
   /** It lets a parent see its children, which may be in a later queue, and so is applied after all other steps. */
   readonly isLast?: boolean

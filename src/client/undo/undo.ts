@@ -25,6 +25,7 @@ import {
   sizeOfEntries,
   type HistoryPin,
   type IndexLayout,
+  type TableDeclaration,
 } from '../../protocol/wire/index.ts'
 import { keysOf } from '../base/bytes.ts'
 import { codecs } from '../base/codec.ts'
@@ -43,6 +44,7 @@ import { followDeletions, guardRecreatedKeys } from './recreated-keys.ts'
 import { readGroupOrder, reorderedGroups } from './reordered-groups.ts'
 import { createSnapshots, hasCode, type KeyName } from './snapshots.ts'
 import { MAX_KEPT_PLAN_BYTES, memoryOf, type UndoStep, type Write } from './step.ts'
+import { restoredDeclarations } from './table-steps.ts'
 import type { ReorderedGroup, UndoneKey, UndoOptions, UndoResult } from './types.ts'
 import { createWriter } from './writer.ts'
 
@@ -50,6 +52,7 @@ export type UndoHost = {
   readonly call: Call
   readonly client: StoreCalls
   readonly indexes: Pick<IndexRequests, 'maintained'>
+  readonly restoreIndexes: (table: TableDeclaration, options: CallOptions) => Promise<void>
   readonly cluster: Pick<KnownCluster, 'last'>
   readonly pinHistory: PinHistory
   readonly warn: Warn
@@ -101,7 +104,7 @@ function pinOf(options: UndoOptions, revision: number): HistoryPin {
 }
 
 async function revert(
-  { call, client, cluster, indexes }: UndoHost,
+  { call, client, cluster, indexes, restoreIndexes }: UndoHost,
   options: UndoOptions & { readonly dryRun: boolean },
   target: Target,
   each: CallOptions,
@@ -121,6 +124,7 @@ async function revert(
   // A plan that is not kept reads the history again while it writes.
   if (addedBytes > 0 && !isPinned && steps === undefined)
     checkNoCompaction(await forecastQuota(call, options, { addedBytes, pinnedRevision: 0 }))
+  if (!dryRun) for (const table of restoredDeclarations(restrictions)) await restoreIndexes(table, each)
   const orders = new Map<KeyName, GroupOrder>()
   for (const queue of orderedQueues) orders.set(queue, await readGroupOrder(snapshots, queue))
 

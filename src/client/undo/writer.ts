@@ -30,6 +30,7 @@ const ERRORS_OF_STEP = [
   'permission-denied',
   'lease-not-found',
   'unique-violation',
+  'precondition-failed',
 ] as const
 
 export type WriterHost = {

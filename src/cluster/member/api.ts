@@ -14,6 +14,7 @@ import { Compactor } from './storage/compactor.ts'
 import { compactorHostOf, keepsAll } from './storage/compactor-host.ts'
 import { leaderLossOf } from './groups/leaderless.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
+import { startTableGuarder } from './requests/table-guarder.ts'
 import { startTenantDeleter } from './requests/tenant-deleter.ts'
 import { startIndexBuilder } from './requests/index-builder.ts'
 import { startJobUnpacker } from './requests/job-unpacker.ts'
@@ -80,6 +81,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const admission = createAdmissionHost(member, copy, { quota, keys, users, isOpen: () => !isClosed })
   const forecastHost = createForecastHost(member, copy, ownSize, forQuota)
   const builder = startIndexBuilder(member, replica, (done) => checkRoomForIndex(member, copy, ownSize(), done))
+  const tableGuarder = startTableGuarder(member, replica)
   const tenantDeleter = startTenantDeleter(member, replica, admission)
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
@@ -133,6 +135,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       readiness.recheck()
       unpacker.onLeader()
       builder.onLeader()
+      tableGuarder.onLeader()
       tenantDeleter.onLeader()
     },
     close() {
@@ -146,6 +149,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       jobs.close()
       unpacker.close()
       builder.close()
+      tableGuarder.close()
       tenantDeleter.close()
       stopSweeping()
     },

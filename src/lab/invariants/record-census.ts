@@ -53,6 +53,7 @@ const STORE: Table<typeof recordKindOf> = {
   index: { maxBytes: 256 * 8_192 },
   entry: ownedBy('index', Number.MAX_SAFE_INTEGER),
   stamps: { maxBytes: 256 * 64 * 1_000 },
+  table: { maxBytes: 10_000 * 1_300 },
 }
 
 const REPLICA: Table<typeof kindOfRecord> = {

@@ -71,7 +71,10 @@ export function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId
     leases = crc32(utf8(`${id}:${ttl}:${remaining}`), leases)
     store.leases.visitKeys(id, undefined, 1_000_000, (key) => (leases = crc32(key, leases)))
   })
-  const indexes = JSON.stringify(store.indexes().map(({ id, phase, entryCount }) => [id, phase, entryCount]))
+  const indexes = JSON.stringify([
+    store.indexes().map(({ id, phase, entryCount }) => [id, phase, entryCount]),
+    store.tableGuards.all(),
+  ])
   return { keys, leases, indexes, records: recordsOf(engine, space) }
 }
 

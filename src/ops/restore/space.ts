@@ -1,12 +1,13 @@
 /** Restores one space into a running cluster: observes the destination, asks the planner, and carries out its plan. */
 import { codecs, type Client, type SpaceInfo } from '../../client/index.ts'
-import { EMPTY, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
+import { EMPTY, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { BackupPair, IndexRecord, SpaceSettings } from '../../protocol/wire/index.ts'
+import { isCatalogueKey, type BackupPair, type IndexRecord, type SpaceSettings } from '../../protocol/wire/index.ts'
 import { indexIn } from '../../replication/replica/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
 import {
   followTenantDeletions,
+  isShardedKey,
   isValuesRecord,
   putMissing,
   restoreIndex,
@@ -339,10 +340,19 @@ async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Pro
   const { world, client, output, source, file } = restore
   const missingUsers: string[] = []
   const duplicates: string[] = []
+  const write = async (pairs: readonly BackupPair[]): Promise<void> =>
+    void missingUsers.push(...(await restoreShardedPairs(client, source.name, pairs, duplicates)))
+  const isDeclaration = (pair: BackupPair): boolean =>
+    isShardedKey(pair) && isCatalogueKey(latin1(pair.key.subarray(1)))
+  let declarations = 0
   const read = await restorePairs(world, file, restore.onProgress, async (pairs) => {
-    missingUsers.push(...(await restoreShardedPairs(client, source.name, pairs, duplicates)))
+    const others = pairs.filter((pair) => !isDeclaration(pair))
+    declarations += pairs.length - others.length
+    await write(others)
   })
   rejectIfReplaced(file, read)
+  if (declarations > 0)
+    rejectIfReplaced(file, await readPairs(world, file.path, async (pairs) => write(pairs.filter(isDeclaration))))
   for (const duplicate of duplicates) output.progress(duplicate)
   if (duplicates.length > 0)
     refuse(
@@ -383,15 +393,17 @@ async function restoreStrongValues(restore: SpaceRestore, space: Client): Promis
   if (file.queues.length > 0) await writeOnly(isRestriction)
   // Settings that an application has written meanwhile stay, but not without the pause.
   if (restore.pausesQueues === true) for (const queue of file.backlog) await ensurePaused(space, queue)
-  let [dueKeys, headers] = [0, 0]
+  let [dueKeys, headers, declarations] = [0, 0, 0]
   const isBeingDeleted = followTenantDeletions()
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
     const keys = keysIn(pairs).filter((kv) => !isBeingDeleted(kv))
     dueKeys += keys.filter(isDueKey).length
     headers += keys.filter(isRunHeader).length
-    await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv) && !isRunHeader(kv)))
+    declarations += keys.filter(isOfCatalogue).length
+    await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv) && !isRunHeader(kv) && !isOfCatalogue(kv)))
   })
   rejectIfReplaced(file, read)
+  if (declarations > 0) await writeOnly(isOfCatalogue)
   if (headers > 0) await writeOnly(isRunHeader)
   if (dueKeys > 0) await writeOnly(isDueKey)
   // After the keys, since a constraint would reject duplicates that are older than it. No client creates a table's indexes
@@ -408,6 +420,9 @@ async function ensurePaused(space: Client, { queue, settingsKey, pausedBy }: Fou
       `the queue ${queue} cannot be paused: a client has written other data to ${text(settingsKey)}`,
     )
 }
+
+/** Written after the records, because a declaration turns on checks that older records may fail. */
+const isOfCatalogue = ({ key }: KeyValue): boolean => isCatalogueKey(latin1(key))
 
 const keysIn = (pairs: readonly BackupPair[]): readonly KeyValue[] =>
   pairs.flatMap(({ key, value }) => {

@@ -24,7 +24,7 @@ const REPLAYED = {
 
 /** The levels above the floor. */
 const FEATURES = {
-  /** The applier checks each write of a table's keys. */
+  /** The guards of tables, the tombstones of tenants, and steps of an index's build that skip other tables. */
   guardedTables: 54,
 } as const
 

@@ -18,7 +18,7 @@ export type WarningCode =
   | 'history-shortened'
   | 'limit-near'
   | 'lost-update'
-  | 'migration-duplicate'
+  | 'migration-failed'
   | 'no-thread'
   | 'not-reloaded'
   | 'index-per-tenant'
@@ -92,10 +92,9 @@ export const WARNINGS: Readonly<Record<WarningCode, WarningKind>> = {
       'A transaction function has read a key several times in a row and then written it several times, so only its last write counts.',
     hint: 'If each change should count, read the key again after each.',
   },
-  'migration-duplicate': {
-    meaning:
-      'A migration would give two records one unique value. Reads migrate the second, but it is stored as it was.',
-    hint: 'Change or delete one of them.',
+  'migration-failed': {
+    meaning: 'After `skein.start()`, some records of a table could not be migrated. They stay as they were.',
+    hint: 'Correct the migration, or repair the records that the warning names, and start again.',
   },
   'no-thread': {
     meaning: 'An embedded server runs in the application’s thread, because its own cannot start.',

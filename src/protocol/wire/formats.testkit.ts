@@ -11,6 +11,7 @@ import {
   INDEX_RECORDS,
   INDEX_UNIQUE_COMPARES,
   INDEX_SEARCH_COMPARES,
+  TABLE_GUARDS,
 } from './index-samples.testkit.ts'
 import {
   INDEX_COMMAND,
@@ -20,6 +21,7 @@ import {
   INDEX_SEARCH_COMPARE,
   INDEX_UNIQUE_COMPARE,
 } from './index-service.ts'
+import { TABLE_GUARD } from './table-guard.ts'
 import { SKIP_COMMAND } from './archive.ts'
 import { DROP_RESPONSES } from './sweep-command.ts'
 import {
@@ -452,6 +454,7 @@ export const SAMPLES: readonly Sample[] = [
     one: { term: term(3), id: 7n, maxKeys: 400 },
   }),
   ...samplesOf('index command', INDEX_COMMAND.encode, INDEX_COMMAND.decode, INDEX_COMMANDS),
+  ...samplesOf('table guard', TABLE_GUARD.encode, TABLE_GUARD.decode, TABLE_GUARDS),
   ...samplesOf('index compare', INDEX_COMPARE.encode, INDEX_COMPARE.decode, INDEX_COMPARES),
   ...samplesOf('count guard', INDEX_COUNT_GUARD.encode, INDEX_COUNT_GUARD.decode, INDEX_COUNT_GUARDS),
   ...samplesOf('search compare', INDEX_SEARCH_COMPARE.encode, INDEX_SEARCH_COMPARE.decode, INDEX_SEARCH_COMPARES),

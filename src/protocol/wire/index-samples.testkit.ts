@@ -1,13 +1,24 @@
 /** Samples of the frozen formats of secondary indexes. */
 import fc from 'fast-check'
 import { groupId, logIndex } from '../../platform/base/index.ts'
-import type { IndexCommand, IndexCompare, IndexCountGuard, IndexRecord, IndexSearchCompare } from './index-service.ts'
+import type {
+  GuardCommand,
+  IndexCommand,
+  IndexCompare,
+  IndexCountGuard,
+  IndexRecord,
+  IndexSearchCompare,
+} from './index-service.ts'
 import type { PeerFrame } from './peer-types.ts'
 
 const INDEX = { prefix: Uint8Array.of(116, 47), fields: ['tags[]', 'total.cents'] }
 const INDEX_SIZES = { id: 1, definition: INDEX, hasGarbage: false, entryCount: 2, sizeBytes: 60 }
 
-export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand>> = {
+export const TABLE_GUARDS = { one: { table: 'invoices', perTenant: true, generation: 7, isDropped: false } } as const
+
+export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand | GuardCommand>> = {
+  guard: { type: 'guard', guard: TABLE_GUARDS.one, isOfLeader: true },
+  'step that seeks': { type: 'step', definition: INDEX, hasRoom: true, seeks: true },
   create: { type: 'create', definition: INDEX },
   'create with the high limit': { type: 'create', definition: INDEX, hasHighLimit: true },
   build: { type: 'build', definition: INDEX },

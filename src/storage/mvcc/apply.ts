@@ -2,7 +2,16 @@
  * Applies write requests to the MVCC store of one space. A large request runs in time slices, and `StoreState` holds
  * its progress between turns.
  */
-import { EMPTY, err, failure, invariant, labChecksEnabled, ok, type Result } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  err,
+  failure,
+  invariant,
+  labChecksEnabled,
+  ok,
+  type Failure,
+  type Result,
+} from '../../platform/base/index.ts'
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -15,6 +24,7 @@ import { LEASE_GRANT_RESPONSE } from '../../protocol/etcd/index.ts'
 import type {
   ClockNote,
   FollowEntry,
+  GuardCommand,
   IndexCommand,
   LeaseCheckpoints,
   LeaseExpiry,
@@ -89,7 +99,7 @@ export type MvccOperation =
       readonly reason?: string | undefined
     }
   | { readonly type: 'dropQueue'; readonly request: { readonly name: Uint8Array } }
-  | { readonly type: 'index'; readonly request: IndexCommand }
+  | { readonly type: 'index'; readonly request: IndexCommand | GuardCommand }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
   | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
   /** Revokes expired leases. The caller must have checked that the entry's term is that of the proposing leader. */
@@ -191,7 +201,7 @@ function start(state: StoreState, operation: MvccOperation): Result<ApplyRespons
     case 'put':
       return (isConstrained(state.indexes, operation.request.key) ? putConstrained : put)(state, operation.request)
     case 'deleteRange':
-      return change(state, (write) => write.deleteRange(operation.request))
+      return deleteRange(state, operation.request)
     case 'txn':
       return (operation.isAutomatic === true ? deleteTenantBatch : runEtcdTxn)(state, operation)
     case 'do':
@@ -253,9 +263,19 @@ function finish(state: StoreState, write: Write): void {
   else state.options.onWritten?.(write.changes)
 }
 
+const checkPut = ({ leases, queues }: StoreState, write: Write, request: PutRequest): Failure | undefined =>
+  checkLease(request, leases) ?? checkQueuePut(queues, write, request) ?? write.tableChecks()?.put(request)
+
+function deleteRange(state: StoreState, request: DeleteRangeRequest): Work<Result<ApplyResponse>> {
+  return change(state, function* (write) {
+    const problem = write.tableChecks()?.deletion(request)
+    return problem === undefined ? yield* write.deleteRange(request) : err(problem)
+  })
+}
+
 function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
   const write = begin(state)
-  const problem = checkLease(request, state.leases) ?? checkQueuePut(state.queues, write, request)
+  const problem = checkPut(state, write, request)
   if (problem !== undefined) return err(problem)
   const body = write.put(request)
   if (!body.ok) return body
@@ -265,7 +285,7 @@ function put(state: StoreState, request: PutRequest): Result<ApplyResponse> {
 
 function putConstrained(state: StoreState, request: PutRequest): Work<Result<ApplyResponse>> {
   return change(state, function* (write) {
-    const problem = checkLease(request, state.leases) ?? checkQueuePut(state.queues, write, request)
+    const problem = checkPut(state, write, request)
     const body = problem === undefined ? write.put(request) : err(problem)
     const violation = body.ok ? yield* write.checkUnique([request]) : undefined
     return violation === undefined ? body : err(violation)
@@ -276,7 +296,11 @@ function runEtcdTxn(
   state: StoreState,
   { request, isPrepared = false }: Extract<MvccOperation, { type: 'txn' }>,
 ): Work<Result<ApplyResponse>> {
-  const rules = { ...etcdQueueOps(state.queues), checksUnique: !isPrepared && state.indexes.hasUnique }
+  const rules = {
+    ...etcdQueueOps(state.queues),
+    checksUnique: !isPrepared && state.indexes.hasUnique,
+    checksTables: !isPrepared,
+  }
   return change(state, (write) => runTransaction(write, request, state, state.leases, rules))
 }
 
@@ -301,8 +325,11 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
   return ok({ body: body.value, revision: state.revision })
 }
 
-function* changeIndex(state: StoreState, command: IndexCommand): Work<Result<ApplyResponse>> {
-  const changed = yield* applyIndexCommand(state, command, () => sliceOf(state))
+function* changeIndex(state: StoreState, command: IndexCommand | GuardCommand): Work<Result<ApplyResponse>> {
+  const changed =
+    command.type === 'guard'
+      ? state.tableGuards.apply(command.guard, sliceOf(state).writer)
+      : yield* applyIndexCommand(state, command, () => sliceOf(state))
   return changed.ok ? ok({ body: EMPTY, revision: state.revision }) : changed
 }
 
@@ -339,7 +366,7 @@ function* runQueueTxn(
     ...command,
     beforeHistoryMs: (revision) => beforeHistoryMs(state.notes, state, revision),
   })
-  const rules = { ...ops, withCounts, checksUnique: state.indexes.hasUnique }
+  const rules = { ...ops, withCounts, checksUnique: state.indexes.hasUnique, checksTables: true }
   return yield* change(state, (write) => runTransaction(write, request, state, leases, rules))
 }
 

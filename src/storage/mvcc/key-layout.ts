@@ -21,12 +21,13 @@
  *     index:    id u32                                          -> a secondary index, see protocol/wire/index-service.ts
  *     entry:    index id u32, see indexes/stored-entries.ts     -> nothing, the user key, or a posting block
  *     stamps:   index id u32, page u8                           -> see indexes/change-stamps.ts
+ *     table:    a table's escaped name                          -> see protocol/wire/table-guard.ts
  *
  * The newest version's record key has no revision, so a read or write of one key takes one lookup. Superseded versions
  * follow, newest first, because their revisions are inverted. 0x00 in a user key is escaped as 0x00 0xff; with the
  * terminator 0x00 0x01 this preserves key order. Numbers are big-endian.
  */
-import { readU32, readU53, writeU32, writeU53, type SpaceId } from '../../platform/base/index.ts'
+import { fromLatin1, readU32, readU53, writeU32, writeU53, type SpaceId } from '../../platform/base/index.ts'
 
 /** Maximum key length after escaping (a zero byte takes two): lmdb's key limit minus the record overhead. */
 export const MAX_KEY_BYTES: number = 1900
@@ -48,6 +49,7 @@ const KIND = {
   index: 13,
   entry: 14,
   stamps: 15,
+  table: 16,
 } as const
 const KIND_NAMES: ReadonlyMap<number | undefined, keyof typeof KIND> = new Map(
   (Object.keys(KIND) as (keyof typeof KIND)[]).map((kind) => [KIND[kind], kind]),
@@ -323,6 +325,13 @@ export function readyKey(space: SpaceId, queue: number, list: number, restBytes:
 export function indexKey(space: SpaceId, kind: 'index' | 'entry' | 'stamps', id: number): Uint8Array {
   const record = head(space, KIND[kind], HEAD_BYTES + 4)
   writeU32(record, HEAD_BYTES, id)
+  return record
+}
+
+/** Record key of a table's guard. `table` is in Latin-1. */
+export function tableGuardKey(space: SpaceId, table: string): Uint8Array {
+  const record = head(space, KIND.table, HEAD_BYTES + table.length)
+  record.set(fromLatin1(table), HEAD_BYTES)
   return record
 }
 

@@ -33,14 +33,14 @@ const hasOnlyRanges = ({ compare, success }: TxnRequest): boolean =>
   compare.length === 0 && success.every((op) => op.type === 'range' || (op.type === 'txn' && hasOnlyRanges(op.txn)))
 
 export function openReadOnly(
-  { reader, space, creationIndexes, deadIntervals, indexes, queues: unread }: StoreContext,
+  { reader, space, creationIndexes, deadIntervals, indexes, tableGuards, queues: unread }: StoreContext,
   store: RevisionView,
   request: TxnRequest,
   isWhole: () => boolean,
 ): RangeCursor {
   // Opening a queue index costs more than reading a key.
   const queues = hasOnlyRanges(request) ? unread : new QueueIndex(reader, space)
-  const parts = { reader, space, creationIndexes, deadIntervals, indexes, queues }
+  const parts = { reader, space, creationIndexes, deadIntervals, indexes, tableGuards, queues }
   const slice = { writer: READ_ONLY_WRITER, left: 0 }
   let restarts = 0
   let view!: RevisionView

@@ -230,10 +230,10 @@ test('matching a key does not examine watchers of other prefixes', () => {
 })
 
 test('record kinds keep the numbers that released versions wrote', () => {
-  const kinds = Array.from({ length: 16 }, (_, i) => recordKindOf(Uint8Array.of(0x10, 0, 0, i + 1)))
+  const kinds = Array.from({ length: 17 }, (_, i) => recordKindOf(Uint8Array.of(0x10, 0, 0, i + 1)))
   assert.equal(
     kinds.join(' '),
-    'meta replica revision version lease attached leases queue ready time user holder index entry stamps ',
+    'meta replica revision version lease attached leases queue ready time user holder index entry stamps table ',
   )
   assert.deepEqual(newestKey(spaceId(258), utf8('a\0')), Uint8Array.of(0x10, 1, 2, 4, 0x61, 0, 0xff, 0, 1))
 })

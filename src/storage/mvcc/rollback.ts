@@ -22,6 +22,7 @@ import {
   unfinishedKey,
 } from './key-layout.ts'
 import type { QueueIndex } from './queue/queue-index.ts'
+import type { TableGuards } from './tables/guards.ts'
 import { CHANGE_STEPS, type Slice } from './time-slice.ts'
 import { storedLease, storedMain, storedSub } from './version-encoding.ts'
 import { supersededAt } from './versions.ts'
@@ -32,6 +33,7 @@ export type StoreContext = {
   readonly space: SpaceId
   readonly queues: QueueIndex
   readonly indexes: FieldIndexes
+  readonly tableGuards: TableGuards
   readonly creationIndexes: CreationIndexes
   readonly deadIntervals: DeadIntervals
 }

@@ -43,6 +43,8 @@ export type QueueOps = {
   readonly withCounts?: boolean
   /** Whether its puts are checked against unique indexes. */
   readonly checksUnique?: boolean
+  /** Whether its writes are checked against the guards of tables. */
+  readonly checksTables?: boolean
 }
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
@@ -67,6 +69,9 @@ export function* runTransaction(
     op.type === 'put' ? queues.checkPut?.(write, op.put) : undefined,
   )
   if (intrusion !== undefined) return err(intrusion)
+  const tables = queues.checksTables === true ? write.tableChecks() : undefined
+  const forbidden = tables && findProblem(decided.value, (op) => tables.operation(op))
+  if (forbidden !== undefined) return err(forbidden)
   if (queues.checksUnique !== true) return body
   const violation = yield* write.checkUnique(putsOf(decided.value))
   return violation === undefined ? body : err(violation)

@@ -10,7 +10,7 @@ export type Break = {
   readonly changelog: string
 }
 
-export const BREAKS: readonly Break[] = []
+export const BREAKS: readonly Break[] = [{ line: /\.migrate\(/, changelog: '`table.migrate` is refused' }]
 
 /** Copies them, unchanged, from Git history. */
 export function extractManual(directory: string): void {

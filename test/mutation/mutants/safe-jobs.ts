@@ -77,7 +77,7 @@ export const SAFE_JOB_MUTANTS: readonly Mutant[] = [
   mutant(
     'queue-guard-skips-lone-put',
     'a put outside a transaction stores a record among the jobs of a queue',
-    [APPLY, ' ?? checkQueuePut(state.queues, write, request)\n  if (problem', '\n  if (problem'],
+    [APPLY, ' ?? checkQueuePut(queues, write, request)', ' ?? (queues && undefined)'],
     {
       file: 'src/lab/scenarios/mixed/queue-intruders.long.test.ts',
       name: 'no record gets among the jobs of a queue that a worker has used',

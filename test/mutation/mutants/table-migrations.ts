@@ -26,12 +26,6 @@ export const TABLE_MIGRATION_MUTANTS: readonly Mutant[] = [
     test: READS,
   },
   {
-    name: 'stamp-newer-than-the-read',
-    bug: 'a transaction stamps a record with a migration that was declared after its read',
-    edits: edit('table-version.ts', 'Math.min(version, this.number)', 'version'),
-    test: { file: SHORT, name: 'an edit that began before the declaration does not pass for migrated' },
-  },
-  {
     name: 'lagging-record-evaluated-twice',
     bug: 'the servers also evaluate a lagging record, by its old fields',
     edits: edit('lagging.ts', '[...conditions, hasReached(needed)]', 'conditions'),
@@ -52,7 +46,7 @@ export const TABLE_MIGRATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'migrations-in-any-order',
     bug: 'two releases give one stamp different meanings',
-    edits: edit('declarations.ts', 'if (at < 0) return migrations', 'if (at < known.length) return migrations'),
+    edits: edit('declare.ts', 'if (at < 0) return migrations', 'if (at < known.length) return migrations'),
     test: { file: SHORT, name: 'releases declare the same migrations in the same order' },
   },
 ]

@@ -104,9 +104,9 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
     bug: 'a client that has lost the race for a declaration takes its own for stored',
     edits: [
       {
-        file: `${CLIENT}/declarations.ts`,
-        text: 'deadline.limits())).succeeded',
-        replacement: 'deadline.limits())).revision > 0',
+        file: `${CLIENT}/declare.ts`,
+        text: 'if (!succeeded) return CONFLICT',
+        replacement: 'if (!succeeded && revision < 0) return CONFLICT',
       },
     ],
     test: DECLARING,
@@ -115,7 +115,7 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
     name: 'table-insert-replaces',
     bug: 'an insertion has no guard',
     edits: [
-      { file: 'src/client/keys/table-guards.ts', text: '...insertions,', replacement: '...insertions.slice(1),' },
+      { file: 'src/client/keys/table-guards.ts', text: '...insertions]', replacement: '...insertions.slice(1)]' },
     ],
     test: COMMITS,
   },
@@ -204,9 +204,9 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
     bug: 'a write ignores the mark of its tenant',
     edits: [
       {
-        file: 'src/client/keys/table-guards.ts',
-        text: 'abortIfExists(fromLatin1(mark), error)',
-        replacement: 'abortIfExists(fromLatin1(`${mark}0`), error)',
+        file: 'src/storage/mvcc/tables/write-checks.ts',
+        text: 'fromLatin1(deletionMarkOf(tenant))',
+        replacement: 'fromLatin1(`${deletionMarkOf(tenant)}0`)',
       },
     ],
     test: DELETION,

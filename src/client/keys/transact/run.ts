@@ -18,6 +18,8 @@ import { isCountedByServers, plansOf } from '../indexes/selection.ts'
 import { countQuery, queryPartsOf, readQuery, type QueryParts } from '../indexes/transact-queries.ts'
 import type { Query } from '../indexes/types.ts'
 import { keysAfter } from '../view-pages.ts'
+import type { ExpiringPut } from '../expiring-puts.ts'
+import { writtenBack } from '../table-guards.ts'
 import { contains, spanOf, type KeySpan } from '../footprint.ts'
 import type { Naming, ViewRange } from '../operations.ts'
 import { checkOperations, isOperation, isUncommitted, type Operation } from '../transaction.ts'
@@ -59,7 +61,7 @@ export class Run {
   readonly #queried = new Set<string>()
   readonly #accesses = new Map<string, KeyAccess>()
   /** For the keys that were read through a schema. */
-  readonly #writeBacks = new Map<string, (next: Uint8Array) => Uint8Array>()
+  readonly #writeBacks = new Map<string, (put: ExpiringPut) => ExpiringPut>()
   /** Each rejects if an inserted id exists. */
   readonly #insertions: Promise<void>[] = []
   readonly #space: string
@@ -212,7 +214,7 @@ export class Run {
     modRevision: number,
     value: Uint8Array,
   ): T {
-    if (writeBack !== undefined) this.#writeBacks.set(latin1(key), (next) => writeBack(key, value, next))
+    if (writeBack !== undefined) this.#writeBacks.set(latin1(key), (put) => writtenBack(put, value, writeBack))
     return decodeValue(codec, key, modRevision, value)
   }
 

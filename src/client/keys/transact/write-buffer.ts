@@ -43,11 +43,10 @@ export class WriteBuffer {
     return write?.put && latin1(write.key)
   }
 
-  /** Changes the value that a key is to get. */
-  amend(name: string, change: (value: Uint8Array) => Uint8Array): void {
+  /** Changes the put of a key. */
+  amend(name: string, change: (put: ExpiringPut) => ExpiringPut): void {
     const write = this.keys.get(name)
-    if (write?.put !== undefined)
-      this.keys.set(name, { ...write, put: { ...write.put, value: change(write.put.value) } })
+    if (write?.put !== undefined) this.keys.set(name, { ...write, put: change(write.put) })
   }
 
   /** The run's own write of this key, if any. */
@@ -162,7 +161,11 @@ function withKeptTtl(write: KeyWrite, keptTtls: ReadonlySet<string>): KeyWrite {
 function combine(earlier: KeyWrite, later: KeyWrite): KeyWrite {
   const { put, keepsTtl } = later
   if (put === undefined || !(keepsTtl || put.ignoreLease)) return later
-  if (earlier.put !== undefined) return { ...earlier, put: { ...earlier.put, value: put.value } }
+  if (earlier.put !== undefined) {
+    // The later put's symbols describe its value, such as what a table's migrations start from.
+    const [{ ttlSeconds: _, ...own }, { lease, ignoreLease, ttlSeconds }] = [put, earlier.put]
+    return { ...earlier, put: { ...own, lease, ignoreLease, ...(ttlSeconds !== undefined && { ttlSeconds }) } }
+  }
   if (put.ignoreLease)
     refuse('invalid-request', `ignoreLease needs the key ${excerpt(text(put.key))}, which the function has deleted`)
   return { ...later, keepsTtl: false }

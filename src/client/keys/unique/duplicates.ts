@@ -8,6 +8,7 @@ import {
   entriesOfRecord,
   MAX_PAGE_RECORDS,
   parseIndexedRecord,
+  scopedKeyOf,
 } from '../../../protocol/wire/index.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { IndexRequests, IndexResult } from '../indexes/index-requests.ts'
@@ -17,12 +18,13 @@ import { entriesWith } from './guards.ts'
 
 const MAX_NAMED = { values: 20, keys: 5 } as const
 
-/** Rejects with `unique-violation`, which names the records. */
-export async function checkForDuplicates(
+/** The keys that share a value, for up to `most` values. A constraint without a partition covers all tenants. */
+export async function findDuplicates(
   requests: Pick<IndexRequests, 'query'>,
   constraint: Constraint,
   limits: CallOptions,
-): Promise<void> {
+  most: number,
+): Promise<readonly (readonly string[])[]> {
   const query = async (interval: EntryInterval, limit: number): Promise<IndexResult> => {
     const read = { ...interval, limit, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
     return requests.query(constraint.definition, read, limits)
@@ -31,8 +33,18 @@ export async function checkForDuplicates(
   for await (const head of repeatedHeads(constraint, query)) {
     // The scan has no single revision, so a value may only have moved to another record.
     const { kvs } = await query(entriesWith(head), MAX_NAMED.keys)
-    if (kvs.length > 1 && groups.push(kvs.map(({ key }) => text(key))) === MAX_NAMED.values) break
+    if (kvs.length > 1 && groups.push(kvs.map(({ key }) => text(key))) === most) break
   }
+  return groups
+}
+
+/** Rejects with `unique-violation`, which names the records. */
+export async function checkForDuplicates(
+  requests: Pick<IndexRequests, 'query'>,
+  constraint: Constraint,
+  limits: CallOptions,
+): Promise<void> {
+  const groups = await findDuplicates(requests, constraint, limits, MAX_NAMED.values)
   if (groups.length === 0) return
   const field = fieldNamesOf(constraint)
   const named = groups.map((keys) => keys.map((key) => excerpt(key)).join(' and ')).join('; ')
@@ -60,11 +72,17 @@ async function* repeatedHeads(
       if (entry === undefined) continue
       rest = entriesAfter(rest, entry, false)
       const head = entry.slice(0, entry.length - keyInEntry(constraint, kv.key).length)
-      if (head === previous && head !== reported && headsOf(constraint, record).includes(head)) yield (reported = head)
+      if (head === previous && head !== reported && headsOf(inPartitionOf(constraint, kv), record).includes(head))
+        yield (reported = head)
       previous = head
     }
     more = page.more
   }
+}
+
+function inPartitionOf(constraint: Constraint, { key }: KeyValue): Constraint {
+  const partition = scopedKeyOf(constraint.layout, latin1(key))?.partition ?? ''
+  return partition === '' ? constraint : { ...constraint, definition: { ...constraint.definition, partition } }
 }
 
 /** A record with an array appears once for each element. */

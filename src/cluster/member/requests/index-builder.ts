@@ -2,7 +2,7 @@
  * The leader builds and upgrades indexes, and removes the entries of dropped ones, one bounded log command at a time. The progress is
  * replicated state, so the next leader resumes.
  */
-import { ok } from '../../../platform/base/index.ts'
+import { LEVELS, ok } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { INDEX_COMMAND, type IndexCommand, type IndexRecord } from '../../../protocol/wire/index.ts'
 import { needsSteps, needsUpgrade, type Replica } from '../../../replication/replica/index.ts'
@@ -20,7 +20,7 @@ export type IndexBuilder = {
 }
 
 export function startIndexBuilder(
-  { world: { clock }, settings, tasks }: MemberState,
+  { world: { clock }, settings, tasks, levels }: MemberState,
   replica: Replica,
   checkRoom: (done: (hasRoom: boolean) => void) => void,
 ): IndexBuilder {
@@ -54,7 +54,8 @@ export function startIndexBuilder(
     // Round-robin, so that a small index does not wait for a large one.
     const index = unbuilt[stepCount++ % unbuilt.length]
     if (index === undefined) return ended(ok(), LEVEL_POLL_MS)
-    return checkRoom((hasRoom) => propose({ type: 'step', definition: index.definition, hasRoom }))
+    const seeks = levels.current >= LEVELS.guardedTables && ({ seeks: true } as const)
+    return checkRoom((hasRoom) => propose({ type: 'step', definition: index.definition, hasRoom, ...seeks }))
   }
 
   const start = (): void => {

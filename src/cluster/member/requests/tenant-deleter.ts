@@ -1,5 +1,5 @@
 /** The leader deletes the records of tenants that are marked as being deleted, one small transaction at a time. */
-import { err, ok } from '../../../platform/base/index.ts'
+import { err, LEVELS, ok } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { TXN_REQUEST } from '../../../protocol/etcd/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
@@ -20,7 +20,7 @@ export type TenantDeleter = {
 }
 
 export function startTenantDeleter(
-  { world: { clock }, settings, tasks, storageGuard }: MemberState,
+  { world: { clock }, settings, tasks, levels, storageGuard }: MemberState,
   replica: Replica,
   space: DeletingSpace,
 ): TenantDeleter {
@@ -68,7 +68,8 @@ export function startTenantDeleter(
     if (!hasWork()) return stop()
     if (replica.refusalOfClients() !== undefined) return ended(ok(), POLL_MS)
     const tenants = replica.store.deletedTenants
-    if (planning?.tenants !== tenants) planning = { tenants, work: tenants.nextBatch(maxKeys) }
+    if (planning?.tenants !== tenants)
+      planning = { tenants, work: tenants.nextBatch(maxKeys, levels.current >= LEVELS.guardedTables) }
     const { done, value: batch } = planning.work.next()
     if (done === true) planning = undefined
     return batch === undefined ? ended(ok(), 0) : admit(batch, ended)

@@ -102,6 +102,7 @@ function freedBy(operation: RequestOp): readonly DeletionTarget[] {
 function indexEffectOf(host: NetEffectHost, bytes: Uint8Array): NetEffect {
   const command = INDEX_COMMAND.decode(bytes)
   if (!command.ok) return 'unknown'
+  if (command.value.type === 'guard') return 'adds-nothing'
   const { type, definition } = command.value
   if (type === 'constrain') return 'adds-nothing'
   const phase = host.findIndex(definition)?.phase.type

@@ -1,7 +1,7 @@
 /**
  * Tenants move money between the accounts of a table, and are deleted and opened again. A tenant has all its accounts with
  * their whole sum, or none (`table-sum`, TABLE-10 and TABLE-15). A query has the same result with an index as without one
- * (`table-index`, TABLE-9). A deleted tenant leaves no key (`table-leftover`). A newer release migrates the accounts
+ * (`table-index`, TABLE-9). A deleted tenant leaves no record (`table-leftover`). A newer release migrates the accounts
  * while the older one keeps writing them, and its queries see every account migrated (`table-migration`, TABLE-20).
  */
 import { gte, type Client, type PerTenantTable } from '../../../client/index.ts'
@@ -86,9 +86,11 @@ async function compare({ client, integer }: OperationContext, tenant: string, st
 
 /** A new instance of the newer release starts, and queries the migrated field at once. */
 async function migrate(client: Client, { stage, tally }: TablesState, timeoutMs: number | undefined): Promise<void> {
-  const purses = client.table<Purse & { readonly debt: number }>('purses', { perTenant: true })
-  const options = { fields: ['debt'], ...(timeoutMs !== undefined && { timeoutMs }) }
-  const migrating = purses.migrate('debt', options, (old: Purse) => ({ ...old, debt: 1 - old.balance }))
+  const purses = client.table<Purse & { readonly debt: number }>('purses', {
+    perTenant: true,
+    migrations: [{ name: 'debt', fields: ['debt'], up: (old) => ({ ...old, debt: 1 - old.balance }) }],
+  })
+  const migrating = purses.migrated(timeoutMs === undefined ? {} : { timeoutMs })
   const reporting = purses.acrossTenants().aggregate({ by: ['tenant'], sum: ['debt'] })
   const [groups] = await Promise.all([reporting, migrating])
   for (const { tenant, count, sum } of groups)
@@ -115,9 +117,10 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
       await Promise.all([deleting, turn.sleep(turn.integer(2, 20)).then(async () => report(turn.client, state))])
       state.tally.deletions++
     } catch (error) {
-      // The tenant is being deleted.
+      // The tenant is deleted, or is being deleted.
       if (!hasCode(error, 'precondition-failed')) throw error
       state.tally.refusals++
+      await turn.client.tenant(tenant).reopen({ timeoutMs: 2_000 })
     }
     return undefined
   },
@@ -127,7 +130,7 @@ const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
     await report(client, state)
     const leaving = client.tenant(TENANTS[0])
     await leaving.delete()
-    const { count } = await client.range({ prefix: leaving.prefix, countOnly: true })
+    const { count } = await client.range({ prefix: `${leaving.prefix}~`, countOnly: true })
     if (count > 0) state.stage.problems.push(`table-leftover: a deleted tenant has ${count} keys`)
   },
   check: () => [],

@@ -47,7 +47,8 @@ export async function exportTables({ tables, tenant, format, to }: TableExport):
   if (format === 'sqlite') loadSqlite()
   const sources = tables.map((table) => table.source(tenant))
   const paths = to.type === 'path' ? preparePaths(tables, format, to) : []
-  return withPagesAtOnce(sources, async (allPages) => {
+  // JSON lines keep the stamps, so an import of them is migrated later.
+  return withPagesAtOnce(sources, { needsMigrated: format !== 'jsonl' }, async (allPages) => {
     const exported: ExportedTable[] = []
     for (const [at, { declaration }] of tables.entries()) {
       const keyFields = declaration.perTenant && tenant === undefined ? ['tenant', 'id'] : ['id']

@@ -3,9 +3,25 @@
  * against the state it reads. Follows etcd 3.5, which unlike 3.4 also checks nested transactions and lease keys.
  * Source: etcd 3.5 `server/etcdserver/apply_auth.go`.
  */
-import { concatBytes, err, failure, ok, text, utf8, type Failure, type Result } from '../../../platform/base/index.ts'
+import {
+  concatBytes,
+  EMPTY,
+  err,
+  failure,
+  ok,
+  text,
+  utf8,
+  type Failure,
+  type Result,
+} from '../../../platform/base/index.ts'
 import type { Leases } from '../../../storage/mvcc/index.ts'
-import { indexedKeys, isPinLeaseId, type CommandUser, type UserRecord } from '../../../protocol/wire/index.ts'
+import {
+  indexedKeys,
+  isLeaderCommand,
+  isPinLeaseId,
+  type CommandUser,
+  type UserRecord,
+} from '../../../protocol/wire/index.ts'
 import { isReadOnlyAction, PACKED_ACTION } from '../../../protocol/etcd/index.ts'
 import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { Auth } from './auth.ts'
@@ -42,8 +58,8 @@ export function authorizeWrite(
     case 'leaseRevoke':
       return withPrincipal(state, user, (principal) => authorizeLease(principal, operation.request.id, 'write'))
     case 'index': {
-      if (operation.request.type === 'step' || operation.request.type === 'upgrade') return undefined
-      const keys = indexedKeys(operation.request.definition.prefix)
+      if (isLeaderCommand(operation.request)) return undefined
+      const keys = indexedKeys(operation.request.type === 'guard' ? EMPTY : operation.request.definition.prefix)
       return withPrincipal(
         state,
         user,

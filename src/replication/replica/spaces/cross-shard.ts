@@ -63,7 +63,7 @@ export function applyShardStep(
   const valid = 'request' in step ? validateTxn(step.request) : ok()
   if (!valid.ok) return valid
   for (const op of 'request' in step ? step.request.success : []) {
-    const problem = op.type === 'put' ? store.checkAddsNoValue(op.put) : undefined
+    const problem = store.checkPrepared(op)
     if (problem !== undefined) return err(problem)
   }
   const { outcome, effects } = transition(

@@ -10,6 +10,7 @@ import {
   covers,
   decodeShardBounds,
   encodeShardBounds,
+  isLeaderCommand,
   keysOfTransaction,
   rejectCrossPartition,
   intersectBounds,
@@ -38,8 +39,7 @@ export function checkWriteInShard(shard: ShardKeys, operation: Operation): Failu
   const { type } = operation
   if (type === 'index') {
     // A child builds what it has inherited while it is still receiving keys.
-    const isOfLeader = operation.request.type === 'step' || operation.request.type === 'upgrade'
-    return isOfLeader ? undefined : checkShardOpen(shard.splits)
+    return isLeaderCommand(operation.request) ? undefined : checkShardOpen(shard.splits)
   }
   if (type === 'crossShard')
     return checkOwnsKeys(shard, 'request' in operation.request ? keysOfTransaction(operation.request.request) : [])

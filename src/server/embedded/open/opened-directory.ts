@@ -24,6 +24,7 @@ import { CallsInFlight, shutDown, type ShutdownSteps } from './shutdown.ts'
 import { StartHooks } from './start-hooks.ts'
 import { finalErrorOf, hasBegunToStop, holdsProcess, INITIAL, isStandby, stoppedError, transition } from './state.ts'
 import type { Effect, Event, State } from './state.ts'
+import { TableSetUps } from './table-set-ups.ts'
 import { whyUnready } from './why-unready.ts'
 
 const SLOW_START_MS = 15_000
@@ -50,6 +51,7 @@ export class OpenedDirectory {
   readonly #clients = new Map<object, Client>()
   readonly #startHooks: StartHooks
   readonly #drainHooks: Hooks
+  readonly #tables: TableSetUps
   /** The handles that are neither released nor replaced by a hot reload, oldest first. */
   readonly #handles = new Set<Opening>()
   /** Those whose caller needs the server to stay. */
@@ -95,6 +97,7 @@ export class OpenedDirectory {
     this.#gate = new Gate(host.runtime, links, this.#address)
     this.#startHooks = new StartHooks(async (steps) => this.#setUp(steps), host.runtime.warn)
     this.#drainHooks = new Hooks('onDrain')
+    this.#tables = new TableSetUps(this.#stopping.signal, host.runtime.warn)
   }
 
   get signal(): AbortSignal {
@@ -145,10 +148,11 @@ export class OpenedDirectory {
         async (space, metadata) => this.currentLink?.openLocalStore?.(space, metadata),
       )
       const onCall = (report: CallReport): void => this.#listeners.onCall?.(report)
-      const bound = boundToOpenedStore(
-        typeof options.onCall === 'function' ? { ...options, onCall } : options,
-        this.#calls,
-      )
+      const bound = boundToOpenedStore(typeof options.onCall === 'function' ? { ...options, onCall } : options, {
+        onCallBegin: () => this.#calls.onCallBegin(),
+        onCallEnd: () => this.#calls.onCallEnd(),
+        onTable: this.#tables.add,
+      })
       const onFailed = ({ message }: Error): void => this.#warn(`the client has failed, and is closed: ${message}`)
       return connectThrough((world) => this.#gate.networkOf(world), bound, onFailed)
     })
@@ -358,7 +362,7 @@ export class OpenedDirectory {
       const { onStarted } = await this.link()
       onStarted?.()
       await this.#gate.open()
-      await this.#setUp(async () => undefined)
+      await this.#setUp(async () => this.#tables.declare())
       await this.#startHooks.run(this.#startHooks.hooks.all)
       this.signal.throwIfAborted()
       for (const deferred of this.#deferred) {
@@ -366,6 +370,7 @@ export class OpenedDirectory {
         this.#deferred.delete(deferred)
       }
       this.#dispatch({ type: 'start-succeeded' })
+      this.#tables.migrate()
     } catch (error) {
       this.#dispatch({ type: 'start-failed', error, handsBack: handsOver })
       if (isResumed && !this.signal.aborted) this.#warn(this.#whyUnready())

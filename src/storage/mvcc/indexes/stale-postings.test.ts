@@ -20,7 +20,7 @@ const markOf = (tenant: string): RequestOp => putOp(`~${tenant}/~`, DELETION_MAR
 const operationOf = ({ request }: DeletionBatch): MvccOperation => ({ type: 'txn', request, isAutomatic: true })
 
 function nextBatch({ store }: IndexedReplica, maxKeys: number): DeletionBatch | undefined {
-  for (const work = store.deletedTenants.nextBatch(maxKeys); ;) {
+  for (const work = store.deletedTenants.nextBatch(maxKeys, false); ;) {
     const step = work.next()
     if (step.done === true) return step.value
   }

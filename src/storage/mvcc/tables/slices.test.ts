@@ -62,7 +62,7 @@ test('a query answers for its first revision, while records change and its index
 })
 
 function nextBatch({ store }: IndexedReplica, maxKeys: number = 2): DeletionBatch | undefined {
-  for (const work = store.deletedTenants.nextBatch(maxKeys); ;) {
+  for (const work = store.deletedTenants.nextBatch(maxKeys, false); ;) {
     const step = work.next()
     if (step.done === true) return step.value
   }

@@ -24,8 +24,11 @@ const migrated = new WeakMap<Client, Accounts>()
 async function newerOf(client: Client): Promise<Accounts> {
   const known = migrated.get(client)
   if (known !== undefined) return known
-  const table = olderOf(client)
-  await table.migrate<Account>('add-cents', { fields: ['cents'] }, (old) => ({ ...old, cents: old.euros * 100 }))
+  const table = client.table<Account>('accounts', {
+    perTenant: true,
+    migrations: [{ name: 'add-cents', fields: ['cents'], up: (old) => ({ ...old, cents: old.euros * 100 }) }],
+  })
+  await table.migrated()
   migrated.set(client, table)
   return table
 }
