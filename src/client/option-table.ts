@@ -391,7 +391,7 @@ const MAINTENANCE: OptionTable<Client['maintenance']> = {
   follow: [1, CALL, 'rejects'],
   restore: [1, CALL, 'rejects'],
   defragment: [1, CALL],
-  erase: [1, CALL],
+  erase: [2, CALL],
   hashKv: [2, CALL, 'rejects'],
 }
 const DEAD: OptionTable<JobQueue<unknown>['dead']> = {

@@ -64,6 +64,26 @@ test('reclaim fails while an undo pins the deleted values', { skip: missing('ope
   assert.deepEqual(filesWith(directory, SECRET), [])
 })
 
+test('reclaim erases the content of a deleted inline object on every server', async (t) => {
+  const cluster = await startCluster(3)
+  const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
+  t.after(async () => {
+    client.close()
+    await cluster.close()
+  })
+  await allListed(cluster.endpoints)
+  await client.buckets.create('files')
+  const bucket = client.bucket('files')
+  for (const name of ['deleted', 'replaced']) await bucket.put(name, SECRET)
+  await bucket.delete('deleted')
+  await bucket.put('replaced', KEPT)
+  assert.notDeepEqual(filesWith(cluster.directory, SECRET), [])
+  const reclaimed = await skein(['reclaim', '--space', 'default', '--endpoints', cluster.endpoints.join()])
+  assert.equal(reclaimed.code, 0, reclaimed.stderr)
+  assert.deepEqual(filesWith(cluster.directory, SECRET), [])
+  assert.notDeepEqual(filesWith(cluster.directory, KEPT), [])
+})
+
 const stop = async (running: RunningServer): Promise<void> => new Promise((resolve) => running.stop(resolve))
 
 /** Restarts the last server. An isolated one dials no peer, and listens where only the caller finds it. */

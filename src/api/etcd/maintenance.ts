@@ -144,7 +144,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   const defragment: UnaryHandler = (bytes, call) => {
     const request = ERASURE_REQUEST.decode(bytes)
     const reportsErasure = request.ok && request.value.reportsErasure
-    requests.defragment((result) => {
+    requests.defragment({ erasesObjects: request.ok && request.value.erasesObjects }, (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       // As in etcd, the Defragment response has no header.
       return call.respond([ERASURE_RESPONSE.encode(reportsErasure ? { erasure: result.value } : {})])

@@ -33,14 +33,17 @@ export async function defragmentEach(
   addresses: readonly string[],
   timeoutMs: number,
   output: Output,
-  onErased?: (address: string, erasure: Erasure | undefined) => void,
+  erasing?: {
+    readonly erasesObjects: boolean
+    readonly onErased: (address: string, erasure: Erasure | undefined) => void
+  },
 ): Promise<number> {
   let code: number = EXIT.ok
   for (const address of addresses) {
     try {
       const { dbSize: before } = await client.status(address)
-      const erasure = await client.maintenance.erase(address, { timeoutMs })
-      onErased?.(address, erasure)
+      const erasure = await client.maintenance.erase(address, erasing?.erasesObjects, { timeoutMs })
+      erasing?.onErased(address, erasure)
       const { dbSize: after } = await client.status(address)
       if (output.json) output.object({ event: 'defragmented', endpoint: address, before, after })
       else output.print(`Finished defragmenting ${address}: ${before} bytes, now ${after}`)

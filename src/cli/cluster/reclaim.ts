@@ -5,7 +5,13 @@
 import { readFreeQuota, type Client } from '../../client/index.ts'
 import { formatSize } from '../../ops/health/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import { describePin, isPinLeaseId, pinnedRevision, type Erasure } from '../../protocol/wire/index.ts'
+import {
+  describePin,
+  isPinLeaseId,
+  OBJECT_METADATA_SPACE,
+  pinnedRevision,
+  type Erasure,
+} from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import type { Command } from '../command.ts'
 import { commandName } from '../command-name.ts'
@@ -29,7 +35,7 @@ export const RECLAIM_COMMAND: Command = {
     'Delete data first. This checks that enough would be free, compacts the space, defragments every server, and disarms the NOSPACE alarm.',
     'It discards the space’s history, except what a running undo pins: earlier changes can no longer be undone, read or watched.',
     'Exits with 1 if a server could not be defragmented, or if less than a sixteenth of a space’s quota would be free. That space keeps its history and its alarm.',
-    'With --space, it also exits with 1 unless every server has erased that history from its files. Cached responses can hold values too: a second run after 25 minutes erases those.',
+    'With --space, it also erases the inline content of deleted objects, and exits with 1 unless every server has erased both from its files. Cached responses can hold values too: a second run after 25 minutes erases those.',
   ],
   examples: ['reclaim', 'reclaim --space orders'],
   run(parsed, output) {
@@ -53,6 +59,7 @@ const spaceOf = (client: Client, name: string): Client => (name === 'default' ? 
 async function reclaim(client: Client, session: CommandSession, parsed: Parsed, output: Output): Promise<number> {
   const timeoutMs = session.options.timeoutMs ?? DEFRAG_TIMEOUT_MS
   const named = parsed.text('space')
+  const erasesObjects = named !== undefined
   let code: number = EXIT.ok
   // A space without a quorum must not keep the others from accepting writes again.
   const forEachSpace = async (names: readonly string[], step: (name: string) => Promise<void>): Promise<void> => {
@@ -82,12 +89,12 @@ async function reclaim(client: Client, session: CommandSession, parsed: Parsed, 
       if (erasure === undefined)
         return output.progress(`skein: ${address} reports no erasure, so its WAL may keep deleted values`)
       for (const [name, { revision }] of compactions) {
-        const reason = whyNotErased(erasure, name, revision)
+        const reason = whyNotErased(erasure, name, revision) ?? (erasesObjects ? whyObjectsRemain(erasure) : undefined)
         if (reason !== undefined) remains.get(name)?.push(`${address} ${reason}`)
       }
     }
     for (const address of addresses) await catchUp(session, address, names)
-    code = Math.max(code, await defragmentEach(client, addresses, timeoutMs, output, onErased))
+    code = Math.max(code, await defragmentEach(client, addresses, timeoutMs, output, { erasesObjects, onErased }))
     await forEachSpace(names, async (name) => {
       const reasons = remains.get(name) ?? []
       reportRemains(name, reasons, output)
@@ -131,6 +138,16 @@ function whyNotErased({ isLogPurged, replicas }: Erasure, name: string, revision
   const replica = replicas.find(({ space }) => space === name)
   if (replica === undefined || replica.removedRevision >= revision) return undefined
   return replica.compactedRevision < revision ? 'lags, and has not applied the compaction' : 'is still removing it'
+}
+
+function whyObjectsRemain({ replicas, objectRevision }: Erasure): string | undefined {
+  const replica = replicas.find(({ space }) => space === OBJECT_METADATA_SPACE)
+  if (replica === undefined || (objectRevision > 0 && replica.removedRevision >= objectRevision)) return undefined
+  const cause =
+    objectRevision === 0
+      ? 'it runs an older release, or their metadata has no quorum'
+      : 'their compaction is unfinished'
+  return `keeps the content of deleted objects: ${cause}`
 }
 
 function reportRemains(name: string, reasons: readonly string[], output: Output): void {

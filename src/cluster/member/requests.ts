@@ -183,7 +183,7 @@ export interface Requests {
   /**
    * Returns unused disk space of this server to the file system. Failures: too-many-requests, and those of the disk.
    */
-  defragment(done: (result: Result<Erasure>) => void): void
+  defragment(options: { readonly erasesObjects: boolean }, done: (result: Result<Erasure>) => void): void
   /**
    * Opens a point-in-time backup, which the caller must close. It has every earlier acknowledged write, unless no
    * leader is reachable. etcd's format omits data that etcd cannot hold. Errors: too-many-requests. No callback if the

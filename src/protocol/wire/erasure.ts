@@ -22,6 +22,8 @@ export type Erasure = {
   /** False on a full disk, which has no room to rewrite the WAL. */
   readonly isLogPurged: boolean
   readonly replicas: readonly ReplicaErasure[]
+  /** The revision up to which the history of object metadata was to be erased, or 0 if the server has not begun that. */
+  readonly objectRevision: number
 }
 
 const REPLICA_ERASURE: MessageCodec<ReplicaErasure> = message('ReplicaErasure', {
@@ -33,10 +35,18 @@ const REPLICA_ERASURE: MessageCodec<ReplicaErasure> = message('ReplicaErasure', 
 const ERASURE: MessageCodec<Erasure> = message('Erasure', {
   isLogPurged: boolField(1),
   replicas: repeatedField(2, REPLICA_ERASURE),
+  objectRevision: uint64Field(3),
 })
 
-export const ERASURE_REQUEST: MessageCodec<{ readonly reportsErasure: boolean }> = message('DefragmentRequest', {
+type ErasureRequest = {
+  readonly reportsErasure: boolean
+  /** Compacts the object metadata first. */
+  readonly erasesObjects: boolean
+}
+
+export const ERASURE_REQUEST: MessageCodec<ErasureRequest> = message('DefragmentRequest', {
   reportsErasure: boolField(1000),
+  erasesObjects: boolField(1001),
 })
 
 /** etcd reports nothing. */

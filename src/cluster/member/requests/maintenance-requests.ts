@@ -10,6 +10,7 @@ import type { ServedSpace } from '../served-space.ts'
 import { createBackupRequests } from './backup-requests.ts'
 import { keyFingerprint, proveKey } from '../../../replication/transport/index.ts'
 import { replicaErasures, whenCompactedHistoryRemoved } from '../storage/compacted-history.ts'
+import { compactObjectHistory } from '../storage/object-history.ts'
 
 export type MaintenanceRequests = Pick<
   Requests,
@@ -64,11 +65,17 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
       // Of two clocks that disagree, either may be the wrong one.
       return [lower, upper].find((clockMs) => clusterMs !== undefined && Math.abs(clockMs - clusterMs) < MAX_SKEW_MS)
     },
-    defragment(done) {
+    defragment({ erasesObjects }, done) {
       // A full disk takes no checkpoint.
-      if (storage.isFull()) return defragmentNow(member, { isLogPurged: false, replicas: [] }, done)
-      const replicas = member.groups.all().map(({ replica }) => replica)
-      return whenCompactedHistoryRemoved(world.clock, replicas, () => purgeAndDefragment(member, done))
+      if (storage.isFull()) return defragmentNow(member, { isLogPurged: false, replicas: [], objectRevision: 0 }, done)
+      const erase = (objectRevision: number): void => {
+        if (member.isClosed) return done(err(STOPPING))
+        const replicas = member.groups.all().map(({ replica }) => replica)
+        return whenCompactedHistoryRemoved(world.clock, replicas, () =>
+          purgeAndDefragment(member, objectRevision, done),
+        )
+      }
+      return erasesObjects ? compactObjectHistory(member, erase) : erase(0)
     },
   }
 }
@@ -76,10 +83,10 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
 const STOPPING = failure('stopping', 'the server is stopping')
 
 /** The WAL has the compacted values too. It goes first, which leaves more room for the copy of the database. */
-function purgeAndDefragment(member: MemberState, done: Done<Erasure>): void {
+function purgeAndDefragment(member: MemberState, objectRevision: number, done: Done<Erasure>): void {
   if (member.isClosed) return done(err(STOPPING))
   // What a replica removes from now on may stay in the WAL or in the new file.
-  const erasure = { isLogPurged: true, replicas: replicaErasures(member) }
+  const erasure = { isLogPurged: true, replicas: replicaErasures(member), objectRevision }
   return member.storage.purgeLog((purged) => (purged.ok ? defragmentNow(member, erasure, done) : done(purged)))
 }
 
