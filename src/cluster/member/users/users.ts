@@ -3,7 +3,13 @@
  */
 import { err, failure, invariant, ok, utf8, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Answer, Auth, Replica } from '../../../replication/replica/index.ts'
-import { NO_USER_NAMED, authorizeLeaseUse, authorizeRead, authorizeRoot } from '../../../replication/replica/index.ts'
+import {
+  NO_USER_NAMED,
+  authorizeLeaseUse,
+  authorizeRead,
+  isTenantsReadOfDeclarations,
+  authorizeRoot,
+} from '../../../replication/replica/index.ts'
 import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { encodeAuthChange, FORWARDED_METADATA } from '../../../protocol/wire/index.ts'
@@ -203,7 +209,10 @@ export function createUsers({ replica, tokens, passwords, limit }: UsersContext)
       return (holderOf(metadata, token)?.passwordRevision ?? 0) > replica.auth.revision
     },
     refusal: (access, credentials) => refusalOf(credentials, access),
-    refusalOfRead: withCaller((caller, request: Keys | TxnRequest) => authorizeRead(state(), caller, request)),
+    refusalOfRead: withCaller((caller, request: Keys | TxnRequest) => {
+      const refusal = authorizeRead(state(), caller, request)
+      return refusal && (isTenantsReadOfDeclarations(state(), caller, request) ? undefined : refusal)
+    }),
     refusalOfLease: withCaller((caller, lease: bigint, permission: 'read' | 'write') =>
       authorizeLeaseUse(state(), caller, lease, permission),
     ),

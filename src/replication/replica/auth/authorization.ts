@@ -8,6 +8,8 @@ import {
   EMPTY,
   err,
   failure,
+  fromLatin1,
+  latin1,
   ok,
   text,
   utf8,
@@ -16,9 +18,12 @@ import {
 } from '../../../platform/base/index.ts'
 import type { Leases } from '../../../storage/mvcc/index.ts'
 import {
+  DECLARATIONS_PREFIX,
   indexedKeys,
   isLeaderCommand,
   isPinLeaseId,
+  tenantOfKey,
+  tenantPrefixOf,
   type CommandUser,
   type UserRecord,
 } from '../../../protocol/wire/index.ts'
@@ -102,6 +107,30 @@ export function authorizeRead(
   return withPrincipal(state, user, (principal) =>
     'compare' in request ? authorizeTxn(principal, request) : authorizeKeys(principal, 'read', request),
   )
+}
+
+const DECLARATIONS = indexedKeys(utf8(DECLARATIONS_PREFIX))
+
+/**
+ * Whether the request reads only declarations of tables, for a user who may read a whole tenant. Only the serving replica
+ * checks this, so it needs no feature level.
+ */
+export function isTenantsReadOfDeclarations(
+  { auth }: AccessState,
+  user: CommandUser | undefined,
+  request: Keys | TxnRequest,
+): boolean {
+  const record = recordOf(auth, user)
+  if (!record.ok || 'compare' in request) return false
+  if (!covers([keyRange(DECLARATIONS.key, DECLARATIONS.rangeEnd)], keyRange(request.key, request.rangeEnd)))
+    return false
+  const { read } = auth.permissionsOf(record.value)
+  return read.some(({ start }) => {
+    const tenant = tenantOfKey(latin1(start))
+    if (tenant === undefined) return false
+    const { key, rangeEnd } = indexedKeys(fromLatin1(tenantPrefixOf(tenant)))
+    return covers(read, keyRange(key, rangeEnd))
+  })
 }
 
 /**
