@@ -1,7 +1,7 @@
 /** A page of a table's records as a grid, with the filters of `skein table query`. */
 import type { JSX } from 'preact'
 import { openStoredTable, parseConditions, type AnyRecord, type TableDeclaration } from '../../src/client/index.ts'
-import { concatBytes, fromLatin1, utf8 } from '../../src/platform/base/index.ts'
+import { concatBytes, fromLatin1, refuse, SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { escapeName, parseField, recordsPrefixOf } from '../../src/protocol/wire/index.ts'
 import { Command } from './command.tsx'
 import { escapeText } from './escape.ts'
@@ -58,10 +58,16 @@ function Records({ declaration }: Props): JSX.Element {
   const page = usePoll(
     async (client, signal) => {
       const table = openStoredTable(kind === 'sharded' ? cluster.sharded(route.space) : client, declaration)
-      let query = table.query(tenant).where(parseConditions(where) as never)
+      let query = table.adHocQuery(tenant).where(parseConditions(where) as never)
       if (search !== undefined) query = query.search(search)
       if (order !== undefined) query = query.orderBy(order, direction === 'desc' ? 'desc' : 'asc')
-      return query.page({ limit: PAGE_SIZE, after, count: true, timeoutMs: QUERY_MS, signal })
+      return query
+        .page({ limit: PAGE_SIZE, after, count: true, timeoutMs: QUERY_MS, signal })
+        .catch((error: unknown) => {
+          const isDenied = error instanceof SkeinError && error.code === 'permission-denied'
+          if (!isDenied || !declaration.perTenant || tenant !== undefined) throw error
+          return refuse('permission-denied', 'you may not read all tenants: enter the name of yours')
+        })
     },
     [JSON.stringify(route.query)],
   )

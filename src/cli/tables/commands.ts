@@ -13,14 +13,20 @@ export const TABLE_COMMAND: Command = noun({
   options: DATA_OPTIONS,
   examples: ['table list', 'table query invoices --group-by month --sum total'],
   verbs: [
-    { name: 'list', summary: 'show the tables, their sizes and their indexes', usage: '', run: listTables },
+    {
+      name: 'list',
+      summary: 'show the tables, their sizes and their indexes',
+      usage: '[--tenant NAME]',
+      options: { tenant: option('NAME', 'count one tenant’s records (default: all)') },
+      run: listTables,
+    },
     {
       name: 'query',
       summary: 'print a page of matching records as JSON lines, or an aggregate',
       usage: 'TABLE',
       details: [
         'CONDITIONS are those of where, in JSON, such as {"status":{"oneOf":["new","open"]},"total":{"gte":100}}.',
-        'The command has no schema and no migrations. It refuses a question about fields that a migration has yet to rewrite.',
+        'The command has no schema and no migrations. It refuses a question about a field that no record has, or that a migration has yet to rewrite.',
       ],
       options: {
         tenant: option('NAME', 'read one tenant (default: all)'),

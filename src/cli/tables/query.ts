@@ -1,6 +1,7 @@
 /** `skein table list` and `skein table query`. */
 import { openStoredTable, parseConditions, type AnyRecord, type TableQuery } from '../../client/index.ts'
-import { usage } from '../exit.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { refuse, usage } from '../exit.ts'
 import { isGiven, type Parsed } from '../options.ts'
 import { toJson, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
@@ -21,16 +22,22 @@ function printGrid(output: Output, titles: readonly string[], rows: readonly (re
   for (const line of table(output, columns, cells)) output.print(line)
 }
 
+const isDenied = (error: unknown): boolean => error instanceof SkeinError && error.code === 'permission-denied'
+
 export async function listTables(_words: readonly string[], parsed: Parsed, output: Output): Promise<number> {
   return withTables(parsed, async ({ space, declarations }) => {
     const tables = []
-    for (const declaration of declarations)
-      tables.push({ ...declaration, records: await openStoredTable(space, declaration).query(undefined).count() })
+    for (const declaration of declarations) {
+      const query = openStoredTable(space, declaration).query(declaration.perTenant ? parsed.text('tenant') : undefined)
+      // A tenant's user sees all declarations, but only its own records.
+      const records = await query.count().catch((error: unknown) => (isDenied(error) ? null : Promise.reject(error)))
+      tables.push({ ...declaration, records })
+    }
     if (output.json) return output.object({ tables })
     if (tables.length === 0) return output.print('no tables')
     const spell = (lists: readonly (readonly string[])[]): string => lists.map((one) => one.join()).join(' ') || '-'
     const rows = tables.map(({ name, records, perTenant, indexes, unique, search }) =>
-      [name, records, perTenant ? 'yes' : 'no'].concat([indexes, unique, search].map(spell)),
+      [name, records ?? '-', perTenant ? 'yes' : 'no'].concat([indexes, unique, search].map(spell)),
     )
     printGrid(output, ['table', 'records', 'tenants', 'indexes', 'unique', 'search'], rows)
   })
@@ -45,8 +52,7 @@ export async function queryTable([name = '']: readonly string[], parsed: Parsed,
   ]
   if (summing !== undefined && paging !== undefined) usage(`--${summing} reads all matches, so it takes no --${paging}`)
   const range = { limit: parsed.number('limit', 1, 1_000) ?? DEFAULT_LIMIT, after: parsed.text('after') }
-  return withTables(parsed, async (tables) => {
-    const query = narrowed(storedTable(tables, name).query(parsed.text('tenant')), parsed)
+  const answer = async (query: TableQuery<AnyRecord>): Promise<void> => {
     if (aggregating !== undefined) return printGroups(query, parsed, output)
     if (parsed.flag('count')) {
       const count = await query.count()
@@ -61,6 +67,13 @@ export async function queryTable([name = '']: readonly string[], parsed: Parsed,
     if (output.json) return output.object(page)
     for (const record of page.records) output.print(inOneLine(JSON.stringify(record)))
     if (page.next !== undefined) output.progress(`skein: there are more: add --after ${page.next}`)
+  }
+  return withTables(parsed, async (tables) => {
+    const [stored, tenant] = [storedTable(tables, name), parsed.text('tenant')]
+    await answer(narrowed(stored.adHocQuery(tenant), parsed)).catch((error: unknown) => {
+      if (!isDenied(error) || !stored.declaration.perTenant || tenant !== undefined) throw error
+      refuse('permission-denied', `this user may not read all tenants of the table ${name}`, 'Name one with --tenant.')
+    })
   })
 }
 

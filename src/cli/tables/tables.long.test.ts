@@ -203,3 +203,19 @@ test('table drop needs a confirmation, and a migration that lags refuses a sum a
   assert.match(await skein('table drop drafts --yes'), /is dropped/)
   assert.equal((await client.range({ prefix: '~/~drafts/' })).count, 0)
 })
+
+// It is the last, because it turns authentication on.
+test('a tenant’s user lists the tables, and queries its own records', async () => {
+  const { users } = client
+  for (const name of ['root', 'acme']) await users.add(name, 'secret')
+  await users.roles.add('acme')
+  await users.roles.allow('acme', 'read', { prefix: client.tenant('acme').prefix })
+  for (const name of ['root', 'acme']) await users.grant(name, name)
+  await users.enable()
+  const asUser = async (line: string, code = 0): Promise<string> => skein(`table ${line} --user acme:secret`, code)
+  assert.match(await asUser('list'), /^invoices +- +yes/m)
+  assert.match(await asUser('list --tenant acme'), /^invoices +3 +yes/m)
+  assert.equal(await asUser('query invoices --tenant acme --count'), '3\n')
+  assert.match(await asUser('query invoices', 1), /Name one with --tenant/)
+  assert.match(await asUser('query invoices --tenant t/1', 1), /may not read/)
+})

@@ -4,7 +4,7 @@ import type { GroupsGoal, JsonScalar, SelectedGroup } from '../../protocol/wire/
 import { encodeComparable, ExactSum, parseField } from '../../protocol/wire/index.ts'
 import { checkOptionNames } from '../keys/indexes/conditions.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { checkedCount, fieldIn, type QuerySpec } from './query-spec.ts'
+import { checkedCount, checkNotIncluded, fieldIn, type QuerySpec } from './query-spec.ts'
 import { readAtOnce } from './reading.ts'
 import type { AnyRecord } from './records.ts'
 import type { Aggregation } from './types.ts'
@@ -29,6 +29,7 @@ export async function aggregate(
   }
   const goal = { type: 'groups', ...listsOf((field) => fieldIn(spec, 'aggregate', field)) } as const
   const names = listsOf((field) => parseField(field)?.name ?? field)
+  checkNotIncluded(spec, Object.values(names).flat())
   const hidden = names.by.find((name, at) => COMPUTED.includes(name) || names.by.indexOf(name) < at)
   if (hidden !== undefined)
     refuse('invalid-request', `aggregate cannot group by ${hidden}: its result already has that name`)

@@ -5,9 +5,9 @@ import { layoutOfIndex, missingFrom, nameOfIndex } from '../../protocol/wire/ind
 import type { Deadline } from '../keys/deadline.ts'
 import { FLUSHING } from '../keys/deferred-writes.ts'
 import { fieldNamesOf, type Constraint } from '../keys/unique/constraints.ts'
-import { findDuplicates } from '../keys/unique/duplicates.ts'
 import { readDeclaration } from './stored-declaration.ts'
 import { indexOfTable, type TableDefinition } from './definition.ts'
+import { duplicatesOfTable } from './duplicates.ts'
 import type { TableHost } from './host.ts'
 import { nameOfRecord } from './record-errors.ts'
 
@@ -58,7 +58,10 @@ export class NewConstraints {
   async #findViolation(table: TableDefinition, indexes: readonly IndexDefinition[]): Promise<SkeinError | undefined> {
     for (const definition of indexes) {
       const constraint = { name: nameOfIndex(definition), definition, layout: layoutOfIndex(definition) }
-      const groups = await findDuplicates(this.#host.indexes.requests, constraint, FLUSHING, MAX_NAMED_VALUES)
+      const groups = await duplicatesOfTable(this.#host, table, definition, {
+        most: MAX_NAMED_VALUES,
+        limits: FLUSHING,
+      })
       if (groups.length > 0) return duplicated(table, constraint, groups)
     }
     return undefined

@@ -3,6 +3,7 @@ import { concatBytes, crc32c, equalBytes, fromLatin1, latin1, refuse, utf8 } fro
 import type { KeyInterval, RowOrder, RowPosition, TableDeclaration } from '../../protocol/wire/index.ts'
 import type { SelectCondition, SelectFilter, SelectOrder } from '../../protocol/wire/index.ts'
 import {
+  encodeComparable,
   ID_FIELD,
   MAX_SEARCH_WORDS,
   parseField,
@@ -42,11 +43,14 @@ export type QuerySpec = TableScope & {
   readonly order: readonly SelectOrder[]
   /** By field. One without a tenant takes each record's. */
   readonly includes: ReadonlyMap<string, TableScope>
+  /** Whether a person has typed it: see `unknown-fields.ts`. */
+  readonly isAdHoc?: true
 }
 
 /** A cursor has its record's whole values. */
 const MAX_CURSOR_LENGTH = 4 * 1_048_576
 const NO_RECORD: SelectCondition = { type: 'values', field: ID_FIELD, values: [] }
+const NO_NAME_TAGS: readonly string[] = [false, 0].map((value) => encodeComparable(value).charAt(0))
 const NO_INCLUDES: ReadonlyMap<string, TableScope> = new Map()
 
 export const allOf = ({ of, tenant }: TableScope): QuerySpec => ({
@@ -64,7 +68,7 @@ export function fieldIn({ of, tenant }: TableScope, call: string, given: unknown
   const path = parseField(given)
   if (typeof given !== 'string' || path === undefined || path.words !== undefined || (path.isArray && !mayBeArray))
     refuse('invalid-request', `${call} takes paths such as status or total.cents, not ${JSON.stringify(String(given))}`)
-  if (path.name !== 'id' && (path.name !== 'tenant' || tenant !== undefined)) return storedField(of.withDefault(given))
+  if (path.name !== 'id' && (path.name !== 'tenant' || tenant === '')) return storedField(of.withDefault(given))
   if (given !== path.name) refuse('invalid-request', `${call} takes ${path.name} only as it is, not as ${given}`)
   return given === 'id' ? ID_FIELD : TENANT_FIELD
 }
@@ -76,8 +80,35 @@ export function checkedCount<Item>(call: string, items: readonly Item[]): readon
 
 export function withConditions(spec: QuerySpec, given: unknown): QuerySpec {
   if (!isPlain(given)) refuse('invalid-request', "where takes conditions, such as { status: 'open' }")
-  const added = Object.entries(given).map(([name, condition]) => conditionOf(spec, name, condition))
+  const added = Object.entries(given).map(([name, condition]) => checkedType(name, conditionOf(spec, name, condition)))
   return { ...spec, conditions: checkedCount('where', [...spec.conditions, ...added]) }
+}
+
+/** The types that a condition asks for, each as the first byte of its values. */
+export const tagsOf = (condition: SelectCondition): readonly string[] => [
+  ...new Set((condition.type === 'values' ? condition.values : [condition.from]).map((value) => value.charAt(0))),
+]
+
+function checkedType(name: string, condition: SelectCondition): SelectCondition {
+  if (condition.field !== ID_FIELD && condition.field !== TENANT_FIELD) return condition
+  if (tagsOf(condition).some((tag) => NO_NAME_TAGS.includes(tag)))
+    refuse(
+      'invalid-request',
+      `${name} is always a string, so a number or a boolean matches no record: write '7', not 7`,
+    )
+  return condition
+}
+
+/** The servers see the id that a field stores, and not the record that `include` puts in its place. */
+export function checkNotIncluded({ includes }: QuerySpec, fields: readonly string[]): void {
+  if (includes.size === 0) return
+  for (const { name, steps } of fields.flatMap((field) => parseField(field) ?? []))
+    if (steps.length > 1 && includes.has(steps[0] as string))
+      refuse(
+        'invalid-request',
+        `a query cannot filter, order or aggregate by ${name}, which belongs to an included record`,
+        `Query the other table first, and pass its ids to where({ ${steps[0]}: oneOf(...ids) }).`,
+      )
 }
 
 function conditionOf(spec: QuerySpec, name: string, condition: unknown): SelectCondition {

@@ -29,7 +29,7 @@ function aboutRecord(code: 'invalid-request' | 'codec-failed', key: Uint8Array, 
 }
 
 export function badInput(key: Uint8Array, cause: unknown, hint?: string): unknown {
-  if (isMistake(cause)) return cause
+  if (isMistake(cause) || (cause instanceof SkeinError && cause.code === 'request-too-large')) return cause
   const refusal = aboutRecord('invalid-request', key, 'write', cause)
   return new SkeinError(
     { ...refusal, hint: hint ?? 'Correct the record. The `cause` has the schema’s issues.' },

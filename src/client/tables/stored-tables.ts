@@ -1,11 +1,14 @@
 /** Tables for operators' tools, which have a stored declaration and no schema. */
-import { refuse } from '../../platform/base/index.ts'
+import { refuse, utf8 } from '../../platform/base/index.ts'
 import { MAX_PAGE_RECORDS, type RowPosition, type TableDeclaration } from '../../protocol/wire/index.ts'
+import { indexOfTable } from './definition.ts'
+import { duplicatesOfTable, type DuplicateSearch } from './duplicates.ts'
 import type { QuerySpec } from './query-spec.ts'
 import { allOf } from './query-spec.ts'
-import { scopeOfTable } from './query.ts'
+import { createTableQuery, scopeOfTable } from './query.ts'
 import { WITHOUT_FUNCTIONS } from './table.ts'
 import { Reading } from './reading.ts'
+import { nameOfRecord } from './record-errors.ts'
 import type { AnyRecord } from './records.ts'
 import type { PerTenantTable, Table, TableCalls, TableQuery } from './types.ts'
 
@@ -15,15 +18,38 @@ export type StoredTable = {
   of(tenant: string | undefined): Table<AnyRecord>
   /** Without a tenant, all records. */
   query(tenant: string | undefined): TableQuery<AnyRecord>
+  /** The same for a question that a person has typed. It refuses a field or a type that no record has. */
+  adHocQuery(tenant: string | undefined): TableQuery<AnyRecord>
   /** What `withPagesAtOnce` takes. */
   source(tenant: string | undefined): object
+  /** The records of all tenants that share a value of these unique fields. It writes nothing. */
+  duplicates(fields: readonly string[], search: DuplicateSearch): Promise<Duplicates>
 }
+
+type Duplicates = {
+  readonly groups: readonly { readonly tenant: string | undefined; readonly ids: readonly string[] }[]
+  readonly isComplete: boolean
+}
+
+const specOf = (source: object): QuerySpec => allOf(scopeOfTable(source) ?? refuse('internal', 'a source is no table'))
 
 /** Each call reads the table's pages again. */
 export type TablePages = () => AsyncIterable<readonly AnyRecord[]>
 
 /** Adds nothing to a declaration that is stored. */
 export function openStoredTable(space: Pick<TableCalls, 'table'>, declaration: TableDeclaration): StoredTable {
+  const table = openRecords(space, declaration)
+  return {
+    ...table,
+    adHocQuery: (tenant) => createTableQuery({ ...specOf(table.source(tenant)), isAdHoc: true }),
+    duplicates: async (fields, search) => duplicatesIn(specOf(table.source(undefined)), fields, search),
+  }
+}
+
+function openRecords(
+  space: Pick<TableCalls, 'table'>,
+  declaration: TableDeclaration,
+): Omit<StoredTable, 'adHocQuery' | 'duplicates'> {
   const { name, perTenant } = declaration
   const search = declaration.search.at(-1) ?? []
   const stored = { [WITHOUT_FUNCTIONS]: declaration }
@@ -42,6 +68,22 @@ export function openStoredTable(space: Pick<TableCalls, 'table'>, declaration: T
   return { declaration, of, query: of, source: of }
 }
 
+async function duplicatesIn(
+  { of }: QuerySpec,
+  fields: readonly string[],
+  search: DuplicateSearch,
+): Promise<Duplicates> {
+  const index = indexOfTable(of.table, fields)
+  let isComplete = true
+  const mayContinue = (): boolean => (isComplete &&= search.mayContinue?.() ?? true)
+  // A query would build a missing index.
+  const isReady = mayContinue() && (await of.host.indexes.requests.isReady(index, search.limits))
+  if (!isReady) return { groups: [], isComplete: false }
+  const found = await duplicatesOfTable(of.host, of, index, { ...search, mayContinue })
+  const records = found.map((keys) => keys.map((key) => nameOfRecord(utf8(key))))
+  return { groups: records.map((group) => ({ tenant: group[0]?.tenant, ids: group.map(({ id }) => id) })), isComplete }
+}
+
 /**
  * Lets `use` read several tables of one space, as often as it likes, all at one revision. With `needsMigrated`, it
  * refuses tables whose records lag behind a migration.
@@ -51,7 +93,7 @@ export async function withPagesAtOnce<T>(
   { needsMigrated }: { readonly needsMigrated: boolean },
   use: (tables: readonly TablePages[]) => Promise<T>,
 ): Promise<T> {
-  const specs = sources.map((source) => allOf(scopeOfTable(source) ?? refuse('internal', 'a source is no table')))
+  const specs = sources.map(specOf)
   // An included table without a tenant takes the query's, so such a table must be the query.
   const widest = specs.find(({ tenant }) => tenant === undefined) ?? specs[0]
   if (widest === undefined) return use([])

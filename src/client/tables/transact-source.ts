@@ -30,7 +30,7 @@ import { indexOfTable } from './definition.ts'
 import { conditionsBeside, miscountOf, neededVersion, NONE_LAGGING, resultOfLagging, type Lagging } from './lagging.ts'
 import { stillMigrating } from './migrations.ts'
 import { filterOf, orderOf, positionIn, type QuerySpec } from './query-spec.ts'
-import { audit, checkResult } from './reading.ts'
+import { audit, checkReach, checkResult } from './reading.ts'
 import { checkedId, withId } from './records.ts'
 import { inOrder, positionOf } from './rows.ts'
 import { STAMP_FIELD } from './stamps.ts'
@@ -69,12 +69,14 @@ export function txSourceOf(spec: QuerySpec): TableSource {
       const [order, start] = [orderOf(spec), positionIn(spec, after)]
       const isAfterStart = (put: Pair): boolean =>
         start === undefined || sortKeyOf(order, positionOf(order, put)) > sortKeyOf(order, start)
-      const lagging = await laggingIn(spec, reads, { type: 'rows', order, after: start, limit, sortedLimit: limit })
+      const goal = { type: 'rows', order, after: start, limit, sortedLimit: limit } as const
+      const lagging = await laggingIn(spec, reads, goal)
       const stored = await storedRows(spec, reads, own, { limit, start, lagging })
       const evaluatedHere = [
         ...lagging.kvs.filter(({ key }) => !own.hides(latin1(key))),
         ...upgraded(own.puts, lagging),
       ]
+      checkReach(spec, goal, evaluatedHere)
       const puts = evaluatedHere.filter((put) => matches(put) && isAfterStart(put))
       const rows = puts.length === 0 ? stored : inOrder<Pair>(order, [...stored, ...puts]).slice(0, limit)
       for (const { modRevision = 0 } of rows) reads.newestQueried = Math.max(reads.newestQueried, modRevision)
@@ -83,6 +85,7 @@ export function txSourceOf(spec: QuerySpec): TableSource {
     async count(reads, own, written) {
       const lagging = await laggingIn(spec, reads, COUNT)
       const { count } = await selectGuarded(spec, reads, COUNT, lagging)
+      checkReach(spec, COUNT, upgraded(own.puts, lagging))
       const states = await Promise.all(written.map(async ({ key }) => reads.get(key, latin1(key))))
       const replaced = states.flatMap(({ key, value }) => (value === undefined ? [] : { key, value }))
       const countOf = (pairs: readonly Pair[]): number => upgraded(pairs, lagging).filter(matches).length

@@ -62,7 +62,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const { users, clusterUsers, onAuth } = openSpaceUsers(member, copy, home)
   const traffic = new Traffic(world.cpu)
   member.traffic.groups.set(replica.group, traffic)
-  const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
+  const keys = createKeyRequests(world, { requestTimeoutMs, memory: member.readMemory }, replica, users, traffic)
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
   const unpacker = startJobUnpacker(member, replica)

@@ -3,6 +3,8 @@ import { addressOfUrl } from '../../platform/world/index.ts'
 import { FLOOR_LEVEL, toHex, type MemberId } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
+import { memoryBudgetOf } from './memory-budget.ts'
+import { createReadMemory } from './requests/read-scheduler.ts'
 import { Traffic } from './requests/traffic.ts'
 import { createMemberClocks } from './members/clocks.ts'
 import { createGroups } from './groups/groups.ts'
@@ -127,6 +129,7 @@ type InitialState = Pick<
   MemberState,
   | 'startedMs'
   | 'traffic'
+  | 'readMemory'
   | 'storageGuard'
   | 'logAllowances'
   | 'rejectedHandshakes'
@@ -146,6 +149,7 @@ const initialState = (
 ): InitialState => ({
   startedMs: world.clock.monotonicMs(),
   traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
+  readMemory: createReadMemory(memoryBudgetOf(options, world)),
   storageGuard: new StorageGuard({ world, storage, onEvent }, tasks),
   logAllowances: new Map(),
   rejectedHandshakes: 0,

@@ -28,6 +28,7 @@ import type { GracefulShutdown } from './groups/graceful-shutdown.ts'
 import type { StorageGuard } from './storage/storage-guard.ts'
 import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
+import type { ReadMemory } from './requests/read-scheduler.ts'
 import type { ServerTraffic } from './requests/traffic.ts'
 import type { MemberOptions, ServerEvent } from './types.ts'
 import type { Keyring } from './users/keyring.ts'
@@ -66,6 +67,7 @@ export type MemberState = MemberContext & {
   readonly tasks: Tasks
   readonly storageGuard: StorageGuard
   readonly traffic: ServerTraffic
+  readonly readMemory: ReadMemory
   /** See `ReplicaOptions`. */
   readonly logAllowances: Map<GroupId, number>
   readonly eventHistory: EventHistory

@@ -8,6 +8,7 @@ export const MIN_MEMORY_BYTES: number = 128 * MIB
 /** From this much memory on, every size is at its maximum. */
 const AMPLE_BYTES = 2_048 * MIB
 const MAX_CACHE_BYTES = 16 * MIB
+const MAX_HELD_READ_BYTES = 256 * MIB
 const YOUNG_GENERATION_BYTES = { least: 3 * MIB, most: 24 * MIB } as const
 const MIN_HEAP_BYTES = 256 * MIB
 /** With a limit of 2 GiB or more, V8 lets the heap grow fourfold between two full collections, and below that twofold. */
@@ -20,6 +21,10 @@ export type MemoryBudget = {
   readonly maxTailBytes: number
   /** The size of each of a space's read caches. */
   readonly cacheBytes: number
+  /** The partial results of all reads of the server, beyond which only the largest proceeds. */
+  readonly heldReadBytes: number
+  /** The partial result of one query of a table. */
+  readonly maxSelectBytes: number
   /** Of an embedded server's thread. */
   readonly youngGenerationBytes: number
   /** Undefined leaves V8's limit, because the in-memory engine keeps all data on the heap. */
@@ -41,6 +46,8 @@ export function memoryBudgetOf(
     maxOverlayBytes: scaled(LIMITS.maxOverlayBytes),
     maxTailBytes: scaled(LIMITS.raft.maxTailBytes),
     cacheBytes: scaled(MAX_CACHE_BYTES),
+    heldReadBytes: Math.min(MAX_HELD_READ_BYTES, heapBytes / 4),
+    maxSelectBytes: (3 * heapBytes) / 8,
     youngGenerationBytes: Math.max(YOUNG_GENERATION_BYTES.least, scaled(YOUNG_GENERATION_BYTES.most)),
     oldGenerationBytes: options.engine === 'memory' ? undefined : heapBytes,
   }

@@ -1,7 +1,13 @@
 /** docs/reference/limits.md: the limits that users can reach, with values from the constants that enforce them. */
 import { SERVER_DEFAULTS } from '../../../src/platform/base/index.ts'
 import { LIMITS } from '../../../src/cluster/member/limits.ts'
-import { CROSS_PARTITION_LIMITS } from '../../../src/protocol/wire/index.ts'
+import { memoryBudgetOf } from '../../../src/cluster/member/memory-budget.ts'
+import {
+  CROSS_PARTITION_LIMITS,
+  MAX_COMPARED_ENTRIES,
+  MAX_PAGE_RECORDS,
+  SELECT_LIMITS,
+} from '../../../src/protocol/wire/index.ts'
 import { page, table } from './markdown.ts'
 import { constant } from './source.ts'
 
@@ -15,6 +21,7 @@ function bytes(value: number): string {
 
 const days = (ms: number): string => (ms === 86_400_000 ? '1 day' : `${count(ms / 86_400_000)} days`)
 
+const LEAST_MEMORY = memoryBudgetOf({ memoryBytes: 0 }, {})
 const PART_BYTES = constant('client/objects/', 'PART_BYTES')
 const MAX_STREAM_BYTES = PART_BYTES * constant('client/objects/', 'MAX_PARTS')
 
@@ -42,6 +49,19 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Lease TTL', `${count(constant('storage/mvcc/', 'MAX_LEASE_TTL'))} seconds`],
     ['Watches per replica', count(constant('storage/mvcc/', 'MAX_WATCHERS'))],
     ['Storage per space, by default (`--quota-bytes`)', bytes(SERVER_DEFAULTS.quotaBytes)],
+  ],
+  Tables: [
+    ['Tables per space (`perTenant` counts once)', count(constant('storage/mvcc/tables/', 'MAX_TABLES'))],
+    ['Migrations per table', count(constant('client/tables/', 'MAX_MIGRATIONS'))],
+    ['Name of a table or tenant', bytes(constant('client/tables/', 'MAX_NAME_BYTES'))],
+    ['Id of a record', bytes(constant('client/tables/', 'MAX_ID_BYTES'))],
+    ['Record, as JSON with its key', bytes(LIMITS.maxRequestBytes)],
+    ['Conditions of a query, or fields of an order or of an aggregate’s list', count(SELECT_LIMITS.fields)],
+    ['Values of a `oneOf`', count(SELECT_LIMITS.values)],
+    ['Page', `${count(MAX_PAGE_RECORDS)} records and ${bytes(SELECT_LIMITS.pageBytes)}`],
+    ['Aggregate', `${count(SELECT_LIMITS.groups)} groups and ${bytes(SELECT_LIMITS.groupBytes)}`],
+    ['Memory of one query', `3/16 of \`memoryBytes\`, and at least ${bytes(LEAST_MEMORY.maxSelectBytes)}`],
+    ['Records that a query in a transaction examines', count(MAX_COMPARED_ENTRIES)],
   ],
   'Clusters and spaces': [
     ['Servers', count(constant('replication/replica/', 'MAX_SERVERS'))],

@@ -15,11 +15,11 @@ import {
   describeIndex,
   encodeRecord,
   fieldOf,
+  isBeyondReach,
   nameOfIndex,
   parseIndexedRecord,
   parseScope,
   scopedKeyOf,
-  valuesAlong,
   visitRecordWords,
   wordsOfIndex,
 } from '../../../protocol/wire/index.ts'
@@ -114,11 +114,7 @@ export const hasNestedPath = ({ paths }: IndexLayout): boolean =>
 
 /** In MongoDB, `lines.sku` reaches into each element of `lines`. Here such a field would count as missing. */
 export function checkReachable(paths: readonly FieldPath[], key: Uint8Array, record: object | undefined): void {
-  const hidden = paths
-    .flatMap((path) => path.words?.filters ?? path)
-    .find(
-      (path) => path.steps.length > 1 && fieldOf(record, path) === undefined && valuesAlong(record, path).length > 0,
-    )
+  const hidden = paths.flatMap((path) => path.words?.filters ?? path).find((path) => isBeyondReach(record, path))
   if (hidden !== undefined)
     refuse(
       'invalid-request',

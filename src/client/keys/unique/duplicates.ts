@@ -18,14 +18,17 @@ import { entriesWith } from './guards.ts'
 
 const MAX_NAMED = { values: 20, keys: 5 } as const
 
+type EntryPage = Pick<IndexResult, 'kvs' | 'more'>
+export type DuplicateSource = { query(...call: Parameters<IndexRequests['query']>): Promise<EntryPage> }
+
 /** The keys that share a value, for up to `most` values. A constraint without a partition covers all tenants. */
 export async function findDuplicates(
-  requests: Pick<IndexRequests, 'query'>,
+  requests: DuplicateSource,
   constraint: Constraint,
   limits: CallOptions,
   most: number,
 ): Promise<readonly (readonly string[])[]> {
-  const query = async (interval: EntryInterval, limit: number): Promise<IndexResult> => {
+  const query = async (interval: EntryInterval, limit: number): Promise<EntryPage> => {
     const read = { ...interval, limit, reverse: false, withCount: false, withIncomplete: false, revision: 0 }
     return requests.query(constraint.definition, read, limits)
   }
@@ -58,7 +61,7 @@ export async function checkForDuplicates(
 /** Equal values are neighbours in the index. */
 async function* repeatedHeads(
   constraint: Constraint,
-  query: (interval: EntryInterval, limit: number) => Promise<IndexResult>,
+  query: (interval: EntryInterval, limit: number) => Promise<EntryPage>,
 ): AsyncGenerator<string> {
   const ofView = headOfView(constraint.definition)
   let rest = ofView === '' ? ALL_ENTRIES : entriesWith(ofView)

@@ -4,6 +4,7 @@ import { EMPTY, failure, err, ok, utf8 } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import type { Read } from '../requests.ts'
 import { createKeyRequests, type Source } from './key-requests.ts'
+import { createReadMemory, type ReadMemory } from './read-scheduler.ts'
 
 /** The longest turn that the architecture rules allow. */
 const TURN_MS = 20
@@ -14,12 +15,19 @@ type RangeRequest = Exclude<Read['request'], { readonly compare: unknown }>
 
 const REQUEST: RangeRequest = { ...RANGE_DEFAULTS, key: utf8('a'), rangeEnd: utf8('z'), serializable: true }
 
+const memoryOf = (heldSteps: number): ReadMemory =>
+  createReadMemory({ heldReadBytes: heldSteps * BYTES_PER_STEP, maxSelectBytes: 20 * BYTES_PER_STEP })
+
 /** A fake clock that advances only during read steps, and a store whose ranges take `looks` steps. */
-function scene(requestTimeoutMs = 1_000_000): {
+function scene(
+  requestTimeoutMs = 1_000_000,
+  memory = memoryOf(256),
+  atEnd: (() => void)[] = [],
+): {
   readonly read: (
     looks: number,
     done: (code: string) => void,
-    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom' | 'deadlineMs'>>,
+    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom' | 'deadlineMs' | 'request'>>,
   ) => void
   readonly close: () => void
   readonly replaceStore: () => void
@@ -33,7 +41,6 @@ function scene(requestTimeoutMs = 1_000_000): {
   let nowMs = 0
   let heldBytes = 0
   let mostHeldBytes = 0
-  let atEnd: (() => void)[] = []
   const looksOf = new Map<Read['request'], number>()
   const storeOf = (): Source['store'] => ({
     readSliced: () => assert.fail('no read has a sink here'),
@@ -74,13 +81,22 @@ function scene(requestTimeoutMs = 1_000_000): {
       clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, setTimer: () => assert.fail('no timers here') },
       endOfTurn: (callback) => void atEnd.push(callback),
     },
-    requestTimeoutMs,
+    { requestTimeoutMs, memory },
     source,
     { callerOf: () => ok(undefined), refusalOfRead: () => undefined },
   )
   return {
-    read(looks, done, { client = {}, cancelled = () => false, hasRoom = () => true, deadlineMs = Infinity } = {}) {
-      const request = { ...REQUEST }
+    read(
+      looks,
+      done,
+      {
+        client = {},
+        cancelled = () => false,
+        hasRoom = () => true,
+        deadlineMs = Infinity,
+        request = { ...REQUEST },
+      } = {},
+    ) {
       looksOf.set(request, looks)
       router.read(
         {
@@ -103,8 +119,7 @@ function scene(requestTimeoutMs = 1_000_000): {
       const lengths: number[] = [nowMs]
       while (atEnd.length > 0) {
         const startMs = nowMs
-        const callbacks = atEnd
-        atEnd = []
+        const callbacks = atEnd.splice(0)
         for (const callback of callbacks) callback()
         lengths.push(nowMs - startMs)
       }
@@ -243,4 +258,24 @@ test('over the memory limit, long reads finish one at a time while short reads c
   assert.equal(order.filter((each) => each === 'long').length, 50)
   assert.ok(order.indexOf('long') > 50, `after ${order.indexOf('long')} short ones`)
   assert.ok(mostHeldBytes() <= (256 + 64) * BYTES_PER_STEP, `${mostHeldBytes() / BYTES_PER_STEP} MiB`)
+})
+
+test('the spaces of a server share one limit on partial results', () => {
+  const [memory, atEnd] = [memoryOf(40), [] as (() => void)[]]
+  const spaces = Array.from({ length: 8 }, () => scene(undefined, memory, atEnd))
+  const heldAtEnd: number[] = []
+  for (const { read } of spaces) read(30, () => heldAtEnd.push(memory.heldBytes / BYTES_PER_STEP))
+  spaces[0]?.turns()
+  assert.deepEqual([heldAtEnd.length, memory.heldBytes, memory.holders.size], [8, 0, 0])
+  assert.ok(Math.max(...heldAtEnd) <= 40 + spaces.length, `${heldAtEnd.join()} MiB`)
+})
+
+test('a query of a table fails before it outgrows the heap', () => {
+  const { read, turns } = scene()
+  const answers: string[] = []
+  const select = { table: 't', conditions: [], search: undefined, goal: { type: 'count' }, isGuarded: false } as const
+  for (const looks of [15, 30])
+    read(looks, (code) => answers.push(code), { request: { ...REQUEST, indexCall: 'select', select } })
+  turns()
+  assert.deepEqual(answers, ['ok', 'invalid-request'])
 })

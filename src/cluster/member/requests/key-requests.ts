@@ -5,7 +5,7 @@ import type { CommandUser } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Read, Write } from '../requests.ts'
 import type { Users } from '../users/users.ts'
-import { createKeyReads, openKeyReads, startKeyRead } from './read-scheduler.ts'
+import { createKeyReads, openKeyReads, startKeyRead, type ReadMemory } from './read-scheduler.ts'
 import { Traffic } from './traffic.ts'
 
 /** Maximum retries of a write that was rejected because users or roles changed between its proposal and apply. */
@@ -29,14 +29,14 @@ export type Source = Pick<Replica, 'propose' | 'linearizable' | 'isCurrent' | 'b
 
 export function createKeyRequests(
   world: Pick<World, 'clock' | 'endOfTurn'>,
-  requestTimeoutMs: number,
+  { requestTimeoutMs, memory }: { readonly requestTimeoutMs: number; readonly memory: ReadMemory },
   replica: Source,
   users: Pick<Users, 'callerOf' | 'refusalOfRead'>,
   traffic: Traffic = new Traffic(undefined),
 ): KeyRequests {
   const capDeadline = (requestedMs: number): number =>
     Math.min(requestedMs, world.clock.monotonicMs() + requestTimeoutMs)
-  const reads = createKeyReads({ world, source: replica, users, deadline: capDeadline, traffic })
+  const reads = createKeyReads({ world, memory, source: replica, users, deadline: capDeadline, traffic })
 
   return {
     write(write, done, isExempt) {

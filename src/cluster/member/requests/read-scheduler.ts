@@ -2,14 +2,15 @@
  * Schedules range reads in time slices, so that a long read does not block others.
  *
  * All reads share one slice per turn. New reads run first, then long ones round-robin, at least one per turn. Memory is
- * bounded: a read waits while its client has unread responses, each client runs one long read at a time, and if partial
- * results grow too large, only the largest proceeds. A read with a sink holds one slice of its response at a time, and
- * waits until the client has read it.
+ * bounded: a read waits while its client has unread responses, each client runs one long read at a time, and if the partial
+ * results of all spaces grow too large, only the largest proceeds. A read with a sink holds one slice of its response at a
+ * time, and waits until the client has read it.
  */
 import { err, failure, type Result } from '../../../platform/base/index.ts'
 import { checkReadInShard, type Answer, type Replica, type SlicedRange } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { MAX_PAGE_RECORDS } from '../../../protocol/wire/index.ts'
+import type { MemoryBudget } from '../memory-budget.ts'
 import type { RangeSink, Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 import type { Traffic } from './traffic.ts'
@@ -24,15 +25,15 @@ const RECORDS_PER_STEP = 250
 const STEPS_PER_SLICE = 40
 /** Maximum queued and running reads. Further ones are rejected. */
 const MAX_READS = 65_536
-/**
- * Memory limit for the partial results of all range reads. The last read may exceed it by up to mvcc's
- * `MAX_RESPONSE_BYTES`.
- */
-const MAX_HELD_BYTES = 268_435_456
 /** A sliced range fails if its client takes longer than this to read one slice. */
 const MAX_STALL_MS = 30_000
 /** Sliced ranges of one client that may run beside its long read. Their slices fit the connection's output limit. */
 const MAX_STREAMING = 16
+
+const SELECT_TOO_LARGE = failure(
+  'invalid-request',
+  'the query needs more memory than this server has for one: narrow it with where, or raise the option memoryBytes',
+)
 
 export type ReadSource = Pick<Replica, 'bounds' | 'splits'> & {
   readonly store: Pick<Replica['store'], 'read' | 'readSliced'>
@@ -57,7 +58,27 @@ type OpenRead = {
   heldBytes: number
 }
 
+/**
+ * The partial results in all spaces of a server, which share its heap. The largest read may exceed `heldReadBytes` by
+ * mvcc's `MAX_RESPONSE_BYTES`, or by `maxSelectBytes`.
+ */
+export type ReadMemory = Pick<MemoryBudget, 'heldReadBytes' | 'maxSelectBytes'> & {
+  heldBytes: number
+  readonly holders: Set<KeyReads>
+}
+
+export const createReadMemory = ({
+  heldReadBytes,
+  maxSelectBytes,
+}: Pick<MemoryBudget, 'heldReadBytes' | 'maxSelectBytes'>): ReadMemory => ({
+  heldReadBytes,
+  maxSelectBytes,
+  heldBytes: 0,
+  holders: new Set(),
+})
+
 type KeyReadsContext = {
+  readonly memory: ReadMemory
   readonly world: Pick<World, 'clock' | 'endOfTurn'>
   readonly source: ReadSource
   readonly users: Pick<Users, 'refusalOfRead'>
@@ -161,8 +182,9 @@ export function openKeyReads({ queued, running, parked }: KeyReads): number {
   return queued.length + running.length + parked
 }
 
-function isOverMemoryLimit({ heldBytes }: KeyReads): boolean {
-  return heldBytes > MAX_HELD_BYTES
+/** A space that holds nothing may take a step, so that its short reads never wait for another space. */
+function isOverMemoryLimit({ heldBytes, memory }: KeyReads): boolean {
+  return heldBytes > 0 && memory.heldBytes > memory.heldReadBytes
 }
 
 /** Whether this turn's time budget for reads allows another step. */
@@ -281,6 +303,7 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
     if (refusal !== undefined) return err(refusal)
   }
   if (job.cursor.step(RECORDS_PER_STEP)) return job.cursor.result()
+  if ('select' in job.read.request && job.cursor.sizeBytes() > reads.memory.maxSelectBytes) return err(SELECT_TOO_LARGE)
   // A read that is under way takes as long as its client allows: it may count millions of keys, or skip tombstones.
   const deadlineMs = Number.isFinite(job.read.deadlineMs) ? job.read.deadlineMs : job.deadlineMs
   if (reads.world.clock.monotonicMs() <= deadlineMs || job.sliced?.isLarge() === true) return undefined
@@ -288,7 +311,12 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
 }
 
 function setHeldBytes(reads: KeyReads, job: OpenRead, heldBytes: number): void {
+  if (heldBytes === job.heldBytes) return
+  const { memory } = reads
   reads.heldBytes += heldBytes - job.heldBytes
+  memory.heldBytes += heldBytes - job.heldBytes
+  if (reads.heldBytes > 0) memory.holders.add(reads)
+  else memory.holders.delete(reads)
   job.heldBytes = heldBytes
 }
 
@@ -324,7 +352,7 @@ function startNextLongRead(reads: KeyReads, client: object): void {
 function continueReads(reads: KeyReads): void {
   reads.sliceStartMs = undefined
   if (reads.queued.length + reads.running.length === 0) return
-  const [longest] = reads.running.splice(isOverMemoryLimit(reads) ? indexOfLargest(reads.running) : 0, 1)
+  const longest = isOverMemoryLimit(reads) ? takeLargest(reads) : reads.running.shift()
   hasTime(reads)
   if (longest !== undefined) advance(reads, longest)
   const batch = reads.queued
@@ -338,13 +366,13 @@ function continueReads(reads: KeyReads): void {
   reads.running = reads.running.slice(next)
 }
 
-/** The index of the read with the largest partial result. */
-function indexOfLargest(running: readonly OpenRead[]): number {
-  return running.reduce(
-    (largestIndex, job, index) =>
-      job.heldBytes > (running[largestIndex] as OpenRead).heldBytes ? index : largestIndex,
-    0,
-  )
+/** Takes the running read with the server's largest partial result, unless another space has it. */
+function takeLargest({ running, memory }: KeyReads): OpenRead | undefined {
+  let largest: OpenRead | undefined
+  for (const holder of memory.holders)
+    for (const job of holder.running) if (job.heldBytes > (largest?.heldBytes ?? -1)) largest = job
+  const at = largest === undefined ? -1 : running.indexOf(largest)
+  return at < 0 ? undefined : running.splice(at, 1)[0]
 }
 
 function isPointRead({ request }: Read): boolean {

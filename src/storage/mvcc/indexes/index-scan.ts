@@ -5,7 +5,7 @@
  * for a key that has changed since the revision, because entries have no history, and for one with an indirect entry.
  * Derived entries wait until the scan has passed their place.
  */
-import { concatBytes, err, failure, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
+import { err, failure, fromLatin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { EntryInterval, StalePartition } from '../../../protocol/wire/index.ts'
 import {
   describeIndex,
@@ -20,17 +20,15 @@ import {
   MAX_ENTRY_BYTES,
   successor,
 } from '../../../protocol/wire/index.ts'
-import { revisionKey } from '../key-layout.ts'
 import { liveVersion, peekLiveVersion } from '../versions.ts'
+import { ChangedKeys, CHANGES_PER_STEP, HELD_STRING_BYTES, type ScanChanges } from './changed-keys.ts'
 import { mayHaveOdd, stalePartitionOf, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
 import { mayHaveEntry } from './permitted-entries.ts'
 import { fieldsBeforeWords, SearchJoin, type JoinedEntries, type SearchedInterval } from './search-join.ts'
 import { mayBeRevived } from './stale-postings.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
-const MAX_CHANGED_KEYS = 50_000
-/** More than a chunk of entries, so that a scan catches up with the writers. */
-const CATCH_UP = { changes: 1_024, bytes: 1_048_576 } as const
+const MAX_PARSED_BYTES = 1_048_576
 const OVERFLOW_CHUNK = 64
 /** In a stale partition, each entry may cost the parsing of its record. */
 const STALE_CHUNK = 64
@@ -49,8 +47,8 @@ type Pass = {
   /** The entries of those keys in the window. */
   waiting: string[]
   waitingBytes: number
+  /** How many of the changed keys it has derived. */
   changedKeyCount: number
-  nextChange: Uint8Array | undefined
 }
 
 const isEmpty = ({ from, to }: EntryInterval): boolean => from >= to
@@ -65,6 +63,10 @@ export class IndexScan {
   parsedBytes = 0
   /** How many buffers of posting lists and how many records it has read to find its entries, in all. */
   readCount = 0
+  /** How many of those records it has read because they have changed. */
+  caughtUpCount = 0
+  readonly #changes: ScanChanges
+  readonly #ownsChanges: boolean
   readonly #indexes: FieldIndexes
   readonly #index: FieldIndex
   readonly #interval: EntryInterval
@@ -79,9 +81,13 @@ export class IndexScan {
     indexes: FieldIndexes,
     index: FieldIndex,
     { from, to, terms = [] }: SearchedInterval,
-    revision: number,
+    { revision, changes }: { readonly revision: number; readonly changes?: ScanChanges },
     reverse: boolean,
   ) {
+    // Other tenants' writes must not make a query too old.
+    const groupOf = (key: string): string | undefined => (mayHaveEntry(index, key, this.#interval) ? '' : undefined)
+    this.#changes = changes ?? { all: new ChangedKeys(indexes, revision, groupOf), group: '' }
+    this.#ownsChanges = changes === undefined
     this.#indexes = indexes
     this.#index = index
     this.#interval = { from, to }
@@ -89,6 +95,13 @@ export class IndexScan {
     this.#revision = revision
     this.#reverse = reverse
     this.#pass = this.#beginPass(this.#interval)
+  }
+
+  /** On the heap. */
+  sizeBytes(): number {
+    const { derivedKeys, waiting, waitingBytes } = this.#pass
+    const changedBytes = this.#ownsChanges ? this.#changes.all.sizeBytes : 0
+    return changedBytes + waitingBytes + HELD_STRING_BYTES * (derivedKeys.size + waiting.length)
   }
 
   isDone(): boolean {
@@ -161,7 +174,6 @@ export class IndexScan {
       waiting: [],
       waitingBytes: 0,
       changedKeyCount: 0,
-      nextChange: undefined,
     }
   }
 
@@ -181,25 +193,17 @@ export class IndexScan {
 
   /** Returns whether it has seen all changes. */
   #catchUp(): Result<boolean> {
-    const { reader, space, host } = this.#indexes
-    if (this.#revision === host.revision()) return ok(true)
-    const pass = this.#pass
-    const start = pass.nextChange ?? revisionKey(space, this.#revision + 1, 0)
-    const cursor = reader.scan(start, revisionKey(space, host.revision() + 1, 0))
-    try {
-      for (let changes = 0; changes < CATCH_UP.changes && this.parsedBytes < CATCH_UP.bytes; changes++) {
-        if (!cursor.next()) return ok(true)
-        pass.nextChange = concatBytes([cursor.key, Uint8Array.of(0)])
-        const key = latin1(cursor.value.subarray(1))
-        // Other tenants' writes must neither slow a query nor make it too old.
-        if (!mayHaveEntry(this.#index, key, this.#interval) || pass.derivedKeys.has(key)) continue
-        if (++pass.changedKeyCount > MAX_CHANGED_KEYS) return this.#tooOld()
-        this.#derive(key)
-      }
-      return ok(false)
-    } finally {
-      cursor.close()
+    const [pass, { all, group }] = [this.#pass, this.#changes]
+    const walk = all.catchUp()
+    if (walk === 'too-many') return this.#tooOld()
+    if (walk === 'behind') return ok(false)
+    const keys = all.keysOf(group)
+    for (let left = CHANGES_PER_STEP; pass.changedKeyCount < keys.length; left--) {
+      if (left === 0 || this.parsedBytes >= MAX_PARSED_BYTES) return ok(false)
+      this.caughtUpCount++
+      this.#derive(keys[pass.changedKeyCount++] as string)
     }
+    return ok(true)
   }
 
   /** An oversized array may have an entry anywhere in the window. Returns whether all have been read. */
@@ -209,7 +213,7 @@ export class IndexScan {
     for (const entry of entries) {
       this.#derive(this.#indexes.keyOf(this.#index, entry))
       pass.overflow = entriesAfter(pass.overflow, entry, false)
-      if (this.parsedBytes >= CATCH_UP.bytes) return false
+      if (this.parsedBytes >= MAX_PARSED_BYTES) return false
     }
     if (entries.length < OVERFLOW_CHUNK) pass.overflow = NO_ENTRIES
     return isEmpty(pass.overflow)
@@ -228,7 +232,7 @@ export class IndexScan {
         continue
       }
       this.#derive(this.#indexes.keyOf(this.#index, entry))
-      if (this.parsedBytes >= CATCH_UP.bytes) break
+      if (this.parsedBytes >= MAX_PARSED_BYTES) break
     }
     const last = entries[handled - 1]
     const isExhausted = last === undefined || (handled === entries.length && handled < limit)
