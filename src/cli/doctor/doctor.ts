@@ -27,17 +27,20 @@ import { readClusterFile } from '../../ops/node/supervisor/index.ts'
 import { diskSpaceOf } from '../../platform/world/node/index.ts'
 import { CLIENT_OPTIONS, withSession } from '../client-session.ts'
 import { secondOf } from '../cluster/status-history.ts'
-import { ALL_OPTION, surveyorOf } from '../cluster/survey.ts'
+import { surveyorOf } from '../cluster/survey.ts'
 import { EXIT, usage } from '../exit.ts'
 import { withFlags } from '../flag-wording.ts'
 import { clusterOptions } from '../follow-up.ts'
-import { type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { flag, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import { paint, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { commandsFor } from './doctor-commands.ts'
 import { publicPatternsOf } from './doctor-public.ts'
 
-export const DOCTOR_OPTIONS: OptionSpecs = { ...CLIENT_OPTIONS, ...ALL_OPTION }
+export const DOCTOR_OPTIONS: OptionSpecs = {
+  ...CLIENT_OPTIONS,
+  all: flag('ask every server of a large cluster, and search large tables for duplicates to their end'),
+}
 
 export async function doctor(parsed: Parsed, output: Output): Promise<number> {
   const [directory, ...rest] = parsed.positionals
@@ -65,6 +68,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
       large: largeCluster,
       history,
       denied,
+      unfinished,
       findings: reported,
     } = await diagnose({ ...surveyorOf(session), world, options, commands }, parsed.flag('all'))
     const dataDirectory = directory ?? endpoints.directory
@@ -83,6 +87,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
       logs,
       publicObjects,
       denied,
+      unfinished: unfinished.map(inOneLine),
       findings: withSince(findings, history),
     }
     return report(output, examined, live.cluster)
@@ -127,11 +132,13 @@ type Examined = {
   readonly publicObjects?: readonly string[]
   /** What this user may not examine. */
   readonly denied?: readonly string[]
+  /** The tables that were not searched to their end. */
+  readonly unfinished?: readonly string[]
   readonly findings: readonly Finding[]
 }
 
 function report(output: Output, examined: Examined, cluster?: LiveState['cluster']): number {
-  const { servers, large: largeCluster, logs, publicObjects = [], denied = [], findings } = examined
+  const { servers, large: largeCluster, logs, publicObjects = [], denied = [], unfinished = [], findings } = examined
   const rootCauses = errorsFirst(rootCausesOf(findings, cluster)).map((finding) =>
     Object.assign({}, finding, { fix: withFlags(finding.fix) }),
   )
@@ -143,6 +150,7 @@ function report(output: Output, examined: Examined, cluster?: LiveState['cluster
       logs: logs.map(({ path }) => path),
       ...(publicObjects.length > 0 && { public: publicObjects }),
       ...(denied.length > 0 && { denied }),
+      ...(unfinished.length > 0 && { unfinished }),
       findings: rootCauses,
     })
   } else for (const line of render({ ...examined, findings: rootCauses }, output)) output.print(line)
@@ -150,7 +158,7 @@ function report(output: Output, examined: Examined, cluster?: LiveState['cluster
 }
 
 function render(
-  { findings, servers, large: largeCluster, logs, publicObjects = [], denied = [] }: Examined,
+  { findings, servers, large: largeCluster, logs, publicObjects = [], denied = [], unfinished = [] }: Examined,
   output: Output,
 ): string[] {
   const scopeText = [
@@ -181,6 +189,9 @@ function render(
     ...lines,
     ...publicLines,
     ...(denied.length === 0 ? [] : [`Not examined, for lack of permission: ${denied.join(', ')}`]),
+    ...(unfinished.length === 0
+      ? []
+      : [`Not fully searched for duplicates, which needs --all and a ready index: ${unfinished.join(', ')}`]),
     conclusion,
     ...(largeCluster ? [`${truncationNote}Pass --all to examine every server.`] : []),
   ]

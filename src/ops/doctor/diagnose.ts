@@ -18,10 +18,11 @@ import {
   unreadMetrics,
   unreadSpaces,
 } from '../health/index.ts'
+import { examineDuplicates } from './duplicates.ts'
 import { fanOut } from './fan-out.ts'
 import { fetchHistory } from './fetch-history.ts'
 import { examineLifecycle } from './lifecycle.ts'
-import { SkippedChecks, type Skip } from './skipped-checks.ts'
+import { SkippedChecks } from './skipped-checks.ts'
 import { examineStalledRuns } from './stalled-runs.ts'
 import { surveyCluster, type Surveyor } from './survey.ts'
 import { examineUnfinishedCommands } from './unfinished-commands.ts'
@@ -41,9 +42,13 @@ export type Diagnosis = {
   readonly findings: readonly Finding[]
   /** What this user may not examine. */
   readonly denied: readonly string[]
+  /** The tables that were not read to their end. */
+  readonly unfinished: readonly string[]
 }
 
 const SCRAPE_MS = 2_000
+/** How long tables are searched for duplicates, unless all is to be examined. */
+const DUPLICATES_MS = 3_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
@@ -77,12 +82,19 @@ export async function diagnose(examiner: Examiner, queriesAll: boolean): Promise
     ...examineKeyRotation(cluster, largeCluster === undefined, commands.line),
     ...history.findings,
     ...unreadMetrics(cluster, scrapes),
-    ...(await examineSpacesOf(examiner, live, skipped.skip)),
+    ...(await examineSpacesOf(examiner, live, skipped, queriesAll)),
     ...examineObjectGroups({ ...live, spaces: undefined }),
   ]
   // Any other finding is the likelier cause, and fails the command too.
   if (findings.length === 0) findings.push(...skipped.findings())
-  return { live, large: largeCluster, history, findings, denied: [...skipped.denied].toSorted() }
+  return {
+    live,
+    large: largeCluster,
+    history,
+    findings,
+    denied: [...skipped.denied].toSorted(),
+    unfinished: skipped.unfinished,
+  }
 }
 
 /** Fetches the servers' event history and past metrics, and checks them for slow writes and disk growth. */
@@ -120,9 +132,10 @@ function spacesWithAlarms({ cluster, scrapes }: Pick<LiveState, 'cluster' | 'scr
 }
 
 async function examineSpacesOf(
-  { connect }: Examiner,
+  { connect, world: { clock } }: Examiner,
   { cluster, scrapes, commands }: LiveState,
-  skipping: Skip,
+  { skip: skipping, unfinished }: SkippedChecks,
+  queriesAll: boolean,
 ): Promise<readonly Finding[]> {
   const endpoints = cluster.probes.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
   // If no server is reachable, skip the spaces: the cluster check already reports the outage.
@@ -136,6 +149,12 @@ async function examineSpacesOf(
     const scaling = await client.scaling
       .status({ timeoutMs: SCRAPE_MS, serializable })
       .catch(skipping('the scaling policy'))
+    const untilMs = queriesAll ? Infinity : clock.monotonicMs() + DUPLICATES_MS
+    const examineTables = async (): Promise<readonly Finding[]> => {
+      const report = await examineDuplicates(client, spaces, () => clock.monotonicMs() < untilMs, skipping)
+      unfinished.push(...report.unfinished)
+      return report.findings
+    }
     return [
       ...examineSpaces(spaces, commands),
       ...examineLeaving(cluster.probes, spaces, commands),
@@ -147,6 +166,7 @@ async function examineSpacesOf(
               examineLifecycle(client, skipping),
               examineUnfinishedCommands(client, spaces, commands, skipping),
               examineStalledRuns(client, spacesWithAlarms({ cluster, scrapes }), commands, skipping),
+              examineTables(),
             ])
           ).flat()),
     ]

@@ -13,6 +13,8 @@ const MAX_EVIDENCE = 10
 export class SkippedChecks {
   /** What this user may not examine. That is no fault of the cluster: a space may have users of its own. */
   readonly denied: Set<string> = new Set()
+  /** What was too large to examine whole, or had no index. That is no fault either. */
+  readonly unfinished: string[] = []
   readonly #failed = new Map<string, string>()
 
   readonly skip: Skip = (subject) => (error) => {
