@@ -38,5 +38,7 @@ test('the changes cover the whole submission, wherever and however often it chan
   commit(23, '.ci/slice')
   writeFileSync(join(checkout, 'untracked'), '')
   assert.deepEqual(changed(), ['.ci/slice', 'first', 'second', 'untracked'])
+  git(24, 'mv', 'landed', 'moved')
+  assert.deepEqual(changed(), ['.ci/slice', 'first', 'landed', 'moved', 'second', 'untracked'])
   assert.equal(changedSince(checkout, 'no-such-commit'), undefined)
 })

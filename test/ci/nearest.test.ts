@@ -44,3 +44,9 @@ test('a mutant runs if its test, definition or file has changed, and first if it
     'seeded',
   ])
 })
+
+test('a change of the manual or of the pages selects the tests that run them', () => {
+  const tests = ['test/browser/a.long.test.ts', 'test/docs/b.long.test.ts', 'src/c.long.test.ts']
+  assert.deepEqual(nearestTests(tests, { files: ['docs/guides/a.md'], round: 0 }), [tests[1]])
+  assert.deepEqual(nearestTests(tests, { files: ['web/console/a.ts'], round: 0 }), [tests[0]])
+})

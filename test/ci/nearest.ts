@@ -21,13 +21,25 @@ function ranked(reasons: readonly (readonly [string, readonly boolean[]])[], rou
 /** `src/a/b` for `src/a/b.ts` and `src/a/b.long.test.ts`. */
 const stemOf = (file: string): string => file.replace(/\.[^/]*$/, '')
 
-/** The tests that have changed, then those named after a changed file, then the others in its folder. */
+/** What has no tests beside it, and the folder of those that run it. */
+const TESTED_ELSEWHERE: readonly (readonly [changed: RegExp, folder: string])[] = [
+  [/^(?:README\.md$|docs\/|examples\/)/, 'test/docs/'],
+  [/^deploy\//, 'test/deploy/'],
+  [/^web\//, 'test/browser/'],
+]
+
+/** The tests that have changed, then those named after a changed file, the others in its folder, and those elsewhere. */
 export function nearestTests(tests: readonly string[], { files, round }: Change): readonly string[] {
   const changed = new Set(files)
   const stems = new Set(files.map(stemOf))
   const folders = new Set(files.map(dirname))
+  const elsewhere = TESTED_ELSEWHERE.filter(([pattern]) => files.some((file) => pattern.test(file)))
+  const isElsewhere = (test: string): boolean => elsewhere.some(([, folder]) => test.startsWith(folder))
   return ranked(
-    tests.map((test) => [test, [changed.has(test), stems.has(stemOf(test)), folders.has(dirname(test))]]),
+    tests.map((test) => [
+      test,
+      [changed.has(test), stems.has(stemOf(test)), folders.has(dirname(test)), isElsewhere(test)],
+    ]),
     round,
   )
 }
