@@ -81,3 +81,13 @@ test('an archive without a name passes only to the deployment that it is release
     assert.equal(await textOf(site.connect(next), 'order'), 'packed')
     assert.equal(machine.running, undefined)
   }))
+
+test('the present deployment still deploys after a release to another', async () =>
+  onSite({ backup: { handOver: 'old' } }, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.put('order', 'packed')
+    await releaseTo(site.filesOn(machine), 'production')
+    const next = site.addMachine()
+    await site.start(next)
+    assert.equal(await textOf(site.connect(next), 'order'), 'packed')
+  }))
