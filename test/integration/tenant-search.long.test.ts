@@ -9,6 +9,8 @@ const RECORDS = 600
 test('a tenant that returns right after its deletion is found by its new words alone, and by its old ones after an undo', async (context) => {
   const skein = Skein.open({ temporary: true })
   context.after(() => skein.stop())
+  // On a busy machine, a start can outlast a call's timeout.
+  await skein.start()
   const { client } = skein
   const notes = client.table<{ text: string }>('notes', { perTenant: true, search: ['text'] }).of('acme')
   const entries = async (): Promise<number | undefined> => (await client.indexes())[0]?.entries
@@ -23,6 +25,7 @@ test('a tenant that returns right after its deletion is found by its new words a
   const [before, { revision }] = [await entries(), await client.put('before', '')]
 
   await client.tenant('acme').delete()
+  await client.tenant('acme').reopen()
   await notes.put('7', { text: 'new' })
   do assert.deepEqual(await countsOf('old', 'zebra', 'new'), [0, 0, 1])
   while (((await entries()) ?? 0) > 5)

@@ -67,6 +67,7 @@ const CODES: Partial<Readonly<Record<FailureCode, number>>> = {
   'space-exists': GRPC_STATUS.alreadyExists,
   'unique-violation': GRPC_STATUS.alreadyExists,
   'index-unavailable': GRPC_STATUS.failedPrecondition,
+  'precondition-failed': GRPC_STATUS.failedPrecondition,
   'space-elsewhere': GRPC_STATUS.unavailable,
   'space-kind': GRPC_STATUS.failedPrecondition,
   'too-many-spaces': GRPC_STATUS.resourceExhausted,

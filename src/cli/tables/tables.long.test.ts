@@ -198,7 +198,7 @@ test('table drop needs a confirmation, and a migration that lags refuses a sum a
   await client.table('drafts').put('1', { total: 1 })
   for (const line of ['table query drafts --sum cents', 'export drafts --as csv'])
     assert.match(await skein(line, 1), /migration add-cents/)
-  assert.match(await skein('table drop drafts', 2), /add --yes/)
+  assert.match(await skein('table drop drafts', 3), /add --yes/)
   assert.match(await skein('table drop draft --yes', 1), /did you mean drafts/)
   assert.match(await skein('table drop drafts --yes'), /is dropped/)
   assert.equal((await client.range({ prefix: '~/~drafts/' })).count, 0)

@@ -41,6 +41,7 @@ clusterTest(
     await simulation.sleep(20_000)
     assert.deepEqual([await stored(), await staying.count()], [0, 1])
     assert.notEqual(await ann.get('~acme/settings'), undefined)
+    await ann.tenant('acme').reopen()
     await customersOf(ann).of('acme').insert({ name: 'Another', email: 'a' })
     assert.deepEqual(cluster.problems, [])
   },
@@ -68,7 +69,10 @@ clusterTest('a tenant’s role uses a declared table, and reaches nothing else',
   await assert.rejects(customersOf(client).of('other').count(), denied)
   await assert.rejects(customersOf(client).acrossTenants().count(), denied)
   await assert.rejects(client.tenant('other').delete(), denied)
-  await assert.rejects(invoicesOf(client).of('t/1').count(), { ...denied, message: /not yet declared/ })
+  await assert.rejects(invoicesOf(client).of('t/1').put('1', { status: 'open', total: 1 }), {
+    ...denied,
+    message: /not yet declared/,
+  })
   await client.tenant('t/1').delete()
   assert.equal(await mine.count(), 0)
   client.close()
@@ -144,12 +148,12 @@ clusterTest('scans keep their revision after more changes than an index can undo
   const ofTable = notes.orderBy('n', 'desc').scan()[Symbol.asyncIterator]()
   const ofView = view.index(['n']).where().scan({ reverse: true })[Symbol.asyncIterator]()
   await Promise.all([ofTable.next(), ofView.next()])
-  // Values that are no records cost the least, and count as changes too.
-  const junk = ann.with<number>({ prefix: '~/~notes/junk' })
+  // Empty records cost the least, and count as changes too.
+  const junk = ann.with<object>({ prefix: '~/~notes/junk' })
   for (let from = 0; from <= 50_000; from += 2_000)
     await ann
       .txn()
-      .do(...Array.from({ length: 2_000 }, (_, n) => junk.op.put(String(from + n), 0)))
+      .do(...Array.from({ length: 2_000 }, (_, n) => junk.op.put(String(from + n), {})))
       .commit()
   await notes.patch((await notes.where({ n: 0 }).first())?.id ?? '', { n: 5_000 })
   const found: number[][] = [[], []]
@@ -166,7 +170,7 @@ clusterTest(
     await mine.insertMany(numbered(300, (total) => ({ status: 'open', total })))
     await fillStore(ann)
     await ann.tenant('acme').delete({ timeoutMs: 60_000 })
-    assert.equal((await ann.range({ prefix: '~acme/', countOnly: true })).count, 0)
+    assert.equal((await ann.range({ prefix: '~acme/~', countOnly: true })).count, 0)
   },
   SMALL_QUOTA,
 )

@@ -234,3 +234,49 @@ clusterTest('an undo puts no record into the next table of its name', async ({ c
   await withMigration('other').migrated()
   await assert.rejects(ann.undo({ prefix: '~/', revision }), { ...REFUSED, message: /other migrations/ })
 })
+
+clusterTest('a transaction is refused for any of its tenants, and reopen waits for a deletion', async ({ clients }) => {
+  const [ann, bob] = clients
+  const [notes, raw] = [notesOf(ann), bob.with({ codec: codecs.text })]
+  await notes.of('b').insertMany(Array.from({ length: 600 }, () => ({})))
+  const deleting = ann.tenant('b').delete()
+  while ((await bob.get('~b/~')) === undefined);
+  await assert.rejects(bob.txn().do(raw.op.put('~a/~notes/1', '{}'), raw.op.put('~b/~notes/1', '{}')).commit(), REFUSED)
+  await bob.tenant('b').reopen()
+  await notes.of('b').put('1', {})
+  await deleting
+  assert.equal(await notes.acrossTenants().count(), 1)
+})
+
+clusterTest('a drop removes more records than one batch has', async ({ clients: [ann, bob] }) => {
+  await notesOf(ann)
+    .of('a')
+    .insertMany(Array.from({ length: 600 }, () => ({})))
+  await ann.dropTable('notes')
+  assert.deepEqual(await keysOf(ann), [])
+  await assert.rejects(bob.put('~a/~notes/1', '{}'), REFUSED)
+})
+
+clusterTest('a duplicate that arrives while a constraint is added never stays under it', async (scene) => {
+  const [ann, bob] = scene.clients
+  const outcomes = new Set<boolean>()
+  for (let calls = 0; outcomes.size < 2; calls++) {
+    const [old, name] = [ann.table(`users${calls}`), `users${calls}`]
+    await old.put('1', { mail: 'a' })
+    const adding = bob
+      .table(name, { unique: [['mail']] })
+      .migrated()
+      .then(
+        () => true,
+        () => false,
+      )
+    for (let left = calls; left > 0; left--) await old.get('1')
+    const isAccepted = await old.put('2', { mail: 'a' }).then(
+      () => true,
+      () => false,
+    )
+    assert.equal(await adding, !isAccepted, `after ${calls} calls`)
+    if (isAccepted) await old.put('3', { mail: 'a' })
+    outcomes.add(isAccepted)
+  }
+})

@@ -296,3 +296,16 @@ clusterTest('a constraint on a migrated field counts the records that lag', asyn
   await later.migrated()
   await assert.rejects(later.insert({ name: 'Cy', code: 'Bea' }), { code: 'unique-violation' })
 })
+
+clusterTest('a write whose migrated record the schema rejects stores nothing', async ({ clients: [ann] }) => {
+  const orders = newerOf(ann, (old) => ({ ...old, cents: old.total > 1 ? ('many' as never) : 100 })).of('a')
+  await orders.put('1', { total: 1, cents: 100 })
+  await assert.rejects(orders.patch('1', { total: 2 }), { code: 'invalid-request', message: /cents/ })
+  assert.deepEqual(await storedOf(ann, '~a/'), ['{"~v":1,"total":1,"cents":100}'])
+})
+
+clusterTest('a corrected migration adds its further fields to the declaration', async ({ clients: [ann] }) => {
+  for (const fields of [['a'], ['b']])
+    await ann.table('notes', { migrations: [{ name: 'first', fields, up: (old) => old }] }).migrated()
+  assert.deepEqual((await ann.tables())[0]?.migratedFields, [['a', 'b']])
+})

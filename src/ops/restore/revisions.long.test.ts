@@ -300,13 +300,14 @@ clusterTest('a restore completes the deletion of a tenant, also by value', {}, a
   const file = await backUp(it, shop)
   await deleting
   const copy = clientOf(it).space('copy')
-  const leftovers = async (): Promise<number> => (await copy.range({ prefix: '~a/', countOnly: true })).count
+  const leftovers = async (): Promise<number> => (await copy.range({ prefix: '~a/~', countOnly: true })).count
   for (const isByValue of [false, true]) {
     assert.equal(/restored by value/.test(await restore(it, file)), isByValue)
     assert.equal((await leftovers()) === 0, isByValue)
     await it.simulation.sleep(10_000)
     assert.deepEqual([await leftovers(), await notesOf(copy).of('b').count()], [0, 1])
-    await copy.deleteRange({ prefix: '' })
+    await copy.dropTable('notes')
+    for (const tenant of ['a', 'b']) await copy.tenant(tenant).reopen()
   }
 })
 

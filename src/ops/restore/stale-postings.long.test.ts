@@ -37,6 +37,7 @@ async function beginSweep({ it }: Operator, space: Space): Promise<void> {
   await it.simulation.sleep(1_000)
   await notesOf(space, 'm').insertMany(Array.from({ length: RECORDS }, (_, n) => ({ id: `${n}`, text: textOf(n) })))
   await space.tenant('m').delete()
+  await space.tenant('m').reopen()
   await notesOf(space, 'm').put('7', { text: 'new' })
   assert.ok((await entriesOf(space)) > 20 * RECORDS, 'the sweep is over')
 }

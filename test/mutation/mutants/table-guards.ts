@@ -141,4 +141,85 @@ export const TABLE_GUARD_MUTANTS: readonly Mutant[] = [
     ],
     test: guards('a schema’s new transform misleads no query and no constraint'),
   },
+  {
+    name: 'second-tenant-unchecked',
+    bug: 'in one transaction only the first tenant is checked for deletion',
+    edits: [
+      {
+        file: 'src/storage/mvcc/tables/write-checks.ts',
+        text: 'tenant === this.#liveTenant) return undefined',
+        replacement: "this.#liveTenant !== '') return undefined",
+      },
+    ],
+    test: guards('a transaction is refused for any of its tenants, and reopen waits for a deletion'),
+  },
+  {
+    name: 'repeated-guard-undrops',
+    bug: 'a late guard of the same generation lifts a drop',
+    edits: [
+      {
+        file: 'src/storage/mvcc/tables/guards.ts',
+        text: 'guard.generation > known.generation',
+        replacement: 'guard.generation >= known.generation',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/tables/guards.test.ts',
+      name: 'a late or repeated guard neither lifts a drop nor replaces the next table, also after a restart',
+    },
+  },
+  {
+    name: 'corrected-fields-not-stored',
+    bug: 'a corrected migration’s further fields are not stored, so tools answer wrongly',
+    edits: [
+      {
+        file: 'src/client/tables/declare.ts',
+        text: '...new Set([known, own].flatMap(({ migratedFields }) => migratedFields?.[at] ?? [])),',
+        replacement: '...(known.migratedFields?.[at] ?? own.migratedFields?.[at] ?? []),',
+      },
+    ],
+    test: migrations('a corrected migration adds its further fields to the declaration'),
+  },
+  {
+    name: 'no-second-duplicate-check',
+    bug: 'a duplicate written during the first check stays under a stored constraint',
+    edits: [
+      {
+        file: 'src/client/tables/constraints.ts',
+        text: 'if (after === undefined) return',
+        replacement: 'if (after === undefined || before === undefined) return',
+      },
+    ],
+    test: guards('a duplicate that arrives while a constraint is added never stays under it'),
+  },
+  {
+    name: 'write-stores-rejected-migration',
+    bug: 'a write stores a migration’s result that the schema rejects',
+    edits: [
+      {
+        file: 'src/client/tables/table-version.ts',
+        text: 'return equalBytes(result, json) ? json : this.#conformed(result, key)',
+        replacement: 'return result',
+      },
+    ],
+    test: migrations('a write whose migrated record the schema rejects stores nothing'),
+  },
+  {
+    name: 'reopen-does-not-wait',
+    bug: 'reopen resolves during a deletion, whose end then writes the tombstone',
+    edits: [
+      {
+        file: 'src/client/tables/tenants.ts',
+        text: 'isDeletionMark(found.value)) return false',
+        replacement: '!isDeletionMark(found.value)) return false',
+      },
+    ],
+    test: guards('a transaction is refused for any of its tenants, and reopen waits for a deletion'),
+  },
+  {
+    name: 'drop-only-first-batch',
+    bug: 'a drop leaves a tenant’s records after the first 250',
+    edits: [{ file: 'src/client/tables/drop.ts', text: '    key = end\n', replacement: '    key = rangeEnd\n' }],
+    test: guards('a drop removes more records than one batch has'),
+  },
 ]

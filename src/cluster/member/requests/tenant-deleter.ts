@@ -40,8 +40,9 @@ export function startTenantDeleter(
 
   const propose = ({ request, onApplied }: Batch, ended: StepDone): void => {
     const deadlineMs = clock.monotonicMs() + settings.requestTimeoutMs
+    // The last batch puts the tombstone, which a full store must accept too.
     replica.propose(
-      { kind: 'deleteTenant', bytes: TXN_REQUEST.encode(request), session: undefined, deadlineMs },
+      { kind: 'deleteTenant', bytes: TXN_REQUEST.encode(request), session: undefined, isExempt: true, deadlineMs },
       (result) => {
         if (result.ok) onApplied()
         ended(result, result.ok ? 0 : undefined)
