@@ -19,6 +19,7 @@ import type {
 } from '../member/index.ts'
 import { createWarnings, generationIdOf, LIMITS, quotaOf, Traffic, warnIfQuotaFills } from '../member/index.ts'
 import { createDeviceTokens, type DeviceTokens } from './offline-tokens.ts'
+import { awaitFreshness } from './available-freshness.ts'
 import { createValueReads, type ValueReads } from './available-reads.ts'
 import type { RefusalOfValues } from './available-auth.ts'
 
@@ -118,8 +119,7 @@ type OpenReplica = {
 }
 
 export function createAvailableReplicas(context: AvailableReplicasContext): AvailableReplicas {
-  const { world, options, storage, self, cluster, groups, transport, home, directory, eventHistory, sizeOf } = context
-  const { nameOf } = directory
+  const { world, options, storage, self, cluster, groups, transport, home, eventHistory, sizeOf } = context
   const readsOf = createValueReads(world)
   const deviceTokens = createDeviceTokens(context.keys)
   const copies = new Map<GroupId, OpenReplica>()
@@ -191,9 +191,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           confirm: crdt.confirm,
           waitFor: crdt.waitFor,
           awaitFreshness: (ms, done) =>
-            crdt.within(ms, (laggingPeers) =>
-              done(laggingPeers.length === 0 ? ok() : err(staleFailure(ms, laggingPeers.map(nameOf)))),
-            ),
+            awaitFreshness(context, crdt, ms, () => copies.get(number)?.crdt === crdt, done),
           // Until the space's size has been scanned, check the quota against its growth since opening, which is exact
           // for a new replica.
           ...sizeChecks(context, name, () => sizeOf(number) ?? Math.max(0, crdt.grownBytes)),
@@ -380,11 +378,6 @@ function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): F
   if (sizeBytes + addedBytes < quotaBytes) return undefined
   const text = `${PHRASE.replicaFull} ${sizeBytes} bytes, the write may add ${addedBytes}`
   return fullFailure('replica-quota', `${text}, and the quota of a space is ${quotaBytes}`)
-}
-
-function staleFailure(ms: number, servers: readonly string[]): Failure {
-  const text = `this replica may lack what ${servers.join(' and ')} had ${ms} ms ago, and could not confirm that it has caught up`
-  return failure('stale', text, { servers: servers.join(',') })
 }
 
 const lagViewer =

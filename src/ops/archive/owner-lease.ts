@@ -24,6 +24,8 @@ export class ArchiveLease implements OwnerLease {
   #state: { readonly type: 'starting' | 'held' } | { readonly type: 'expired'; readonly sinceMs: number } = {
     type: 'starting',
   }
+  /** When the lease was last seen to be held, by both clocks: the monotonic one stops while a machine sleeps. */
+  #lastHeld = { monotonicMs: -Infinity, wallMs: -Infinity }
 
   constructor(world: World, writer: Pick<ArchiveWriter, 'leaseMs' | 'confirmOwner'>) {
     this.#world = world
@@ -38,13 +40,22 @@ export class ArchiveLease implements OwnerLease {
   /** Call it in a turn after each renewal, and every second. */
   update(): void {
     if (this.#state.type === 'starting') return
-    if (this.remainingMs() > 0) this.#state = { type: 'held' }
-    else if (this.#state.type === 'held') this.#state = { type: 'expired', sinceMs: this.#nowMs() }
+    const now = { monotonicMs: this.#nowMs(), wallMs: this.#world.clock.wallMs() }
+    if (this.remainingMs() > 0) {
+      this.#state = { type: 'held' }
+      this.#lastHeld = now
+    } else if (this.#state.type === 'held') this.#state = { type: 'expired', sinceMs: this.#nowMs() }
     for (const listener of Array.from(this.#listeners)) listener()
   }
 
   remainingMs(): number {
     return this.#state.type === 'starting' ? Infinity : this.#writer.leaseMs()
+  }
+
+  stalenessMs(): number {
+    if (this.remainingMs() > 0) return 0
+    const { monotonicMs, wallMs } = this.#lastHeld
+    return Math.max(1, this.#nowMs() - monotonicMs, this.#world.clock.wallMs() - wallMs)
   }
 
   loss(): Failure | undefined {

@@ -176,6 +176,8 @@ export type ReplicaEnvironment = {
 export interface OwnerLease {
   /** For this long no successor can serve. Infinity while the server has peers. */
   remainingMs(): number
+  /** No successor had served this long ago. Zero while the lease lasts. */
+  stalenessMs(): number
   /** Renews an expired lease. Errors: no-leader. */
   confirm(deadlineMs: number, done: (result: Result<void>) => void): void
   /** Defined once the lease has been expired for so long that streams should fail over. */

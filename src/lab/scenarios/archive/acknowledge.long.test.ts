@@ -184,6 +184,23 @@ test('a server that is cut off serves only stale reads, and is not ready, until 
     assert.equal(machine.running?.condition()?.unready, undefined)
   }))
 
+test('a server that is cut off keeps the bound of atMostStaleMs', async () =>
+  onSite(HANDS_OVER, async (site) => {
+    const { machine, client } = await beginStore(site)
+    await client.spaces.create('sessions', { kind: 'available' })
+    const session = client.space('sessions', { kind: 'available' }).register('ann')
+    await session.put('valid')
+    const outcomes = async () =>
+      Promise.all([0, 500, 60_000].map(async (atMostStaleMs) => codeOf(session.get({ atMostStaleMs }))))
+    assert.deepEqual(await outcomes(), ['ok', 'ok', 'ok'])
+    cutOff(site, machine)
+    await site.simulation.sleep(6_000)
+    assert.deepEqual(await outcomes(), ['stale', 'stale', 'ok'])
+    site.bucket.intercept = undefined
+    await site.simulation.sleep(10_000)
+    assert.deepEqual(await outcomes(), ['ok', 'ok', 'ok'])
+  }))
+
 test('a watch leaves a server that may have been replaced', async () =>
   onSite(HANDS_OVER, async (site) => {
     const { machine } = await beginStore(site)
