@@ -7,13 +7,14 @@ import { placeOf } from './file-systems.ts'
 const [EXT4, OVERLAY] = [0xef_53, 0x79_4c_76_30]
 const DYNO = { DYNO: 'web.1' }
 
-test('with DYNO, only a volume is persistent', { skip: process.platform !== 'linux' }, async (t) => {
+test('on a dyno and on Lambda, only a volume is persistent', { skip: process.platform !== 'linux' }, async (t) => {
   let mounts: readonly (readonly [point: string, type: number])[] = []
   const indexOf = (path: string): number => mounts.findLastIndex(([point]) => path.startsWith(point))
   t.mock.method(fs.promises, 'realpath', async (path: string) => path)
   t.mock.method(fs.promises, 'stat', async (path: string) => ({ dev: indexOf(path) }))
   t.mock.method(fs.promises, 'statfs', async (path: string) => ({ type: mounts[indexOf(path)]?.[1] }))
-  const ephemeral = async (path: string, variables = DYNO) => (await placeOf(path, variables)).ephemeral
+  const ephemeral = async (path: string, variables: Record<string, string> = DYNO) =>
+    (await placeOf(path, variables)).ephemeral
 
   // Dokku
   mounts = [
@@ -28,6 +29,15 @@ test('with DYNO, only a volume is persistent', { skip: process.platform !== 'lin
     ['/app', EXT4],
   ]
   for (const path of ['/app/data', '/var/data']) assert.match((await ephemeral(path)) ?? '', /dyno/)
+  // Lambda, and its image in another container
+  mounts = [
+    ['/', EXT4],
+    ['/tmp', EXT4],
+    ['/mnt', EXT4],
+  ]
+  const lambda = { LAMBDA_TASK_ROOT: '/var/task' }
+  assert.match((await ephemeral('/tmp', lambda)) ?? '', /Lambda/)
+  assert.deepEqual([await ephemeral('/mnt/data', lambda), await ephemeral('/tmp', {})], [undefined, undefined])
 })
 
 test(

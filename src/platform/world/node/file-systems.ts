@@ -61,13 +61,18 @@ export async function placeOf(directory: string, variables: Variables = process.
   if (MEMORY_TYPES.includes(own.type)) return { ...place, ephemeral: 'in memory' }
   // A sandbox's permissions may hide the root. A volume is then known only by a type that no container's layer has.
   const isLayerType = own.type === UNKNOWN_TYPE || own.type === OVERLAY_TYPE
-  const hasDiskAsLayer = variables['FLY_MACHINE_ID'] !== undefined || variables['DYNO'] !== undefined
+  const hasDiskAsLayer = ['FLY_MACHINE_ID', 'DYNO', 'LAMBDA_TASK_ROOT'].some((name) => variables[name] !== undefined)
   if ((root.device === undefined || root.type === UNKNOWN_TYPE) && (isLayerType || hasDiskAsLayer))
     return { ...place, ephemeral: "perhaps in a container's own layer (let this process stat and statfs /)" }
   // Dokku sets this variable too, and has volumes. Heroku mounts its ephemeral disk at /app.
   const isOnDyno =
     variables['DYNO'] !== undefined && [root, await mountOf('/app')].some(({ device }) => device === own.device)
   if (isOnDyno) return { ...place, ephemeral: 'on the file system of a dyno' }
+  // Lambda mounts its ephemeral disk at /tmp. Its base images set this variable elsewhere too, where they have volumes.
+  const isOnLambda =
+    variables['LAMBDA_TASK_ROOT'] !== undefined &&
+    [root, await mountOf('/tmp')].some(({ device }) => device === own.device)
+  if (isOnLambda) return { ...place, ephemeral: 'on the file system of a Lambda function' }
   if (own.device === root.device && !isPersistentRoot(own.type, variables))
     return { ...place, ephemeral: "in the container's own layer" }
   const mounts = await fs.promises.readFile('/proc/self/mountinfo', 'utf8').catch(() => undefined)
