@@ -17,7 +17,18 @@ const DEPLOYMENT = 'archive-deployment.json'
 const UNNAMED = ''
 
 /** Undefined without `handOver`. Throws `invalid-request` if a copy of the settings could have the same name. */
-export function deploymentOf({ handOver, deployment }: ArchiveSettings, target: ArchiveTarget): string | undefined {
+export function deploymentOf(
+  settings: ArchiveSettings,
+  target: Pick<ArchiveTarget, 'location' | 'isOnlyDisk' | 'keepsReservation' | 'platformDeployment'>,
+): string | undefined {
+  const { handOver, deployment, lacksDeployment } = settings
+  // Without a volume, the first deploy would work and the next be refused. A development machine needs no name.
+  if (lacksDeployment === true && target.isOnlyDisk === true)
+    refuse(
+      'invalid-request',
+      "backup.handOver is undefined, and this server has no volume. Set the variable that has the deployment's name",
+      'If deploys never overlap, pass `handOver: false`.',
+    )
   if (!handOver || target.keepsReservation === true) return undefined
   return (
     deployment ??

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { deploymentOf } from './reservation.ts'
 import { settingsOf } from './settings.ts'
 
 test('the option backup has defaults, and refuses what it would have to guess', () => {
@@ -25,4 +26,13 @@ test('the option backup has defaults, and refuses what it would have to guess', 
     [{ to, credentials: { accessKeyId: 'id' } }, /must be a function/],
   ] as const)
     assert.throws(() => settingsOf(backup as never), { code: 'invalid-request', message })
+})
+
+test('an undefined handOver is refused where there is no volume', () => {
+  const to = 's3://bucket/prefix'
+  const nameOf = (backup: object, isOnlyDisk: boolean) =>
+    deploymentOf(settingsOf({ to, ...backup }), { location: to, isOnlyDisk })
+  assert.throws(() => nameOf({ handOver: undefined }, true), { code: 'invalid-request', message: /is undefined/ })
+  assert.equal(nameOf({ handOver: undefined }, false), undefined)
+  for (const backup of [{}, { handOver: false }]) assert.equal(nameOf(backup, true), undefined)
 })

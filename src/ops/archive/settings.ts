@@ -20,6 +20,8 @@ export type ArchiveSettings = Required<Pick<BackupOptions, 'intervalMs' | 'keepM
   readonly acknowledge?: BackupOptions['acknowledge']
   /** The name that was given as `handOver`. */
   readonly deployment?: string
+  /** Whether `handOver` was given as undefined, as from an unset environment variable. */
+  readonly lacksDeployment?: boolean
 }
 
 const NAMES: OptionNames<BackupOptions> = {
@@ -71,6 +73,7 @@ export function settingsOf(backup: BackupOptions): ArchiveSettings {
     minImageBytes,
     ...(acknowledge && { acknowledge }),
     ...(deployment !== undefined && { deployment }),
+    ...('handOver' in backup && backup.handOver === undefined && !singleWriter && { lacksDeployment: true }),
   }
 }
 
