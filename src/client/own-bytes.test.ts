@@ -14,6 +14,8 @@ clusterTest('keys and values that leave as bytes have buffers of their own', asy
   const lease = await ann.grantLease(60)
   for (const key of 'abc') await ann.put(`k/${key}`, VALUE, { lease })
   await ann.put('empty', '')
+  await ann.users.roles.add('reader')
+  await ann.users.roles.allow('reader', 'read', { prefix: 'k/' })
   const { value: firstChange } = await ann.history({ prefix: 'k/' })[Symbol.asyncIterator]().next()
   const tail: Codec<Uint8Array> = { ...codecs.bytes, name: 'tail', decode: (bytes) => bytes }
   assertOwnBuffers({
@@ -31,6 +33,7 @@ clusterTest('keys and values that leave as bytes have buffers of their own', asy
     ]),
     query: await ann.with<{ group: number }>({ prefix: 'k/' }).index(['group']).where({ group: 1 }).page(),
     history: firstChange,
+    role: await ann.users.roles.get('reader'),
     lease: await ann.leaseTimeToLive(lease.id, { keys: true }),
     previous: [await ann.put('k/a', VALUE, { prevKv: true }), await ann.deleteRange({ prefix: 'k/', prevKv: true })],
     watches: await Promise.all(watches.map(async (watch) => watch[Symbol.asyncIterator]().next())),
@@ -63,4 +66,33 @@ clusterTest('bytes that were transferred are refused, and not stored as empty', 
   transfer(value)
   await assert.rejects(ann.put('k', value), { code: 'invalid-request', message: /has lost its bytes/ })
   await ann.put('k', new Uint8Array(0))
+  await ann.buckets.create('photos')
+  async function* stream(): AsyncGenerator<Uint8Array> {
+    yield value
+  }
+  for (const body of [value, stream()])
+    await assert.rejects(ann.bucket('photos').put('cat', body), {
+      code: 'invalid-request',
+      message: /has lost its bytes/,
+    })
+})
+
+clusterTest('a write stores what its buffer held when it was called', async ({ clients: [ann] }) => {
+  await ann.buckets.create('photos')
+  const [view, queue, photos] = [ann.with({ codec: codecs.bytes }), ann.queue('q', codecs.bytes), ann.bucket('photos')]
+  const buffer = codecs.text.encode('a')
+  const writes = [
+    ann.put(buffer, buffer, { ttlSeconds: 60 }),
+    view.put('view', buffer, { ttlSeconds: 60 }),
+    queue.push(buffer, { id: 'job' }),
+    photos.put('cat', buffer),
+  ]
+  buffer.fill(0)
+  await Promise.all(writes)
+  const found = [await ann.get('a'), await view.get('view'), await queue.get('job')].map((one) => one?.value)
+  found.push(await (await photos.get('cat'))?.bytes())
+  assert.deepEqual(
+    found.map((bytes) => bytes && text(bytes)),
+    ['a', 'a', 'a', 'a'],
+  )
 })

@@ -158,7 +158,11 @@ export function createUserCalls(call: Call): UserCalls {
       list: async (options) => namesOf('RoleList', '', options),
       async get(name, options) {
         const { permissions } = await invoke('RoleGet', names(name), PERMISSIONS_RESPONSE.decode, options)
-        return permissions.map(({ type, key, rangeEnd }) => ({ right: permissionTypeOf(type), key, rangeEnd }))
+        return permissions.map(({ type, key, rangeEnd }) => ({
+          right: permissionTypeOf(type),
+          key: new Uint8Array(key),
+          rangeEnd: new Uint8Array(rangeEnd),
+        }))
       },
       async allow(role, right, keys, options) {
         const permission = { type: TYPES[right], ...keysOf(keys) }

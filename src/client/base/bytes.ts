@@ -30,7 +30,7 @@ function isDetached(bytes: Uint8Array): boolean {
   }
 }
 
-/** `toBytes` for a key or name that outlives its call, after which the caller may reuse its buffer. */
+/** `toBytes` for a key, name or value that outlives its call, after which the caller may reuse its buffer. */
 export function toOwnBytes(what: string, value: unknown): Uint8Array {
   return typeof value === 'string' ? utf8(value) : new Uint8Array(toBytes(what, value))
 }

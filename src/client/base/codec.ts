@@ -21,7 +21,7 @@ import {
   text,
   utf8,
 } from '../../platform/base/index.ts'
-import { toBytes } from './bytes.ts'
+import { toBytes, toOwnBytes } from './bytes.ts'
 import { differences, repeatedTransforms, type Validate } from './schema-round-trip.ts'
 import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
@@ -240,7 +240,9 @@ function encodeUnchecked<T>(codec: Codec<T>, key: Uint8Array, value: T): Uint8Ar
     assertNotPromise('it', value)
     const encoded: unknown = codec.encode(value)
     const bytes = asBytes(encoded)
-    if (bytes !== undefined) return bytes
+    // Only text and JSON, as in tables, are known to be new bytes. Others may be a buffer that the caller reuses.
+    const isNew = PARSES in codec.decode || 'decodeAt' in codec
+    if (bytes !== undefined) return isNew ? bytes : toOwnBytes('the value', bytes)
     handleRejection(encoded)
     throw new TypeError(`it returned ${encoded === null ? 'null' : typeof encoded}, not a Uint8Array`)
   } catch (cause) {

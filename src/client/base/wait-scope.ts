@@ -180,14 +180,24 @@ export async function startHold(
 ): Promise<{ readonly scope: WaitScope; readonly holderLease: HolderLease }> {
   checkHold(options)
   const scope = createWaitScope(world, what, options)
+  let outage: SkeinError | undefined
+  const grant = async (): Promise<HolderLease> =>
+    holderLeaseOf(world, client, options, scope.signal).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.retryable && !scope.signal.aborted) outage = error
+      throw error
+    })
   try {
+    // One grant has the client's timeout for requests, which may be shorter than the caller's.
+    const isTimed = Number.isFinite(options.timeoutMs)
     const holderLease =
-      pooledLease === undefined ? await holderLeaseOf(world, client, options, scope.signal) : ownedLease(pooledLease)
+      pooledLease === undefined ? await (isTimed ? scope.retry(grant) : grant()) : ownedLease(pooledLease)
     scope.abortOnLeaseLoss(holderLease.lease)
     return { scope, holderLease }
   } catch (error) {
     scope.end()
-    throw scope.explain(error)
+    const cause = scope.explain(error)
+    // `timed-out` would suggest that another client holds the lock.
+    throw cause instanceof SkeinError && cause.code === 'timed-out' ? (outage ?? cause) : cause
   }
 }
 

@@ -7,6 +7,9 @@ import type { PutRequest, PutResponse, RequestOp, TxnRequest, TxnResponse } from
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import type { Lease } from '../base/lease-types.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
+import type { CallOptions } from '../rpc/index.ts'
+import type { DeadlineHost } from './deadline.ts'
+import { grantLimitsOf } from './grant-wait.ts'
 import { expected } from './transaction.ts'
 
 export type ExpiringPut = PutRequest & { readonly ttlSeconds?: number }
@@ -32,13 +35,16 @@ export function putResponseIn({ responses }: TxnResponse): PutResponse {
 /** Calls `commit` with the transaction, in which each `ttlSeconds` is replaced by a lease. */
 export function commitWithLeases<T>(
   leases: TtlLeases,
+  host: DeadlineHost | undefined,
   request: TxnRequest,
-  commit: (request: TxnRequest) => Promise<T>,
+  options: CallOptions | undefined,
+  commit: (request: TxnRequest, options: CallOptions | undefined) => Promise<T>,
 ): Promise<T> {
   const ttls = new Set<number>()
   collectTtls(request, ttls)
-  if (ttls.size === 0) return commit(request)
-  return leases.withLeases([...ttls], async (byTtl) => commit(attachLeases(request, byTtl)))
+  if (ttls.size === 0) return commit(request, options)
+  const { wait, limit } = grantLimitsOf(host, options)
+  return leases.withLeases([...ttls], async (byTtl) => commit(attachLeases(request, byTtl), limit(options)), wait)
 }
 
 /** JavaScript callers of `txn(request)` may leave out a branch. */

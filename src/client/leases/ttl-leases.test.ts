@@ -21,3 +21,33 @@ clusterTest('concurrent puts replace an outdated lease by one new lease', async 
   await Promise.all(Array.from({ length: 20 }, async (_, i) => client.put(`${i}`, '', { ttlSeconds: 30 })))
   assert.equal((await client.leases()).length, 2)
 })
+
+clusterTest(
+  'a call’s own timeout applies to the grant of its lease',
+  async ({ clients: [client], cluster, simulation }) => {
+    await client.put('touched', '')
+    const known = await client.with({}).get('touched')
+    const resume = cluster.servers[0]?.process.pause()
+    const patient = { ttlSeconds: 600, timeoutMs: 60_000 }
+    const calls = Promise.all([
+      client.put('raw', '', patient),
+      client.with({}).put('view', 1, patient),
+      client.touch('touched', 600, { timeoutMs: 60_000, ...(known && { known }) }),
+      client.lock('printer', patient),
+    ])
+    const hasty = client.put('hasty', '', { ttlSeconds: 600, timeoutMs: 100 })
+    await assert.rejects(hasty, { code: 'unreachable', message: /not sent/ })
+    // Longer than the client's timeout.
+    await simulation.sleep(12_000)
+    resume?.()
+    await calls
+    await assert.rejects(client.lock('printer', { timeoutMs: 100 }), { code: 'timed-out' })
+    for (const key of ['raw', 'view', 'touched']) assert.ok((await client.get(key))?.lease, key)
+    assert.equal(await client.get('hasty'), undefined)
+  },
+)
+
+clusterTest('a lock that reaches no server in its time says so', async ({ clients: [client], cluster }) => {
+  cluster.servers[0]?.process.pause()
+  await assert.rejects(client.lock('printer', { timeoutMs: 12_000 }), { code: 'unreachable' })
+})

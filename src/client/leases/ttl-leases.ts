@@ -21,13 +21,20 @@ export type TtlOptions = {
   readonly keepTtl?: boolean
 }
 
+/** Waits for the leases of one call. It may call `obtain` again. */
+export type GrantWait = <T>(obtain: () => Promise<T>) => Promise<T>
+
 export interface TtlLeases {
   /** Resolves with a lease that lasts for at least this many seconds from now. */
   leaseFor(ttlSeconds: number): Promise<Lease>
   /** Calls `put` with a lease, and retries once with a new lease on `lease-not-found`. */
-  withLease<T>(ttlSeconds: number, put: (lease: Lease) => Promise<T>): Promise<T>
+  withLease<T>(ttlSeconds: number, put: (lease: Lease) => Promise<T>, wait?: GrantWait): Promise<T>
   /** Like `withLease`, with one lease for each of several TTLs. */
-  withLeases<T>(ttls: readonly number[], put: (byTtl: ReadonlyMap<number, Lease>) => Promise<T>): Promise<T>
+  withLeases<T>(
+    ttls: readonly number[],
+    put: (byTtl: ReadonlyMap<number, Lease>) => Promise<T>,
+    wait?: GrantWait,
+  ): Promise<T>
 }
 
 /** Leases have 32 lengths for each power of two, and so fewer than 900 in all. Rounding takes at most 3 % off. */
@@ -75,21 +82,22 @@ export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases
     const latest = leases.get(leaseSeconds)
     return latest !== undefined && latest !== cached ? latest : grant(leaseSeconds)
   }
-  const withLeases: TtlLeases['withLeases'] = async (ttls, put) => {
+  const withLeases: TtlLeases['withLeases'] = async (ttls, put, wait = (obtain) => obtain()) => {
     const obtain = async (): Promise<ReadonlyMap<number, Lease>> =>
       new Map(await Promise.all(ttls.map(async (ttlSeconds) => [ttlSeconds, await leaseFor(ttlSeconds)] as const)))
-    const byTtl = await obtain()
+    const byTtl = await wait(obtain)
     try {
       return await put(byTtl)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'lease-not-found') throw error
       for (const ttlSeconds of ttls) leases.delete(roundedLeaseSeconds(ttlSeconds))
-      return put(await obtain())
+      return put(await wait(obtain))
     }
   }
   return {
     leaseFor,
     withLeases,
-    withLease: (ttlSeconds, put) => withLeases([ttlSeconds], (byTtl) => put(byTtl.get(ttlSeconds) as Lease)),
+    withLease: (ttlSeconds, put, wait) =>
+      withLeases([ttlSeconds], (byTtl) => put(byTtl.get(ttlSeconds) as Lease), wait),
   }
 }

@@ -5,7 +5,7 @@
 import { concatBytes, refuse, text, utf8 } from '../../platform/base/index.ts'
 import { isWaiterKey, waiterAt, waiterRequest, waitQueueRange } from '../../protocol/wire/index.ts'
 import { PUT_DEFAULTS, type KeyValue } from '../../protocol/etcd/index.ts'
-import { toBytes, type Bytes } from '../base/bytes.ts'
+import { toBytes, toOwnBytes, type Bytes } from '../base/bytes.ts'
 import { readWaiters, readRanges, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 import type { Held } from './lock-handle.ts'
 import { acquire, type LockOptions } from './lock.ts'
@@ -86,7 +86,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
 
   return {
     async campaign(value, options = {}) {
-      const bytes = toBytes('the value', value)
+      const bytes = toOwnBytes('the value', value)
       const held = await acquire(host, {
         what,
         prefix,

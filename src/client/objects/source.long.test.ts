@@ -52,7 +52,7 @@ bucketTest('a stream that was partly read, cancelled or locked is refused', 1, a
 
   const transferred = new Uint8Array(3)
   structuredClone(transferred, { transfer: [transferred.buffer] })
-  await assert.rejects(photos.put('a', transferred), /transferred/)
+  await assert.rejects(photos.put('a', transferred), /has lost its bytes/)
   assert.equal(await (await photos.get('a'))?.text(), 'old')
 })
 

@@ -4,6 +4,7 @@
  */
 import { asBytes, EMPTY, refuse, toHex, utf8 } from '../../platform/base/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
+import { toBytes, toOwnBytes } from '../base/bytes.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { elementText } from './errors.ts'
 import { conditionHeaders, storedHeaders, unquotedEtag, versionField } from './headers.ts'
@@ -65,24 +66,14 @@ export async function putObject(
 }
 
 function contentOf(requests: ObjectRequests, body: ObjectBody): Content {
-  if (isDetached(body)) refuse('invalid-request', 'the body has lost its bytes, because its buffer was transferred')
-  const bytes = bytesOf(body)
-  if (bytes !== undefined) return { type: 'bytes', bytes }
+  const bytes = typeof body === 'string' ? body : bytesOf(body)
+  // A copy, as in `fetch`, because the caller may reuse its buffer while the upload waits or is sent again.
+  if (bytes !== undefined) return { type: 'bytes', bytes: toOwnBytes('the body', bytes) }
   return isBlob(body) ? { type: 'blob', blob: body } : { type: 'stream', source: openSource(requests, body) }
 }
 
 const isBlob = (body: ObjectBody): body is BlobLike =>
   hasMethod(body, 'stream') && typeof (body as BlobLike).size === 'number'
-
-/** A detached buffer looks empty, but allows no new view. */
-function isDetached(body: unknown): boolean {
-  if (!ArrayBuffer.isView(body)) return false
-  try {
-    return new Uint8Array(body.buffer).length < body.byteLength
-  } catch {
-    return true
-  }
-}
 
 function putBlob(upload: Upload, blob: BlobLike): Promise<PutObjectResult> {
   const { requests, options } = upload
@@ -134,13 +125,15 @@ function withIdleTimer(clock: Clock, source: UploadSource, onIdle: () => void): 
 }
 
 function bytesOf(value: unknown): Uint8Array | undefined {
-  if (typeof value === 'string') return utf8(value)
   const isBuffer = Object.prototype.toString.call(value) === '[object ArrayBuffer]'
   return isBuffer ? new Uint8Array(value as ArrayBuffer) : asBytes(value)
 }
 
 const chunkOf = (chunk: unknown): Uint8Array =>
-  bytesOf(chunk) ?? refuse('invalid-request', 'the chunks of a stream must be strings or Uint8Arrays')
+  toBytes(
+    'a chunk of the stream',
+    bytesOf(chunk) ?? refuse('invalid-request', 'the chunks of a stream must be strings or Uint8Arrays'),
+  )
 
 /** A high surrogate at the end of a string waits for the next chunk, because UTF-8 turns half a pair into U+FFFD. */
 async function* encoded(chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
