@@ -81,7 +81,7 @@ export const MISTAKE_MUTANTS: readonly Mutant[] = [
   {
     name: 'own-space-by-name-unchecked',
     bug: 'a transaction function writes directly to its own space, if it opens that by name',
-    edits: edit('client', '? core.transactions.directCalls : undefined', '? undefined : undefined'),
+    edits: edit('client', '? core : undefined', '? undefined : undefined'),
     test: inMistakes('the direct writes of a transaction function are refused, and no other write'),
   },
   {

@@ -78,7 +78,7 @@ export const WHOLE_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-skips-cancelling-a-run',
     bug: 'a transaction commits without its cancellation of a run',
-    edits: edit('client/queue/producer/cancel', 'if (hasBegun(results[0]) &&', "if (id === '' &&"),
+    edits: edit('client/queue/producer/cancel', 'if (hasBegun(results[0]))', "if (id === '')"),
     test: UNCANCELLED,
   },
   {

@@ -9,7 +9,6 @@ import { observe, withDueTime } from '../inspection/observe-job.ts'
 import { keyIn } from '../key-layout.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
-import { followUpOf } from '../state/job-state.ts'
 import { cancelPacked } from '../state/segments.ts'
 import { branch } from '../state/transition.ts'
 import { cancel, hasBegun, type ObservedJob } from '../state/unclaimed.ts'
@@ -80,7 +79,7 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
       commitUnconditionally(client, [observe(host, id)], options),
       planPackedCancellations(client, change, siblings, options),
     ])
-    if (hasBegun(results[0]) && followUpOf(results[0].state) === undefined) throw uncancellableError(id, true)
+    if (hasBegun(results[0])) throw uncancellableError(id, true)
     const { guards, removal } = cancel(records, await withDueTime(host, results[0], options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
     return {

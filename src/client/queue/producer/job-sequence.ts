@@ -45,7 +45,7 @@ export function runSequence(
   let state = initial
   let isSpared = false
   const outcomes = calls.map((call): CallOutcome => {
-    if (call.type === 'cancel' && state.isRun && state.followUp === undefined) return 'uncancelled'
+    if (call.type === 'cancel' && state.isRun) return 'uncancelled'
     if (call.type === 'push' && call.options.replace !== true && isSpared) return 'uncancelled'
     isSpared ||= call.type === 'cancel' && state.worker !== 'none'
     const [next, outcome] = call.type === 'push' ? afterPush(state, call, nowMs) : afterChange(state, call.type, nowMs)

@@ -26,6 +26,41 @@ clusterTest('a transaction that cannot cancel a job writes nothing', async ({ cl
   assert.equal((await reminders.take()).value, 'new')
 })
 
+clusterTest('a transaction does not cancel a follow-up in place of its run', async ({ clients: [ann], simulation }) => {
+  const reminders = ann.queue<string>('reminders')
+  const { cancel, promote } = reminders.op
+  const worker = reminders.work(async (job) => {
+    await job.step('load', () => 1)
+    await job.step('send', async () => simulation.sleep(2_000))
+  })
+  await reminders.push('old', { id: 'a' })
+  await simulation.sleep(1_000)
+  await reminders.push('edited', { id: 'a', replace: true, afterActive: true })
+  for (const operations of [[cancel('a')], [promote('a'), cancel('a')]])
+    await assert.rejects(
+      ann.transact((tx) => tx.do(...operations)),
+      { code: 'already-exists', hint: /active: true/ },
+    )
+  assert.equal(await reminders.cancel('a'), true)
+  await worker.stop()
+})
+
+clusterTest(
+  'a handler sees earlier jobs’ writes through the name of its space',
+  async ({ clients: [ann], simulation }) => {
+    const [queue, paid] = [ann.queue<number>('payments'), ann.with<boolean>({ prefix: 'paid/' })]
+    await queue.pushMany(Array.from({ length: 32 }, (_, i) => i))
+    const seen: boolean[] = []
+    const worker = queue.work(async ({ value }) => {
+      if (value % 8 === 7) seen.push((await ann.space('default').get(`paid/${value - 1}`)) !== undefined)
+      return paid.op.put(String(value), true)
+    })
+    await simulation.sleep(2_000)
+    await worker.stop()
+    assert.deepEqual(seen, [true, true, true, true])
+  },
+)
+
 clusterTest('an operation refuses an option that it would ignore', async ({ clients: [ann] }) => {
   const [queue, table, view] = [ann.queue('q').op, ann.table('t').op, ann.with({}).op]
   const builders: Record<string, readonly [(...given: never[]) => unknown, ...unknown[]]> = {

@@ -296,7 +296,12 @@ row('cancel', { calls: change('cancel').slice(0, 1), cells: removing('false', 't
 
 row('op.cancel', {
   calls: change('cancel').slice(1),
-  cells: { ...removing('false', 'true', 'true'), ...ofRuns('already-exists'), activeRun: 'already-exists' },
+  cells: {
+    ...removing('false', 'true', 'true'),
+    ...ofRuns('already-exists'),
+    activeRun: 'already-exists',
+    followedRun: 'already-exists',
+  },
 })
 
 row('cancel with force', {
