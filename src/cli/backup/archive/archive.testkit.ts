@@ -40,11 +40,10 @@ export function labOf(t: TestContext, env: Readonly<Record<string, string>> = {}
       const single = flags.includes('--name') ? [] : ['--name', 'S1', '--cluster', `S1=${address}`]
       const process = startSkein(['server', '--data', path(directory), ...single, ...flags], { env })
       const client = Skein.connect({ endpoints: [address] })
-      const ended = process.ended()
       const stop: Server['stop'] = async (signal = 'SIGTERM') => {
         client.close()
         process.child.kill(signal)
-        return ended
+        return process.ended()
       }
       servers.push({ address, client, stop })
       const isReady = async (): Promise<boolean> => {
