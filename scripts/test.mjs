@@ -30,8 +30,7 @@ if (files.length === 0) {
 }
 // A process with many files may take long on a busy machine. `watch-tests.mjs` limits each single test.
 const longestMs = 60 * 60_000
-const spare = files.some((file) => file.endsWith('.long.test.js')) ? 2 : 1
-const concurrency = process.env.SKEIN_TEST_CONCURRENCY ?? String(availableParallelism() + spare)
+const concurrency = process.env.SKEIN_TEST_CONCURRENCY ?? String(availableParallelism() + 1)
 // The CLI names itself by how it was invoked. Pin that name, however the tests are started.
 const { npm_lifecycle_event: _, ...environment } = { ...process.env, SKEIN_COMMAND: 'skein' }
 // Most tests are simulations. GC threads only get in the way when every core is busy.
