@@ -400,7 +400,13 @@ async function restoreStrongValues(restore: SpaceRestore, space: Client): Promis
     dueKeys += keys.filter(isDueKey).length
     headers += keys.filter(isRunHeader).length
     declarations += keys.filter(isOfCatalogue).length
-    await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv) && !isRunHeader(kv) && !isOfCatalogue(kv)))
+    const others = keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv) && !isRunHeader(kv) && !isOfCatalogue(kv))
+    await write(others).catch(async (error: unknown) => {
+      // A table that was dropped here takes its records only after its declaration.
+      if (!(error instanceof SkeinError) || error.code !== 'precondition-failed') throw error
+      await writeOnly(isOfCatalogue)
+      await write(others)
+    })
   })
   rejectIfReplaced(file, read)
   if (declarations > 0) await writeOnly(isOfCatalogue)
