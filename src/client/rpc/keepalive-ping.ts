@@ -37,7 +37,7 @@ const ETCD_PING_INTERVAL_MS = 5_100
 const SUSPECT_AFTER_MS = 600
 const PING_TIMEOUT_MS = 2_000
 
-/** An outstanding PING is `late` after `SUSPECT_AFTER_MS`, and `reported` once a unary call has heard of that. */
+/** An outstanding PING is `late` after `SUSPECT_AFTER_MS`, and `reported` once a unary call has observed that. */
 type PingState = 'none' | 'sent' | 'late' | 'reported'
 
 export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: PingHandlers): PingMonitor {

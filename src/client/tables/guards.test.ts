@@ -13,7 +13,7 @@ const notesOf = (client: Client) => client.table<{ n?: number }>('notes', { perT
 const revisionOf = async (client: Client) => (await client.range({ key: 'any' })).header?.revision ?? 0
 const keysOf = async (client: Client) => (await client.range({ prefix: '~' })).kvs.map(({ key }) => text(key))
 
-clusterTest('the servers reject a value that is no record of its key, whoever writes it', async ({ clients }) => {
+clusterTest('the servers reject a value that is no record of its key, from any client', async ({ clients }) => {
   const [ann, bob] = clients
   await notesOf(ann).of('a/b').put('1', { n: 1 })
   const [key, raw] = ['~a%2Fb/~notes/1', bob.with({ codec: codecs.text })]

@@ -49,7 +49,7 @@ export const TABLE_GUARD_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/storage/mvcc/apply.ts', text: 'checksTables: !isPrepared', replacement: 'checksTables: isPrepared' },
     ],
-    test: guards('the servers reject a value that is no record of its key, whoever writes it'),
+    test: guards('the servers reject a value that is no record of its key, from any client'),
   },
   {
     name: 'prepare-skips-table-checks',

@@ -12,7 +12,7 @@ const INCLUDE = refusals('an include gives the right record, or is refused')
 const KEY = refusals('the id and the tenant are strings of the key')
 const TOOL = refusals('a tool refuses a field or a type that no record has')
 const LISTING = refusals('a tenant’s user lists the tables, and no other user does')
-const LARGE = costs('a large aggregate counts its heap, and a transaction is told the order of its index')
+const LARGE = costs('a large aggregate counts its heap, and a refusal names the order of an index')
 
 export const TABLE_READ_MUTANTS: readonly Mutant[] = [
   {

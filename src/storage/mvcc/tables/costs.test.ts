@@ -60,7 +60,7 @@ test('a page leaves its index once the later writes cost more than a scan', () =
   assert.notEqual(run(replica, '~a/~t/', revision, { goal: PAGE, isGuarded: true }).index, undefined)
 })
 
-test('a large aggregate counts its heap, and a transaction is told the order of its index', () => {
+test('a large aggregate counts its heap, and a refusal names the order of an index', () => {
   const replica = loaded(['kind', 'n'], 10_100, (n) => `~a/~t/${n}`)
   const { heldBytes } = run(replica, '~a/~t/', 0, { goal: { type: 'groups', by: ['n'], sum: ['n'], min: [], max: [] } })
   assert.ok(heldBytes > 10_000 * 500, `${heldBytes} bytes`)

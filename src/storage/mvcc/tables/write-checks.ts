@@ -1,5 +1,5 @@
 /**
- * What the applier checks for each client's write of a guarded table, whoever sends it. These are the rules that need no
+ * What the applier checks for each client's write of a guarded table, through any API. These are the rules that need no
  * schema. Splits, restores and rollbacks do not pass through here, and a broken record can always be deleted.
  *
  * Input reaches every line, so nothing here asserts: each check returns a failure.
