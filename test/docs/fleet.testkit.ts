@@ -7,7 +7,7 @@ import type { InstanceReport } from './fleet-instance.ts'
 import { pause } from '../support/processes.testkit.ts'
 
 const PROGRAM = fileURLToPath(new URL('fleet-instance.js', import.meta.url))
-const LIBRARY = new URL('../../src/index.js', import.meta.url).href
+const LIBRARY = import.meta.resolve('skein')
 
 /** An order confirmation. The store has one such key per completion of the order's job. */
 type Confirmed = { readonly id: string; readonly by: string }

@@ -154,7 +154,7 @@ describe('embedded servers', () => {
       // Run in a separate process, where an uncaught exception would be fatal.
       const file = join(directory, 'program.mjs')
       const program = `
-        import { Skein } from ${JSON.stringify(new URL('../../src/index.js', import.meta.url).href)}
+        import { Skein } from ${JSON.stringify(import.meta.resolve('skein'))}
         const thrown = new Promise((resolve) => process.on('warning', (warning) => resolve(warning.code + ': ' + warning.message)))
         const options = ${JSON.stringify(options)}
         const server = await Skein.start({ ...options, clusterKey: Uint8Array.from(options.clusterKey) }, (event) => {

@@ -46,7 +46,7 @@ test(
   async (t) => {
     const libraries = new Map([
       [PREVIOUS.version, olderModule(PREVIOUS.commit)],
-      ['current', new URL('../../../src/index.js', import.meta.url).href],
+      ['current', import.meta.resolve('skein')],
     ])
     const servers = await serverProcesses(3)
     t.after(() => servers.close())

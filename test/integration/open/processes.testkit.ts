@@ -7,7 +7,8 @@ import { freePortRange } from '../../../src/cli/cli.testkit.ts'
 import { Skein, type OpenedSkein, type OpenOptions, type ServerEvent } from '../../../src/index.ts'
 import { Application } from '../../docs/recipes.testkit.ts'
 
-const LIBRARY = new URL('../../../src/index.js', import.meta.url).href
+/** The bundles load five times as fast as the modules, and a script's first call waits for the server's thread to load. */
+const LIBRARY = import.meta.resolve('skein')
 
 type RunOptions = { options?: Partial<OpenOptions>; env?: Record<string, string>; launcher?: readonly string[] }
 
