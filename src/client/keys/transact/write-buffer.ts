@@ -9,6 +9,7 @@ import { keepingTtl, type ExpiringPut } from '../expiring-puts.ts'
 import { contains, footprintOf, spanOf, WriteSet } from '../footprint.ts'
 import { deletion } from '../messages.ts'
 import type { Operation } from '../transaction.ts'
+import { withUnreadResult } from '../unread-results.ts'
 
 /** A deletion has no `put`. With `keepsTtl`, the put's lease applies only if the key is new. */
 export type KeyWrite = { readonly key: Uint8Array; readonly put: ExpiringPut | undefined; readonly keepsTtl: boolean }
@@ -102,7 +103,7 @@ export class WriteBuffer {
     return [
       ...this.#deletedRanges.flatMap((range) => this.#aroundPuts(range)).map(operationOf),
       ...Array.from(this.#order, (item) =>
-        typeof item === 'string' ? operationOf(requestOf(this.keys.get(item) as KeyWrite)) : item,
+        typeof item === 'string' ? operationOf(requestOf(this.keys.get(item) as KeyWrite)) : withUnreadResult(item),
       ),
     ]
   }

@@ -1,16 +1,19 @@
 /** Cancels a job that has not started, or the follow-up of one that has. */
 import { equalBytes, failure, refuse, refuseMistake, SkeinError } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
-import type { Operation } from '../../keys/transaction.ts'
+import { codecs } from '../../base/codec.ts'
+import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { isResultUnread } from '../../keys/unread-results.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
+import { readJobs, unfinishedStatusOf } from '../inspection/job-status.ts'
 import { observe, withDueTime } from '../inspection/observe-job.ts'
 import { keyIn } from '../key-layout.ts'
 import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 import { cancelPacked } from '../state/segments.ts'
-import { branch } from '../state/transition.ts'
+import { branch, missing } from '../state/transition.ts'
 import { cancel, hasBegun, type ObservedJob } from '../state/unclaimed.ts'
 import { cancelWithDescendants, wakeParentOf } from '../steps/cancel-run.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
@@ -65,6 +68,27 @@ export function uncancellableError(id: string, isRun: boolean): SkeinError {
   })
 }
 
+/** The worker's attempt may fail and be retried, long after a commit that seemed to have cancelled the job. */
+export function stillActiveError(id: string): SkeinError {
+  return new SkeinError({
+    ...failure('already-exists', `a transaction cannot cancel the job ${id}, because it is active`),
+    hint: 'Call queue.cancel(id, { active: true }) before the transaction.',
+  })
+}
+
+/** Refuses an active job. The guards keep a worker from claiming one that has its own keys. */
+async function guardUnclaimed(
+  host: CancelHost,
+  { id, state }: ObservedJob,
+  options: CallOptions | undefined,
+): Promise<readonly Comparison[]> {
+  if (state.type === 'active') throw stillActiveError(id)
+  if (state.type !== 'absent' || locateJob(id) === undefined) return [missing(host.records.claims, id)]
+  const [packed] = await readJobs(host, [id], undefined, options)
+  if (packed !== undefined && unfinishedStatusOf(codecs.bytes, packed)?.state === 'active') throw stillActiveError(id)
+  return []
+}
+
 /** `cancelJob` as a transaction operation. It refuses a run that has begun. */
 export function cancelOperation(host: CancelHost, id: string): Operation<boolean> {
   const { client, records } = host
@@ -80,10 +104,11 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
       planPackedCancellations(client, change, siblings, options),
     ])
     if (hasBegun(results[0])) throw uncancellableError(id, true)
+    const unclaimed = isResultUnread(options) ? await guardUnclaimed(host, results[0], options) : []
     const { guards, removal } = cancel(records, await withDueTime(host, results[0], options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
     return {
-      guards: [...guards, ...(packed?.guards ?? [])],
+      guards: [...guards, ...unclaimed, ...(packed?.guards ?? [])],
       operation: { ...both, read: (response) => read(response) || change.wasPacked },
     }
   })

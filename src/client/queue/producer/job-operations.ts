@@ -9,6 +9,7 @@ import { inMilliseconds } from '../../base/durations.ts'
 import type { OperationSubject } from '../../keys/operation.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { isResultUnread } from '../../keys/unread-results.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { observe, withDueTime } from '../inspection/observe-job.ts'
 import { keyIn, type Records } from '../key-layout.ts'
@@ -18,7 +19,7 @@ import { branch, exists, missing, placeholder } from '../state/transition.ts'
 import { hasBegun, isUnchanged, resetFollowUp, type ObservedJob } from '../state/unclaimed.ts'
 import { wake } from '../state/wake.ts'
 import { wakeOperation } from '../steps/wake.ts'
-import { cancelOperation, uncancellableError } from './cancel.ts'
+import { cancelOperation, stillActiveError, uncancellableError } from './cancel.ts'
 import { datedPush, inClusterTime } from './due-time.ts'
 import { NO_JOB, runSequence, type JobCall, type PushCall, type SequenceState } from './job-sequence.ts'
 import { promoteOperation } from './promote.ts'
@@ -150,6 +151,8 @@ function sequenceOperation(
     const played = runSequence(stateOfStored(records, stored), dated, time.clusterMs())
     if (played.outcomes.includes('active')) throw activeJobError(id, hasBegun(stored))
     if (played.outcomes.includes('uncancelled')) throw uncancellableError(id, hasBegun(stored))
+    const sparesJob = stored.state.type === 'active' && calls.some(({ type }) => type === 'cancel')
+    if (sparesJob && isResultUnread(options)) throw stillActiveError(id)
     outcomes = played.outcomes.map((outcome) => (typeof outcome === 'object' ? { id, ...outcome } : outcome))
     plan = { guards, change: await changeTo(host, stored, played.state, options) }
     success.splice(0, success.length, ...(plan.change === undefined ? [] : [plan.change.request]))

@@ -26,6 +26,51 @@ clusterTest('a transaction that cannot cancel a job writes nothing', async ({ cl
   assert.equal((await reminders.take()).value, 'new')
 })
 
+clusterTest('a cancellation whose result is not returned refuses an active job', async ({ clients: [ann] }) => {
+  const [reminders, others] = [ann.queue<number>('reminders'), ann.queue<number>('others')]
+  const { cancel, promote } = reminders.op
+  const refusal = { code: 'already-exists', hint: /active: true/ }
+  await reminders.push(0, { id: 'named' })
+  await reminders.take()
+  const [packed = '', waiting = ''] = await reminders.pushMany([1, 2])
+  await reminders.take()
+  const nested = ann.txn().do(cancel('named')).nested()
+  const lists = [[cancel('named')], [cancel(packed)], [promote('named'), cancel('named')], [nested, promote('named')]]
+  for (const operations of lists) {
+    const committing = ann.transact((tx) => tx.do(ann.with({}).op.put('written', ''), ...operations))
+    await assert.rejects(committing, refusal)
+  }
+  await others.push(0)
+  await assert.rejects((await others.take()).complete(cancel('named')), refusal)
+  assert.equal(await ann.get('written'), undefined)
+
+  assert.deepEqual((await ann.txn().do(cancel('named')).commit()).results, [false])
+  await ann.transact((tx) => tx.do(cancel(waiting)))
+  assert.equal(await reminders.get(waiting), undefined)
+})
+
+clusterTest('a transaction function cancels a job or fails, though a worker races it', async (scene) => {
+  const { clients, simulation } = scene
+  const outcomes = new Set<boolean>()
+  const [queue, other] = [clients[0].queue<number>('q'), clients[1].queue<number>('q')]
+  await other.push(0).then(async () => (await other.take()).complete())
+  for (let round = 0; round <= 30; round++) {
+    const id = `job-${round}`
+    await queue.push(round, { id })
+    const [error, taken] = await Promise.all([
+      simulation
+        .sleep(6 + round / 3)
+        .then(async () => clients[0].transact((tx) => tx.do(queue.op.cancel(id))))
+        .catch(({ code }) => code),
+      simulation.sleep(10).then(async () => other.tryTake()),
+    ])
+    assert.equal(error, taken && 'already-exists', `round ${round}`)
+    outcomes.add(taken === undefined)
+    await taken?.complete()
+  }
+  assert.equal(outcomes.size, 2)
+})
+
 clusterTest('a transaction does not cancel a follow-up in place of its run', async ({ clients: [ann], simulation }) => {
   const reminders = ann.queue<string>('reminders')
   const { cancel, promote } = reminders.op
