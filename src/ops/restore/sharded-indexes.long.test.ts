@@ -1,6 +1,6 @@
 /** The definitions of indexes, through a backup and a restore by value. */
 import assert from 'node:assert/strict'
-import { connectClient, words, type Client } from '../../client/index.ts'
+import { codecs, connectClient, words, type Client } from '../../client/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import { restoreShardedPairs } from '../backup/formats/index.ts'
@@ -83,10 +83,27 @@ operatorTest(
     const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
     await restored.maintenance.finishUpgrade()
     await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, 'desk')
-    assert.deepEqual(await deskOf(restored).scan({ prefix: '~a/', keysOnly: true, limit: 1 }).all(), [])
+    const left = await deskOf(restored).with({ codec: codecs.bytes }).scan({ prefix: '~a/', limit: 2 }).all()
+    assert.deepEqual(
+      left.map(({ key }) => key),
+      ['~a/.deleted'],
+    )
+    await assert.rejects(notesOf(restored).of('a').insert({ text: 'late' }), { code: 'precondition-failed' })
     await assert.rejects(notesOf(restored).of('b').insert({ text: 'stays' }), { code: 'unique-violation' })
   },
 )
+
+operatorTest('a dropped table is restored into its sharded space', async ({ client, save, open }) => {
+  await client.spaces.createSharded('desk', { splits: ['~b/', '~c/'] })
+  const desk = client.space('desk', { kind: 'sharded' })
+  const notes = desk.table<{ text: string }>('notes', { perTenant: true, unique: [['text']] })
+  for (const tenant of ['a', 'b']) await notes.of(tenant).insert({ text: tenant })
+  const opened = await open(await save())
+  await desk.dropTable('notes')
+  await restoreOneSpace(opened, 'desk')
+  assert.equal(await notes.acrossTenants().count(), 2)
+  await assert.rejects(notes.of('a').insert({ text: 'a' }), { code: 'unique-violation' })
+})
 
 operatorTest('a strong space that is restored by value has its indexes and constraints', async (operator) => {
   const { it, client, save, open, lines } = operator

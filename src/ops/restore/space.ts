@@ -14,6 +14,7 @@ import {
   restorePermissions,
   restoreSavedPermissions,
   restoreShardedPairs,
+  withTombstoneForMark,
 } from '../backup/formats/index.ts'
 import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
@@ -344,15 +345,24 @@ async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Pro
     void missingUsers.push(...(await restoreShardedPairs(client, source.name, pairs, duplicates)))
   const isDeclaration = (pair: BackupPair): boolean =>
     isShardedKey(pair) && isCatalogueKey(latin1(pair.key.subarray(1)))
+  const writeDeclarations = async (): Promise<void> =>
+    rejectIfReplaced(file, await readPairs(world, file.path, async (pairs) => write(pairs.filter(isDeclaration))))
   let declarations = 0
   const read = await restorePairs(world, file, restore.onProgress, async (pairs) => {
     const others = pairs.filter((pair) => !isDeclaration(pair))
     declarations += pairs.length - others.length
-    await write(others)
+    await write(others).catch(async (error: unknown) => {
+      // A table that was dropped here takes its records only once each shard knows its new declaration.
+      if (!(error instanceof SkeinError) || error.code !== 'precondition-failed') throw error
+      await writeDeclarations()
+      const space = client.space(source.name, { kind: 'sharded' })
+      for (const { name, perTenant } of await space.tables())
+        await (perTenant ? space.table(name, { perTenant }) : space.table(name)).migrated()
+      await write(others)
+    })
   })
   rejectIfReplaced(file, read)
-  if (declarations > 0)
-    rejectIfReplaced(file, await readPairs(world, file.path, async (pairs) => write(pairs.filter(isDeclaration))))
+  if (declarations > 0) await writeDeclarations()
   for (const duplicate of duplicates) output.progress(duplicate)
   if (duplicates.length > 0)
     refuse(
@@ -396,7 +406,9 @@ async function restoreStrongValues(restore: SpaceRestore, space: Client): Promis
   let [dueKeys, headers, declarations] = [0, 0, 0]
   const isBeingDeleted = followTenantDeletions()
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
-    const keys = keysIn(pairs).filter((kv) => !isBeingDeleted(kv))
+    const keys = keysIn(pairs)
+      .filter((kv) => !isBeingDeleted(kv))
+      .map(withTombstoneForMark)
     dueKeys += keys.filter(isDueKey).length
     headers += keys.filter(isRunHeader).length
     declarations += keys.filter(isOfCatalogue).length

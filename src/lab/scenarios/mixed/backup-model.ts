@@ -1,10 +1,17 @@
 /** What the operators of backup and restore share: a backup directory, and the contents of spaces and their backups. */
 import { codecs, type Client } from '../../../client/index.ts'
 import { followTenantDeletions, isShardedKey, isValuesRecord, MARKER_KEY } from '../../../ops/backup/formats/index.ts'
+import { withTombstoneForMark } from '../../../ops/backup/formats/index.ts'
 import type { BackupContext, Manifest, SaveReport } from '../../../ops/backup/index.ts'
 import { verifiedChunks, checkTarget, listSnapshots, readSpace } from '../../../ops/backup/index.ts'
 import { crc32, failure, latin1, SkeinError } from '../../../platform/base/index.ts'
-import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE, type BackupPair } from '../../../protocol/wire/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+import {
+  AVAILABLE_WATCH_RESPONSE,
+  isTenantTombstone,
+  VALUE_TYPE,
+  type BackupPair,
+} from '../../../protocol/wire/index.ts'
 import { liveRecordOf } from '../../../storage/mvcc/index.ts'
 import { backUp, BackupDirectory } from '../backup-commands.ts'
 import type { CommandProcess } from './command-process.ts'
@@ -21,6 +28,12 @@ const shown = (bytes: Uint8Array): string =>
   bytes.length <= MAX_SHOWN_BYTES ? latin1(bytes) : `${bytes.length} bytes with the checksum ${crc32(bytes)}`
 
 const TYPE_NAMES: ReadonlyMap<number, string> = new Map(Object.entries(VALUE_TYPE).map(([name, type]) => [type, name]))
+
+/** A tenant's mark counts as the tombstone that will replace it. */
+function addKey(contents: SpaceContents, kv: Pick<KeyValue, 'key' | 'value' | 'lease'>, isBeingDeleted: boolean): void {
+  const { key, value, lease } = withTombstoneForMark(kv)
+  contents.set(latin1(key), { value: shown(value), expires: isBeingDeleted || lease !== 0n })
+}
 
 function addValues(contents: SpaceContents, record: Uint8Array): void {
   const decoded = AVAILABLE_WATCH_RESPONSE.decode(record)
@@ -50,11 +63,7 @@ export async function savedContents(
     if (kind === 'sharded' && isShardedKey(pair))
       contents.set(latin1(pair.key.subarray(1)), { value: shown(pair.value), expires: false })
     const live = kind === 'strong' ? liveRecordOf(pair.key, pair.value) : undefined
-    if (live?.type === 'pair')
-      contents.set(latin1(live.pair.key), {
-        value: shown(live.pair.value),
-        expires: isBeingDeleted(live.pair) || live.pair.lease !== 0n,
-      })
+    if (live?.type === 'pair') addKey(contents, live.pair, isBeingDeleted(live.pair))
   }
   const parts = verifiedChunks(context, readSpace(context, space), { onPairs: (pairs) => pairs.forEach(add) })
   while ((await parts.next()).done !== true);
@@ -74,8 +83,7 @@ export async function liveContents(client: Client, name: string, kind: SavedKind
       .scan())
       contents.set(latin1(keyBytes), { value: shown(bytes), expires: false })
   else
-    for (const { key, value, lease } of (await spaceOf(client, name).range({ prefix: '' })).kvs)
-      contents.set(latin1(key), { value: shown(value), expires: isBeingDeleted({ key, value }) || lease !== 0n })
+    for (const kv of (await spaceOf(client, name).range({ prefix: '' })).kvs) addKey(contents, kv, isBeingDeleted(kv))
   return contents
 }
 
@@ -90,12 +98,15 @@ export async function revisionsOf(
   const lines: string[] = []
   const isBeingDeleted = followTenantDeletions()
   for await (const { keyBytes, bytes, modRevision, lease } of space.with({ codec: codecs.bytes }).scan()) {
-    const key = latin1(keyBytes)
     if (isBeingDeleted({ key: keyBytes, value: bytes })) continue
+    const settled = withTombstoneForMark({ key: keyBytes, value: bytes })
+    const key = latin1(settled.key)
+    // The leader replaces a tenant's mark with its tombstone at any time.
+    if (isTenantTombstone(settled.value)) lines.push(`${name}: ${key}`)
     // Keys with a lease may expire, and a killed run's request for the marker may arrive late.
-    if (!lease && !MARKERS.includes(key) && !isIgnored(key)) lines.push(`${name}: ${key} at ${modRevision}`)
+    else if (!lease && !MARKERS.includes(key) && !isIgnored(key)) lines.push(`${name}: ${key} at ${modRevision}`)
   }
-  return lines
+  return [...new Set(lines)].toSorted()
 }
 
 export const MARKERS: readonly string[] = [MARKER_KEY, `register:${MARKER_KEY}`]

@@ -14,7 +14,7 @@ export {
   wasProtected,
 } from './available-space.ts'
 export { RESTORE_MARKER_KEY as MARKER_KEY } from '../../../protocol/wire/index.ts'
-export { followTenantDeletions } from './deleted-tenants.ts'
+export { followTenantDeletions, withTombstoneForMark } from './deleted-tenants.ts'
 export { putMissing } from './missing-keys.ts'
 export {
   encodeShardedSpace,

@@ -24,7 +24,7 @@ import {
   RESTORE_MARKER_KEY,
 } from '../../../protocol/wire/index.ts'
 import { restorePermissions, settingsOfInfo, usersToSave } from './available-space.ts'
-import { followTenantDeletions } from './deleted-tenants.ts'
+import { followTenantDeletions, withTombstoneForMark } from './deleted-tenants.ts'
 import { putMissing } from './missing-keys.ts'
 import { restoreIndexes, saveIndexes } from './sharded-indexes.ts'
 
@@ -279,7 +279,8 @@ export async function restoreShardedPairs(
   duplicates: string[],
 ): Promise<readonly string[]> {
   const space = bytesOf(client, name)
-  const txns = groupIntoTxns(pairs.filter(isShardedKey).map(({ key, value }) => ({ key: key.subarray(1), value })))
+  const keys = pairs.filter(isShardedKey).map(({ key, value }) => withTombstoneForMark({ key: key.subarray(1), value }))
+  const txns = groupIntoTxns(keys)
   const write = async (txn: readonly BackupPair[]): Promise<void> => {
     try {
       await putMissing(space, txn, async (operations) =>
