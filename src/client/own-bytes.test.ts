@@ -40,6 +40,14 @@ clusterTest('keys and values that leave as bytes have buffers of their own', asy
   })
 })
 
+clusterTest('two watches of a key share no previous value', async ({ clients: [ann] }) => {
+  await ann.put('k', VALUE)
+  const watches = [1, 2].map(() => ann.watch({ key: 'k', prevKv: true }))
+  await Promise.all(watches.map(async ({ started }) => started))
+  await ann.put('k', 'next')
+  assertOwnBuffers({ events: await Promise.all(watches.map(async (watch) => watch[Symbol.asyncIterator]().next())) })
+})
+
 clusterTest('a scan continues after its keys were transferred', async ({ clients: [ann] }) => {
   for (const key of 'abc') await ann.put(key, key)
   for (const reverse of [false, true]) {

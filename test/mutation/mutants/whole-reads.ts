@@ -68,6 +68,24 @@ export const WHOLE_READ_MUTANTS: readonly Mutant[] = [
     ),
   },
   {
+    name: 'assumed-value-not-compared',
+    bug: 'a pipelined value counts as confirmed, whatever the store has',
+    edits: edit(
+      'client/keys/transact/read-set',
+      'equalBytes(stored.value, assumed.value ?? EMPTY)',
+      'equalBytes(EMPTY, EMPTY)',
+    ),
+    test: testIn('src/client/keys/transact/run')(
+      'a run on a pipelined value reads no other key, once the store has another value',
+    ),
+  },
+  {
+    name: 'watches-share-previous-value',
+    bug: 'two watches of a key get views of one buffer as its previous value',
+    edits: edit('client/watches/watch', '{ prevKv: ownKeyValue(prevKv) }', '{ prevKv }'),
+    test: inBytes('two watches of a key share no previous value'),
+  },
+  {
     name: 'run-assumes-half-a-commit',
     bug: 'a run gets a hot key as another client has left it, and that commit’s other key from before',
     edits: edit('client/keys/transact/transact', 'if (isConsistent) return', 'if (isConsistent || isStale) return'),

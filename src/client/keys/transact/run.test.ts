@@ -37,6 +37,20 @@ function drawHint(dice: Dice, memory: MemoryStore): Hint {
   return { type: dice.pick('assume', 'prefetch'), keys, drained: () => undefined }
 }
 
+test('a run on a pipelined value reads no other key, once the store has another value', async () => {
+  const memory = new MemoryStore()
+  memory.commit({ compares: [], operations: [table.op.put('a', 2), table.op.put('b', 2)] })
+  for (const assumed of [1, 2]) {
+    const pipelined = keyStateOf(utf8('a'), { value: utf8(`${assumed}`), modRevision: UNCOMMITTED, lease: 0n }, 0)
+    const run = runOn(memory, { type: 'assume', keys: new Map([['a', pipelined]]), drained: () => undefined })
+    const seen: unknown[] = []
+    await run.call(async (tx) => {
+      for (const key of ['a', 'b']) seen.push(await tx.get(table, key))
+    })
+    assert.deepEqual([seen, run.reads.isVoid], assumed === 2 ? [[2, 2], false] : [[1], true])
+  }
+})
+
 test('a run commits only where it would have read the same, and has then its net effect', async () => {
   await checkCases({ word, count: 700, reaches: ['commits', 'conflicts', 'invalid', 'void'] }, async (dice, reach) => {
     const memory = new MemoryStore()
