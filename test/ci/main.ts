@@ -52,7 +52,6 @@ async function runNearestTests(files: readonly string[], budgetMs: number): Prom
   const endMs = performance.now() + budgetMs
   const concurrency = Number(process.env['SKEIN_TEST_CONCURRENCY'] ?? availableParallelism() + 2)
   const { failed, left } = await runWithin({ concurrency, hasTime: () => performance.now() < endMs }, files, runTest)
-  for (const file of left) console.log(`left to the slices: ${file}`)
   for (const file of failed) console.log(`failed: ${file}`)
   console.log(`${files.length - left.length} of ${files.length} files ran, ${failed.length} failed`)
   return failed.length === 0

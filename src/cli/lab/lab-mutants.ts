@@ -16,13 +16,14 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
   list: option('FILE', 'only the mutants that FILE names, one on each line, in that order (default: all)'),
   in: option('FOLDERS', 'only mutants that edit a file below one of these comma-separated folders (default: all)'),
   seeds: option('N', 'maximum number of seeds per mutant (default: each mutant’s own budget)'),
-  duration: duration('start no mutant or seed after this time, and list the rest as unchecked (default: no limit)'),
+  duration: duration('start no mutant or seed after this time, and count the rest as unchecked (default: no limit)'),
   workers: option('N', 'number of mutants that run at once (default: one per CPU)'),
   'skip-baseline': flag('do not check that each test passes without its mutant, because the tests have just run'),
   table: option('FILE', 'print a table from the --json results in FILE, and run nothing (default: none)'),
 }
 
 const MAX_WORKERS = 64
+const UNSTARTED: Hunted = { seeds: 0, check: undefined, problem: '', isUnchecked: true }
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const LIST = `${ROOT}dist/test/mutation/mutants.js`
 
@@ -113,18 +114,19 @@ async function huntAll(
   const huntByTest = createTestHunt(checksBaseline)
   const counts = { found: 0, unchecked: 0, survived: 0 }
   const huntWith = async (build: MutableBuild, mutant: Mutant): Promise<Hunted> => {
-    if (!hasTime()) return { seeds: 0, check: undefined, problem: '', isUnchecked: true }
     if (mutant.test !== undefined) return huntByTest(build, mutant, mutant.test)
     const worker = new URL(WORKER, build.install(mutant)).href
     return huntInThread(worker, mutant, { maxSeed: maxSeed ?? mutant.seeds, hasTime })
   }
   const huntOne = async (build: MutableBuild, mutant: Mutant): Promise<void> => {
     const beganMs = performance.now()
-    const hunted = await huntWith(build, mutant)
+    const isStarted = hasTime()
+    const hunted = isStarted ? await huntWith(build, mutant) : UNSTARTED
     if (hunted.check === expectedCheck(mutant)) counts.found++
     else if (hunted.isUnchecked === true) counts.unchecked++
     else counts.survived++
-    report(mutant, hunted, performance.now() - beganMs, output)
+    // Hundreds of such lines would hide the results.
+    if (isStarted || output.json) report(mutant, hunted, performance.now() - beganMs, output)
   }
   // The workers share one iterator, so each mutant runs once.
   const pending = mutants.values()
