@@ -8,6 +8,8 @@ import { assertShown, commandsOf, enableUsers, securedClusters, type SecuredClus
 
 const needs = { skip: missing('openssl') }
 const QUOTA_BYTES = 4_000_000
+/** On a slow machine, automatic compaction would get ahead of the operator. */
+const MANUAL_ONLY = { quotaBytes: QUOTA_BYTES, autoCompaction: { mode: 'revision', revisions: 0 } } as const
 const VALUE = 'x'.repeat(100_000)
 const [BACKUP] = commandsOf('backup-and-restore', 'Back up')
 const RESTORE = commandsOf('restore', 'Restore a cluster')
@@ -26,7 +28,7 @@ async function fillAndDelete(space: Client): Promise<number> {
 }
 
 test('a full store takes writes again after the single steps, and after one command', needs, async (t) => {
-  const { client, run, endpoints } = await securedClusters(t)(3, { quotaBytes: QUOTA_BYTES })
+  const { client, run, endpoints } = await securedClusters(t)(3, MANUAL_ONLY)
   await enableUsers(client)
   const [reclaim] = commandsOf('troubleshooting', 'Quota exceeded')
   const assertReclaimed = async (space: Client): Promise<void> => {
@@ -51,8 +53,7 @@ test('a full store takes writes again after the single steps, and after one comm
 })
 
 test('reclaim keeps the history that an undo pins, and fails if that leaves the space full', needs, async (t) => {
-  const autoCompaction = { mode: 'revision', revisions: 0 } as const
-  const { client, run } = await securedClusters(t)(1, { quotaBytes: QUOTA_BYTES, autoCompaction })
+  const { client, run } = await securedClusters(t)(1, MANUAL_ONLY)
   await enableUsers(client)
   const { revision } = await client.put('a', 'b')
   const pin = await client.grantLease(600, { id: pinLeaseId(1), holder: pinName(revision) })
