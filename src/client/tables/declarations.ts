@@ -23,7 +23,10 @@ const RETRY_MS = 60_000
 type DeclarationOutcome = { readonly lacking: SkeinError | undefined; readonly untilMs: number }
 type DeclarationAttempt = DeclarationOutcome | Promise<void> | undefined
 type Purpose = 'read' | 'write'
-type DeclarationState = Record<Purpose, DeclarationAttempt> & { readonly migratedTenants: Set<string> }
+type DeclarationState = Record<Purpose, DeclarationAttempt> & {
+  generation?: number | undefined
+  readonly migratedTenants: Set<string>
+}
 
 export class Declarations {
   readonly #host: TableHost
@@ -54,9 +57,13 @@ export class Declarations {
   /** After a drop, the next use declares the table again. */
   forget(name: string): void {
     for (const [json, state] of this.#states)
-      if ((JSON.parse(json) as TableDeclaration).name === name)
-        Object.assign(state, { read: undefined, write: undefined })
+      if ((JSON.parse(json) as TableDeclaration).name === name) forgetOutcomes(state)
   }
+}
+
+function forgetOutcomes(state: DeclarationState): void {
+  for (const purpose of ['read', 'write'] as const) if (!(state[purpose] instanceof Promise)) state[purpose] = undefined
+  state.migratedTenants.clear()
 }
 
 /** Each method returns undefined if it need not wait. `tenant` is the caller's, whose keys its user may read. */
@@ -79,6 +86,16 @@ export class Declaration {
   get isGuarded(): boolean {
     const outcome = this.#outcomeOf('write')
     return outcome !== undefined && outcome.lacking === undefined
+  }
+
+  /** Of the stored declaration that this client has last found to have its migrations and its tenancy. */
+  get generation(): number | undefined {
+    return this.#state.generation
+  }
+
+  /** After the servers have refused this generation, the next use reads the declaration again. */
+  forget(generation: number | undefined): void {
+    if (generation === this.#state.generation) forgetOutcomes(this.#state)
   }
 
   forRead(tenant: string | undefined, options?: CallOptions): Promise<void> | undefined {
@@ -119,7 +136,10 @@ export class Declaration {
     // It is no write of the transaction function that happens to use the table first.
     const attempt = host.transactions.directCalls.unchecked(async () => declare({ ...this.#of, tenant, deadline }))
     const settled = attempt.then(
-      (lacking) => void (state[purpose] = { lacking, untilMs: deadline.nowMs() + RETRY_MS }),
+      ({ generation, lacking }) => {
+        state[purpose] = { lacking, untilMs: deadline.nowMs() + RETRY_MS }
+        state.generation = generation ?? state.generation
+      },
       () => void (state[purpose] = undefined),
     )
     state[purpose] = settled

@@ -35,15 +35,29 @@ const NO_GUARD: ReadonlySet<string> = new Set(['unimplemented', 'protocol-error'
 /** A worker's flush of deferred writes may be what declares the table, and must not wait for itself. */
 const withoutFlush = (deadline: Deadline): CallOptions => ({ ...deadline.limits(), ...FLUSHING })
 
-/** Stores what it can, except for new constraints, which may need all records checked. Resolves with why it could not. */
-export async function declareForRead(declaring: Declaring): Promise<SkeinError | undefined> {
-  return store(declaring, false).then(() => undefined, tolerating(NO_WRITES))
+export type Declared = {
+  /** That of the stored declaration, if it has all of this client's. */
+  readonly generation: number | undefined
+  /** Why a part could not be stored, or why the servers do not guard the table yet. */
+  readonly lacking: SkeinError | undefined
+}
+
+/** Stores what it can, except for new constraints, which may need all records checked. */
+export async function declareForRead(declaring: Declaring): Promise<Declared> {
+  const stored = await store(declaring, false).catch(tolerating(NO_WRITES))
+  if (stored instanceof SkeinError) return { generation: undefined, lacking: stored }
+  return { generation: stored.createRevision, lacking: undefined }
+}
+
+export async function declareForWrite(declaring: Declaring): Promise<Declared> {
+  const stored = await store(declaring, true)
+  return { generation: stored.createRevision, lacking: await ensureGuard(declaring, stored) }
 }
 
 /** Resolves with why the servers do not guard the table yet. */
-export async function declareForWrite(declaring: Declaring): Promise<SkeinError | undefined> {
+async function ensureGuard(declaring: Declaring, stored: StoredDeclaration): Promise<SkeinError | undefined> {
   const { host, definition, deadline } = declaring
-  const { createRevision: generation, guard } = await store(declaring, true)
+  const { createRevision: generation, guard } = stored
   const { table, declaration } = definition
   const known = host.snapshot === undefined ? guard : await guardOfShard(declaring)
   if (known?.generation === generation && known.isDropped) throw new SkeinError(droppedTable(table))

@@ -126,7 +126,7 @@ clusterTest('an undo brings a dropped table back, with its constraint', async ({
   await ann.dropTable('users')
   assert.deepEqual((await ann.undo({ prefix: '~', revision })).failed, [])
   assert.equal((await usersOf(bob).where({ mail: 'a' }).first())?.id, '1')
-  await assert.rejects(usersOf(bob).put('2', { mail: 'a' }), { code: 'unique-violation' })
+  await assert.rejects(bob.table('users').put('2', { mail: 'a' }), { code: 'unique-violation' })
 })
 
 clusterTest('a constraint over duplicates is refused, while reads and deletes repair them', async ({ clients }) => {
@@ -233,6 +233,54 @@ clusterTest('an undo puts no record into the next table of its name', async ({ c
   await ann.dropTable('notes')
   await withMigration('other').migrated()
   await assert.rejects(ann.undo({ prefix: '~/', revision }), { ...REFUSED, message: /other migrations/ })
+})
+
+clusterTest('a client from before a drop writes nothing into another table of that name', async ({ clients }) => {
+  const [ann, bob] = clients
+  const migrationsOf = (name: string) => [{ name, fields: [name], up: (old: object) => ({ ...old, [name]: true }) }]
+  const stale = ann.table('notes', { migrations: migrationsOf('first') })
+  await stale.put('1', {})
+  await bob.dropTable('notes')
+  await bob.table('notes').put('lagging', {})
+  const next = bob.table('notes', { migrations: migrationsOf('other') })
+  await next.put('2', {})
+  const refusal = { ...INVALID, message: /has the migration other where this client declares first/ }
+  await assert.rejects(stale.migrated(), refusal)
+  await assert.rejects(stale.put('3', {}), refusal)
+  assert.deepEqual(idsOf(await next.where({ other: true }).scan().all()), '2,lagging')
+
+  const shared = ann.table('plans')
+  await shared.put('1', {})
+  await bob.dropTable('plans')
+  await bob.table('plans', { perTenant: true }).of('a').put('1', {})
+  await assert.rejects(shared.put('2', {}), { ...INVALID, message: /is declared with perTenant/ })
+  assert.equal(await bob.get('~/~plans/2'), undefined)
+})
+
+clusterTest('a running client continues after the undo of a drop', async ({ clients: [ann, bob], simulation }) => {
+  const notes = ann.table('notes', { migrations: [{ name: 'same', fields: [], up: (old) => old }] })
+  await notes.put('1', {})
+  const revision = await revisionOf(ann)
+  await bob.dropTable('notes')
+  await bob.undo({ prefix: '~', revision })
+  await simulation.sleep(1_000)
+  await Promise.all([notes.put('2', {}), notes.insert({ id: '3' }), ann.transact((tx) => tx.do(notes.op.put('4', {})))])
+  assert.deepEqual(idsOf(await notes.scan().all()), '1,2,3,4')
+})
+
+clusterTest('the undo of a drop restores duplicates from after a constraint’s removal', async ({ clients }) => {
+  const [ann, bob] = clients
+  await ann.table('users', { unique: [['mail']] }).put('1', { mail: 'a' })
+  for (const { fields } of await ann.indexes())
+    await ann
+      .with({})
+      .index(fields as never)
+      .drop()
+  await bob.table('users').put('2', { mail: 'a' })
+  const revision = await revisionOf(ann)
+  await bob.dropTable('users')
+  assert.deepEqual((await bob.undo({ prefix: '~', revision })).conflicts, [])
+  assert.equal(await bob.table('users').where({ mail: 'a' }).count(), 2)
 })
 
 clusterTest('a transaction is refused for any of its tenants, and reopen waits for a deletion', async ({ clients }) => {

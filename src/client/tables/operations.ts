@@ -92,6 +92,8 @@ function writtenTableOf(of: DeclaredTable, tenant: string, constraints: readonly
   })
   return {
     declared: (options) => stored.forWrite(tenant, options),
+    generation: () => stored.generation,
+    forget: (generation) => stored.forget(generation),
     // A client knows the guard of only one shard.
     deletion: () => (tenant === '' || (stored.isGuarded && host.snapshot === undefined) ? undefined : deletion()),
     audit(put, limits) {

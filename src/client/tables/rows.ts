@@ -45,9 +45,9 @@ export const NO_FILTER: Pick<Select, 'conditions' | 'search' | 'isGuarded'> = {
   isGuarded: false,
 }
 
-export const plainPut = (key: Uint8Array, value: Uint8Array): RequestOp => ({
+export const plainPut = (key: Uint8Array, value: Uint8Array, tableGeneration?: number): RequestOp => ({
   type: 'put',
-  put: { key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false },
+  put: { key, value, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false, tableGeneration },
 })
 
 const BY_KEY: RowOrder = { fields: [], isKeyDescending: false }

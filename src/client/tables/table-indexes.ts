@@ -1,4 +1,4 @@
-/** Creates all indexes of a stored declaration again, for the undo of a drop. */
+/** Creates the indexes and constraints of a stored declaration again, for the undo of a drop. */
 import { escapeName, type IndexDefinition, type TableDeclaration } from '../../protocol/wire/index.ts'
 import type { IndexRequests } from '../keys/indexes/index-requests.ts'
 import { words } from '../keys/search/words-field.ts'
@@ -14,11 +14,19 @@ function indexesOf({ name, indexes, unique, search, migrations }: TableDeclarati
 
 /** Call before the declaration is stored: no client creates the indexes of one that is there. */
 export async function restoreIndexes(
-  requests: Pick<IndexRequests, 'startBuild' | 'constrain'>,
+  requests: Pick<IndexRequests, 'startBuild'>,
   declaration: TableDeclaration,
   options: CallOptions,
 ): Promise<void> {
   for (const index of indexesOf(declaration)) await requests.startBuild(index, options)
+}
+
+/** Call after the records are back, which may have duplicates that are older than a constraint, or newer than its removal. */
+export async function restoreConstraints(
+  requests: Pick<IndexRequests, 'constrain'>,
+  declaration: TableDeclaration,
+  options: CallOptions,
+): Promise<void> {
   for (const fields of declaration.unique)
     await requests.constrain(indexOfTable(escapeName(declaration.name), fields), options)
 }

@@ -53,6 +53,7 @@ export type UndoHost = {
   readonly client: StoreCalls
   readonly indexes: Pick<IndexRequests, 'maintained'>
   readonly restoreIndexes: (table: TableDeclaration, options: CallOptions) => Promise<void>
+  readonly restoreConstraints: (table: TableDeclaration, options: CallOptions) => Promise<void>
   readonly cluster: Pick<KnownCluster, 'last'>
   readonly pinHistory: PinHistory
   readonly warn: Warn
@@ -104,7 +105,7 @@ function pinOf(options: UndoOptions, revision: number): HistoryPin {
 }
 
 async function revert(
-  { call, client, cluster, indexes, restoreIndexes }: UndoHost,
+  { call, client, cluster, indexes, restoreIndexes, restoreConstraints }: UndoHost,
   options: UndoOptions & { readonly dryRun: boolean },
   target: Target,
   each: CallOptions,
@@ -124,7 +125,8 @@ async function revert(
   // A plan that is not kept reads the history again while it writes.
   if (addedBytes > 0 && !isPinned && steps === undefined)
     checkNoCompaction(await forecastQuota(call, options, { addedBytes, pinnedRevision: 0 }))
-  if (!dryRun) for (const table of restoredDeclarations(restrictions)) await restoreIndexes(table, each)
+  const tables = dryRun ? [] : restoredDeclarations(restrictions)
+  for (const table of tables) await restoreIndexes(table, each)
   const orders = new Map<KeyName, GroupOrder>()
   for (const queue of orderedQueues) orders.set(queue, await readGroupOrder(snapshots, queue))
 
@@ -163,6 +165,7 @@ async function revert(
       await writer.add(unenforced === undefined ? step : conflictIfUnenforced(step, unenforced))
     }
     await writer.finish()
+    for (const table of tables) await restoreConstraints(table, each)
     const revisions = { after: untilRevision, through: [...writer.revisions].at(-1) ?? target.revisionBefore }
     const pushes = {
       call,

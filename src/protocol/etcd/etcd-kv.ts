@@ -148,6 +148,8 @@ export const PUT_REQUEST: MessageCodec<PutRequest> = message(
     prevKv: boolField(4),
     ignoreValue: boolField(5),
     ignoreLease: boolField(6),
+    // Skein's extension, which etcd skips as an unknown field.
+    tableGeneration: optional(int64Field(1000)),
   },
   { empty: emptyPut },
 )

@@ -105,6 +105,8 @@ export type PutRequest = {
   readonly ignoreValue: boolean
   /** Keeps the current lease. The key must exist. */
   readonly ignoreLease: boolean
+  /** The creation revision of the declaration that the writer of a table's record knows. @internal */
+  readonly tableGeneration?: number | undefined
 }
 /** The response to a `PutRequest`. */
 export type PutResponse = {

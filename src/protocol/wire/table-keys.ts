@@ -10,7 +10,16 @@
  * A tenant is one partition key and one permission. Names are escaped, so none contains a slash or a tilde. An id needs no
  * escape, because it ends the key. Unless noted, strings here are in Latin-1, and names are escaped.
  */
-import { equalBytes, failure, fromLatin1, latin1, text, utf8, type Failure } from '../../platform/base/index.ts'
+import {
+  equalBytes,
+  failure,
+  fromLatin1,
+  latin1,
+  SkeinError,
+  text,
+  utf8,
+  type Failure,
+} from '../../platform/base/index.ts'
 
 /** What every key of a table begins with. */
 export const TABLES_PREFIX = '~'
@@ -76,6 +85,16 @@ export function deletedTenant(escapedTenant: string, escapedTable: string): Fail
   const hint = 'To use its name again, remove the jobs that it has left, and call tenant.reopen().'
   return { ...failure('precondition-failed', message, { table, tenant }), hint }
 }
+
+/** The table was dropped and declared again, after its writer had read the declaration. */
+export function replacedTable(escapedTable: string, generation: number): Failure {
+  const table = unescapeName(escapedTable)
+  const message = `the table ${table} has been dropped and declared again`
+  return { ...failure('precondition-failed', message, { table, generation }), hint: 'Repeat the call.' }
+}
+
+export const isReplacedTable = (error: unknown): boolean =>
+  error instanceof SkeinError && error.code === 'precondition-failed' && error.details['generation'] !== undefined
 
 export function droppedTable(escapedTable: string): Failure {
   const table = unescapeName(escapedTable)

@@ -20,6 +20,7 @@ import {
   parseDeclaration,
   parseIndexedRecord,
   recordOfKey,
+  replacedTable,
   successor,
   tenantOfKey,
   tenantTombstoneOf,
@@ -60,7 +61,11 @@ export class TableChecks {
     if (key.startsWith(DECLARATIONS_PREFIX)) return this.#declaration(key.slice(DECLARATIONS_PREFIX.length), put)
     const { tenant = '', table = '' } = recordOfKey(key) ?? {}
     const guard = this.#guards.of(table)
-    if (guard === undefined || guard.perTenant === (tenant === '')) return undefined
+    if (guard === undefined) return undefined
+    // The writer's stamps count the migrations of the dropped table, and its keys may have the other tenancy.
+    const isOfEarlierTable = put.tableGeneration !== undefined && put.tableGeneration < guard.generation
+    if (isOfEarlierTable) return guard.isDropped ? droppedTable(table) : replacedTable(table, guard.generation)
+    if (guard.perTenant === (tenant === '')) return undefined
     if (guard.isDropped && !this.#isDeclaredAgain(guard)) return droppedTable(table)
     return this.#tenant(tenant, table) ?? (put.ignoreValue ? undefined : checkRecord(guard, tenant, key, put.value))
   }
