@@ -8,15 +8,15 @@ import type { Operation } from './operation.ts'
 /** Registered, so that a second copy of this package sees it too. */
 const IS_UNREAD: unique symbol = Symbol.for('skein.isUnread')
 
-type MarkedOptions = CallOptions & { readonly [IS_UNREAD]?: true }
+type PrepareOptions = CallOptions & { readonly [IS_UNREAD]?: true }
 
 /** Takes the options of an operation's `prepare`. */
-export const isResultUnread = (options: MarkedOptions | undefined): boolean => options?.[IS_UNREAD] === true
+export const isResultUnread = (options: PrepareOptions | undefined): boolean => options?.[IS_UNREAD] === true
 
 export function withUnreadResult(operation: Operation<unknown>): Operation<unknown> {
   const { prepare, subject, parts } = operation
   if (prepare === undefined && subject === undefined && parts === undefined) return operation
-  const marked = (options: CallOptions | undefined): MarkedOptions => ({ ...options, [IS_UNREAD]: true })
+  const marked = (options: CallOptions | undefined): PrepareOptions => ({ ...options, [IS_UNREAD]: true })
   return {
     ...operation,
     ...(prepare && { prepare: async (options, whole) => prepare(marked(options), whole) }),

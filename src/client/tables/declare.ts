@@ -35,7 +35,7 @@ const NO_GUARD: ReadonlySet<string> = new Set(['unimplemented', 'protocol-error'
 /** A worker's flush of deferred writes may be what declares the table, and must not wait for itself. */
 const withoutFlush = (deadline: Deadline): CallOptions => ({ ...deadline.limits(), ...FLUSHING })
 
-export type Declared = {
+export type DeclarationResult = {
   /** That of the stored declaration, if it has all of this client's. */
   readonly generation: number | undefined
   /** Why a part could not be stored, or why the servers do not guard the table yet. */
@@ -43,13 +43,13 @@ export type Declared = {
 }
 
 /** Stores what it can, except for new constraints, which may need all records checked. */
-export async function declareForRead(declaring: Declaring): Promise<Declared> {
+export async function declareForRead(declaring: Declaring): Promise<DeclarationResult> {
   const stored = await store(declaring, false).catch(tolerating(NO_WRITES))
   if (stored instanceof SkeinError) return { generation: undefined, lacking: stored }
   return { generation: stored.createRevision, lacking: undefined }
 }
 
-export async function declareForWrite(declaring: Declaring): Promise<Declared> {
+export async function declareForWrite(declaring: Declaring): Promise<DeclarationResult> {
   const stored = await store(declaring, true)
   return { generation: stored.createRevision, lacking: await ensureGuard(declaring, stored) }
 }
