@@ -49,26 +49,14 @@ clusterTest('a cancellation whose result is not returned refuses an active job',
   assert.equal(await reminders.get(waiting), undefined)
 })
 
-clusterTest('a transaction function cancels a job or fails, though a worker races it', async (scene) => {
-  const { clients, simulation } = scene
-  const outcomes = new Set<boolean>()
-  const [queue, other] = [clients[0].queue<number>('q'), clients[1].queue<number>('q')]
-  await other.push(0).then(async () => (await other.take()).complete())
-  for (let round = 0; round <= 30; round++) {
-    const id = `job-${round}`
-    await queue.push(round, { id })
-    const [error, taken] = await Promise.all([
-      simulation
-        .sleep(6 + round / 3)
-        .then(async () => clients[0].transact((tx) => tx.do(queue.op.cancel(id))))
-        .catch(({ code }) => code),
-      simulation.sleep(10).then(async () => other.tryTake()),
-    ])
-    assert.equal(error, taken && 'already-exists', `round ${round}`)
-    outcomes.add(taken === undefined)
-    await taken?.complete()
-  }
-  assert.equal(outcomes.size, 2)
+clusterTest('a transaction function cancels a job or fails, though a worker races it', async ({ clients }) => {
+  const [ann, bob] = clients
+  await ann.queue('q').push(0, { id: 'a' })
+  // Operations are prepared in order, so the worker claims the job between the cancellation's read and the commit.
+  const claiming = { ...ann.with({}).op.put('written', ''), prepare: async () => void (await bob.queue('q').tryTake()) }
+  const committing = ann.transact((tx) => tx.do(ann.queue('q').op.cancel('a'), claiming))
+  await assert.rejects(committing, { code: 'already-exists' })
+  assert.equal(await ann.get('written'), undefined)
 })
 
 clusterTest('a transaction does not cancel a follow-up in place of its run', async ({ clients: [ann], simulation }) => {
