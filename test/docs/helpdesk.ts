@@ -11,6 +11,7 @@ import type { BrowserContext, Page } from 'playwright-core'
 import { variablesOf, startSource } from '../../src/cli/backup/targets.testkit.ts'
 import { freePortRange } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
+import { repository } from '../architecture/sources.ts'
 import { accessibilityProblems, openBrowser, openTab } from '../browser/browser.testkit.ts'
 import { assertConsole, copyAway, emptyDirectory, install, remove, runNode } from './frameworks-stage.testkit.ts'
 import { assertPrefix, Customers, PASSWORD } from './helpdesk-customers.testkit.ts'
@@ -262,7 +263,8 @@ test('the help desk without a volume: overlapping deploys lose nothing, and a ki
   const variables = {
     ...variablesOf(provider.address, provider.key),
     ...backup,
-    DEPLOYMENT: 'production',
+    // The previous release's help desk takes the name of its platform.
+    ...(manual() === repository() ? { DEPLOYMENT: 'production' } : { FLY_APP_NAME: 'production' }),
     DRAFT_SECONDS: '0',
   }
   const init = run(['node_modules/.bin/skein', 'backup', 'init', backup.BACKUP_TO], variables, project)

@@ -12,6 +12,7 @@ import { transformSync } from 'esbuild'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { repository } from '../architecture/sources.ts'
+import { BREAKS } from '../compatibility/releases/previous-manual.testkit.ts'
 import { manual } from './pages.testkit.ts'
 
 /** The types of Node.js are left out, because an application need not have them. */
@@ -80,8 +81,11 @@ for (const [page, least, prints, language = 'ts'] of PAGES) {
         .replace(EMBEDDED, `127.0.0.1:${port}`)
       writeFileSync(join(directory, 'program.mts'), program)
       const compiled = await run(directory, join(root, 'node_modules/typescript/bin/tsc'), ...COMPILER, 'program.mts')
-      assert.equal(compiled.status, 0, compiled.stdout)
+      const broken = manual() === root ? undefined : BREAKS.find(({ line }) => line.test(program))
+      if (broken === undefined) assert.equal(compiled.status, 0, compiled.stdout)
       const { status, stdout, stderr } = await run(directory, 'program.mjs')
+      // The program runs up to the break.
+      if (broken !== undefined) return assert.match(stderr, broken.error)
       assert.equal(status, 0, `${stderr}\n${program}`)
       assert.match(stdout, prints)
     } finally {

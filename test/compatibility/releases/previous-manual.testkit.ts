@@ -8,9 +8,13 @@ export type Break = {
   readonly line: RegExp
   /** The words with which the changelog of this version announces it. */
   readonly changelog: string
+  /** Matches the error of such a line, which names the upgrade step. */
+  readonly error: RegExp
 }
 
-export const BREAKS: readonly Break[] = [{ line: /\.migrate\(/, changelog: '`table.migrate` is refused' }]
+export const BREAKS: readonly Break[] = [
+  { line: /\.migrate\(/, changelog: '`table.migrate` is refused', error: /pass migrations: .* to client\.table/ },
+]
 
 /** Copies them, unchanged, from Git history. */
 export function extractManual(directory: string): void {

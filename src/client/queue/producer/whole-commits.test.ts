@@ -52,6 +52,8 @@ clusterTest('a cancellation whose result is not returned refuses an active job',
 clusterTest('a transaction function cancels a job or fails, though a worker races it', async ({ clients }) => {
   const [ann, bob] = clients
   await ann.queue('q').push(0, { id: 'a' })
+  // The claim of a job without metadata changes no other key.
+  await ann.delete('q/about/a')
   // Operations are prepared in order, so the worker claims the job between the cancellation's read and the commit.
   const claiming = { ...ann.with({}).op.put('written', ''), prepare: async () => void (await bob.queue('q').tryTake()) }
   const committing = ann.transact((tx) => tx.do(ann.queue('q').op.cancel('a'), claiming))
