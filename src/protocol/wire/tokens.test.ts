@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { foldCase } from './case-folding.ts'
 import { firstEditionOf, parseField, shownField, storedField } from './index-fields.ts'
 import { tokensOf } from './tokens.ts'
+import { otherFormsOf } from './word-forms.ts'
 import { hasTerms, parseSearch, termOf, wordElementsOf } from './words-elements.ts'
 
 function finds(text: unknown, typed: string, path = 'text'): boolean {
@@ -138,4 +139,16 @@ test('applications see the second edition without a tag', () => {
   assert.deepEqual([storedField(shown), shownField(stored)], [stored, shown])
   assert.equal(firstEditionOf(stored), '[words]title;[lower]a[default="[lower]"],[lower]b')
   for (const field of ['[lower][v1]a', '[v2]a', '[words][v3]a']) assert.equal(parseField(field), undefined)
+})
+
+test('words, gaps and signs are frozen for every short text of their characters', () => {
+  const hash = createHash('sha256')
+  const alphabet = ['a', '7', ' ', '+', '#', '-', '語']
+  const extend = (text: string): void => {
+    const tokens = tokensOf(text)
+    hash.update(JSON.stringify([tokens, otherFormsOf(tokens)]))
+    if (text.length < 5) for (const next of alphabet) extend(text + next)
+  }
+  extend('')
+  assert.equal(hash.digest('hex'), '33ef46722252adab7686499aa97ca7c34eaf6c3a83f580e7710babfb0bfeb612')
 })
