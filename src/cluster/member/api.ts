@@ -99,7 +99,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
           refusal === undefined ? admitWrite(admission, write, onWritten) : done(err(refusal)),
         )
       }),
-    sizeOfEntries: (key, value) => replica.store.sizeOfEntries(key, value),
+    sizeOfEntries: (key, value) => replica.store.estimateEntries(key, value),
     compactionReason: () => readCompactionReason(storage.engine, copy.space, replica.store.compactedRevision),
     forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),

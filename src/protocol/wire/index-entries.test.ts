@@ -8,6 +8,7 @@ import {
   ALL_ENTRIES,
   checkIndexDefinition,
   costOfEntries,
+  estimateEntries,
   encodeField,
   encodeRecord,
   entriesAfter,
@@ -154,4 +155,24 @@ test('a definition has up to eight distinct paths, one array, and a prefix of 90
   for (const fields of ['', 'a b c d e f g h i', 'a a', 'a [lower]a', 'a[] b[]', '[words]a b[]', 'a..b'])
     assert.ok(!isValid(fields), fields)
   assert.deepEqual([isValid('a', 900), isValid('a', 901)], [true, false])
+})
+
+test('admission estimates a small record generously from its length, and parses a large one or an array', (t) => {
+  const key = utf8('~acme/notes/0b9d6a52-6f3c-4f6e-9d0a-3c1f5e7a9b21')
+  const notes = Array.from({ length: 40 }, (_, n) => `note${String.fromCharCode(97 + (n % 26), 97 + (n >> 2))}`)
+  const record = { status: 'open', total: 7, notes: notes.join(' '), tags: notes }
+  const parse = t.mock.method(JSON, 'parse')
+  const estimate = (field: string, padding: string = ''): readonly [ratio: number, isParsed: boolean] => {
+    const indexes = [layoutOfIndex({ prefix: utf8(''), fields: ['[each 1]notes/', field] })]
+    const value = utf8(JSON.stringify({ ...record, padding }))
+    const { sizeBytes } = costOfEntries(indexes, key, value)
+    parse.mock.resetCalls()
+    return [estimateEntries(indexes, key, value) / sizeBytes, parse.mock.callCount() > 0]
+  }
+  for (const field of ['status', 'total', '[words][v2]notes']) {
+    const [ratio, isParsed] = estimate(field)
+    assert.ok(ratio >= 1 && ratio < 15 && !isParsed, `${field}: ${ratio}`)
+    assert.deepEqual(estimate(field, ' '.repeat(3_000)), [1, true])
+  }
+  for (const field of ['tags[]', '[words][v2]notes;tags[]']) assert.deepEqual(estimate(field), [1, true])
 })
