@@ -39,13 +39,13 @@ clusterTest(
     await assert.rejects(people.insertMany([twice, twice]), { code: 'already-exists' })
     assert.equal(await people.count(), 0)
     const mine = invoicesOf(ann).of('acme')
-    const all = numbered(250, (total) => ({ status: 'open', total }))
-    await mine.insertMany(all.slice(220, 221))
+    const all = numbered(550, (total) => ({ status: 'open', total }))
+    await mine.insertMany(all.slice(520, 521))
     await assert.rejects(mine.insertMany(all), {
       code: 'already-exists',
-      details: { table: 'invoices', id: '00220', done: 200, maybe: 200 },
+      details: { table: 'invoices', id: '00520', done: 500, maybe: 500 },
     })
-    assert.equal(await mine.count(), 201)
+    assert.equal(await mine.count(), 501)
   },
 )
 
