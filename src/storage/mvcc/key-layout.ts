@@ -20,7 +20,7 @@
  *     holder:   lease id u64                                    -> name of the client holding the lease
  *     index:    id u32                                          -> a secondary index, see protocol/wire/index-service.ts
  *     entry:    index id u32, see indexes/stored-entries.ts     -> nothing, the user key, or a posting block
- *     stamps:   index id u32, page u8                           -> see indexes/change-stamps.ts
+ *     stamps:   index id u32, page u8                           -> see legacy-indexes/change-stamps.ts
  *     table:    a table's escaped name                          -> see protocol/wire/table-guard.ts
  *
  * The newest version's record key has no revision, so a read or write of one key takes one lookup. Superseded versions

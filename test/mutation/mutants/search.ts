@@ -2,7 +2,10 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const STORAGE = 'src/storage/mvcc/indexes'
-const [LISTS, JOIN] = [`${STORAGE}/posting-lists.ts`, `${STORAGE}/search-join.ts`]
+const [LISTS, JOIN] = [
+  'src/storage/mvcc/legacy-indexes/posting-lists.ts',
+  'src/storage/mvcc/legacy-indexes/leapfrog-join.ts',
+]
 const [QUERIES, SEARCH] = ['src/client/keys/indexes', 'src/client/keys/search']
 
 const STORE = {
@@ -10,8 +13,11 @@ const STORE = {
   name: 'a search equals a filter over the records at its revision',
 }
 const CHECK = { ...STORE, name: 'the check of a text index is linear in its entries, and finds a wrong one' }
-const BLOCKS = `${STORAGE}/posting-blocks.ts`
-const SORTED_SET = { file: `${STORAGE}/posting-blocks.test.ts`, name: 'posting blocks agree with a sorted set' }
+const BLOCKS = 'src/storage/mvcc/legacy-indexes/posting-blocks.ts'
+const SORTED_SET = {
+  file: 'src/storage/mvcc/legacy-indexes/posting-blocks.test.ts',
+  name: 'posting blocks agree with a sorted set',
+}
 const CLIENT = {
   file: `${SEARCH}/search-model.long.test.ts`,
   name: 'pages, counts and transactions of searches agree with a plain model',
@@ -94,7 +100,11 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
     name: 'search-check-misses-entry',
     bug: 'the check of a text index overlooks one entry too many',
     edits: [
-      { file: `${STORAGE}/suspect-keys.ts`, text: 'count > countOf(key)', replacement: 'count > countOf(key) + 1' },
+      {
+        file: 'src/storage/mvcc/legacy-indexes/suspect-keys.ts',
+        text: 'count > countOf(key)',
+        replacement: 'count > countOf(key) + 1',
+      },
     ],
     test: CHECK,
   },
@@ -103,7 +113,7 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
     bug: 'a change of words alone does not conflict with a count',
     edits: [
       {
-        file: `${STORAGE}/change-stamps.ts`,
+        file: 'src/storage/mvcc/legacy-indexes/change-stamps.ts',
         text: 'terms === undefined && from === whole.from',
         replacement: 'terms?.length !== 0 && from === whole.from',
       },

@@ -36,9 +36,9 @@ const mutant = (
   test,
 })
 
-const RECENT = `${STORAGE}/recent-heads.ts`
+const RECENT = 'src/storage/mvcc/legacy-indexes/recent-heads.ts'
 const STAMP_MODEL: NamedTest = {
-  file: `${STORAGE}/recent-heads.test.ts`,
+  file: 'src/storage/mvcc/legacy-indexes/recent-heads.test.ts',
   name: 'stamps miss no change, are exact for recent heads, and survive restarts',
 }
 
@@ -113,7 +113,7 @@ export const SHARDED_INDEX_MUTANTS: readonly Mutant[] = [
     'tenants-share-buckets',
     'a guard shows a hash of another tenant’s values',
     [
-      `${STORAGE}/change-stamps.ts`,
+      'src/storage/mvcc/legacy-indexes/change-stamps.ts',
       'if (scope?.isPerPartition !== true)',
       'if (scope?.isPerPartition !== true || id > 0)',
     ],

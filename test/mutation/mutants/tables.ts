@@ -23,7 +23,7 @@ const MODEL = {
 }
 
 const INDEXES = 'src/storage/mvcc/indexes'
-const STALE = `${INDEXES}/stale-postings.test.ts`
+const STALE = 'src/storage/mvcc/legacy-indexes/stale-postings.test.ts'
 const REVIVALS = {
   file: STALE,
   name: 'searches stay exact while tenants are deleted, revived and swept, and replicas crash',
@@ -45,7 +45,13 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-postings-sweep-takes-live-ones',
     bug: 'the sweep removes the postings of a new tenant with the same name',
-    edits: [{ file: `${INDEXES}/stale-postings.ts`, text: 'if (!group.hasRecords)', replacement: 'if (group)' }],
+    edits: [
+      {
+        file: 'src/storage/mvcc/legacy-indexes/stale-postings.ts',
+        text: 'if (!group.hasRecords)',
+        replacement: 'if (group)',
+      },
+    ],
     test: REVIVALS,
   },
   {

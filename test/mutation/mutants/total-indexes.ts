@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const STORAGE = 'src/storage/mvcc/indexes'
 const CLIENT = 'src/client/keys/indexes'
-const [SCAN, STAMPS] = [`${STORAGE}/index-scan.ts`, `${STORAGE}/change-stamps.ts`]
+const [SCAN, STAMPS] = [`${STORAGE}/index-scan.ts`, 'src/storage/mvcc/legacy-indexes/change-stamps.ts']
 const SCHEMAS = `${CLIENT}/schemas.long.test.ts`
 
 const MODEL = { file: `${STORAGE}/odd-records.long.test.ts`, name: 'odd records agree with a plain model' }

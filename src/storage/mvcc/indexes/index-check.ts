@@ -24,7 +24,7 @@ import {
 } from './field-indexes.ts'
 import { fieldsBeforeWords } from './search-join.ts'
 import { contributionOf, parseVersion } from './stored-entries.ts'
-import { suspectKeys } from './suspect-keys.ts'
+import { suspectKeys } from '../legacy-indexes/suspect-keys.ts'
 
 const STEPS = 500
 const ENTRIES_PER_SLICE = 100

@@ -24,8 +24,9 @@ import { liveVersion, peekLiveVersion } from '../versions.ts'
 import { ChangedKeys, CHANGES_PER_STEP, HELD_STRING_BYTES, type ScanChanges } from './changed-keys.ts'
 import { mayHaveOdd, stalePartitionOf, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
 import { mayHaveEntry } from './permitted-entries.ts'
-import { fieldsBeforeWords, SearchJoin, type JoinedEntries, type SearchedInterval } from './search-join.ts'
-import { mayBeRevived } from './stale-postings.ts'
+import { LeapfrogJoin } from '../legacy-indexes/leapfrog-join.ts'
+import { fieldsBeforeWords, type JoinedEntries, type SearchedInterval } from './search-join.ts'
+import { mayBeRevived } from '../legacy-indexes/stale-postings.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
 const MAX_PARSED_BYTES = 1_048_576
@@ -42,7 +43,7 @@ type Pass = {
   stored: EntryInterval
   overflow: EntryInterval
   /** In a search, it takes the place of `stored`. */
-  readonly join: SearchJoin | undefined
+  readonly join: LeapfrogJoin | undefined
   readonly derivedKeys: Set<string>
   /** The entries of those keys in the window. */
   waiting: string[]
@@ -177,7 +178,7 @@ export class IndexScan {
     }
   }
 
-  #beginJoin(): SearchJoin {
+  #beginJoin(): LeapfrogJoin {
     const readEntries = (interval: EntryInterval, limit: number, reverse: boolean): readonly string[] => {
       this.readCount++
       return this.#indexes.readEntries(this.#index, interval, limit, reverse)
@@ -188,7 +189,7 @@ export class IndexScan {
       return { isMatch, sizeBytes: this.parsedBytes - parsedBefore }
     }
     const before = fieldsBeforeWords(this.#index, this.#interval.from)
-    return new SearchJoin({ readEntries, check }, before, this.#terms, this.#reverse)
+    return new LeapfrogJoin({ readEntries, check }, before, this.#terms, this.#reverse)
   }
 
   /** Returns whether it has seen all changes. */

@@ -9,7 +9,7 @@ import { hasEntry, MAX_ENTRY_BYTES, POSTING_BLOCK_BYTES } from '../../../protoco
 import { indexKey } from '../key-layout.ts'
 import { decodeBlock, encodeBlock, type Block } from './block-encoding.ts'
 import { PostingBlocks } from './posting-blocks.ts'
-import { IndexedReplica } from './replica.testkit.ts'
+import { IndexedReplica } from '../indexes/replica.testkit.ts'
 
 const HEAD = 'i'
 const EVERYTHING = { from: '', to: '\xff' }

@@ -9,7 +9,7 @@ import { DELETION_MARK_VALUE, EMPTY_WORD, headOfPartition, INDEX_RESPONSE } from
 import { prefixTerm, successor, wordElement } from '../../../protocol/wire/index.ts'
 import { needsSteps, type MvccOperation, type RangeCursor } from '../index.ts'
 import type { DeletionBatch } from '../tables/deleted-tenants.ts'
-import { IndexedReplica } from './replica.testkit.ts'
+import { IndexedReplica } from '../indexes/replica.testkit.ts'
 
 const INDEX = { prefix: EMPTY, fields: ['[each 1]~t/', '[words][v2]text', 'order'] }
 const WORDS = ['aa', 'ab', 'ba', 'bb', 'c'] as const

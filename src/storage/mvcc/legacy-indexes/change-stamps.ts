@@ -20,8 +20,8 @@ import {
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { indexKey } from '../key-layout.ts'
 import { RECENT_PAGES, RecentHeads } from './recent-heads.ts'
-import type { SearchedInterval } from './search-join.ts'
-import { difference, OVERFLOW } from './stored-entries.ts'
+import type { SearchedInterval } from '../indexes/search-join.ts'
+import { difference, OVERFLOW } from '../indexes/stored-entries.ts'
 
 type StampedIndex = IndexLayout & { readonly id: number }
 /** One engine record. */

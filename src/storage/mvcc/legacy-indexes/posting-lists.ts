@@ -4,7 +4,7 @@
  */
 import type { EntryInterval } from '../../../protocol/wire/index.ts'
 import { hasEntry, MAX_ENTRY_BYTES, prefixedWith, successor, WORD_END } from '../../../protocol/wire/index.ts'
-import { storedInterval } from './stored-entries.ts'
+import { storedInterval } from '../indexes/stored-entries.ts'
 
 /** Reads stored entries of the index. */
 export type ReadEntries = (interval: EntryInterval, limit: number, reverse: boolean) => readonly string[]

@@ -12,9 +12,9 @@ import { EMPTY_WORD, headOfPartition, keyOfEntry, successor } from '../../../pro
 import type { Slice } from '../time-slice.ts'
 import { storedMain } from '../version-encoding.ts'
 import { liveVersion } from '../versions.ts'
-import { PARSED_BYTES_PER_STEP, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
-import { fieldsBeforeWords } from './search-join.ts'
-import { contributionOf, parseVersion } from './stored-entries.ts'
+import { PARSED_BYTES_PER_STEP, type FieldIndex, type FieldIndexes } from '../indexes/field-indexes.ts'
+import { fieldsBeforeWords } from '../indexes/search-join.ts'
+import { contributionOf, parseVersion } from '../indexes/stored-entries.ts'
 
 /** A posting counts 1. The lookup of its record counts more, and so does each step of parsing it. */
 const STEP_COST = 4_000

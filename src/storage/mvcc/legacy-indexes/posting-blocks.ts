@@ -20,7 +20,7 @@ import {
   withoutEntries,
   type Block,
 } from './block-encoding.ts'
-import { OVERFLOW } from './stored-entries.ts'
+import { OVERFLOW } from '../indexes/stored-entries.ts'
 
 /** Of a block's key and value. LMDB would give a larger one an overflow page. The longest entry fits. */
 const MAX_PAIR_BYTES = 2_000
