@@ -12,6 +12,7 @@ import { pinLeaseId, pinName } from '../../src/protocol/wire/index.ts'
 import { startServer } from '../../src/server/index.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { allListed, startCluster, type TestCluster } from '../support/cluster.testkit.ts'
+import { pause } from '../support/processes.testkit.ts'
 import { commandsOf, enableUsers, securedClusters } from './runbooks.testkit.ts'
 
 const [SECRET, KEPT] = ['the confidential text', 'the text of another tenant']
@@ -82,6 +83,27 @@ test('reclaim erases the content of a deleted inline object on every server', as
   assert.equal(reclaimed.code, 0, reclaimed.stderr)
   assert.deepEqual(filesWith(cluster.directory, SECRET), [])
   assert.notDeepEqual(filesWith(cluster.directory, KEPT), [])
+})
+
+test('reclaim erases the words and fields of a deleted record from the indexes', async (t) => {
+  const cluster = await startCluster(1)
+  const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
+  t.after(async () => {
+    client.close()
+    await cluster.close()
+  })
+  const notes = client.table<{ text: string }>('notes', { indexes: [['text']], search: ['text'] })
+  await notes.insertMany(
+    Array.from({ length: 300 }, (_, n) => ({ id: `${n}`, text: n === 7 ? SECRET : `${KEPT} ${n}` })),
+  )
+  while ((await client.indexes()).some(({ state }) => state !== 'ready')) await pause(20)
+  await notes.delete('7')
+  await client.put('later', '')
+  const reclaimed = await skein(['reclaim', '--space', 'default', '--endpoints', cluster.endpoints.join()])
+  assert.equal(reclaimed.code, 0, reclaimed.stderr)
+  // Front coding may omit the first letters.
+  assert.deepEqual(filesWith(cluster.directory, 'fidential'), [])
+  assert.equal(await notes.search('tenant').count(), 299)
 })
 
 const stop = async (running: RunningServer): Promise<void> => new Promise((resolve) => running.stop(resolve))

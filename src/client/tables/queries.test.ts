@@ -54,25 +54,31 @@ clusterTest('a page reads little more than its records if an index gives their o
     assert.throws(() => mine.where({ status: condition as never }), INVALID)
 })
 
-clusterTest(
-  'a repeated count follows every change, and a transaction’s earlier revision',
-  async ({ clients: [ann, bob] }) => {
-    const mine = await loaded(ann, 1_200)
-    const his = invoicesOf(bob).of('acme')
-    const queries = [mine.where({ status: 'open' }), mine.where({ status: 'open', total: gte(4) }), mine.search('roof')]
-    const counts = async (): Promise<number[]> => Promise.all(queries.map(async (query) => query.count()))
-    for (let times = 2; times > 0; times--) assert.deepEqual(await counts(), [300, 299, 120])
-    await his.patch('00004', { total: 0, title: 'Roof' })
-    assert.deepEqual(await counts(), [300, 298, 121])
-    const earlier = await ann.transact(async (tx) => {
-      await tx.get(mine, '00000')
-      await his.delete('00008')
-      assert.equal(await his.where({ status: 'open' }).count(), 299)
-      return tx.count(mine.where({ status: 'open' }))
-    })
-    assert.deepEqual([earlier, await counts()], [300, [299, 297, 121]])
-  },
-)
+for (const beginsAsOlder of [false, true])
+  clusterTest(
+    `a repeated count follows every change, and a transaction’s earlier revision, ${beginsAsOlder ? 'by stamps' : 'by rank'}`,
+    async ({ clients: [ann, bob] }) => {
+      const mine = await loaded(ann, 1_200)
+      const his = invoicesOf(bob).of('acme')
+      const queries = [
+        mine.where({ status: 'open' }),
+        mine.where({ status: 'open', total: gte(4) }),
+        mine.search('roof'),
+      ]
+      const counts = async (): Promise<number[]> => Promise.all(queries.map(async (query) => query.count()))
+      for (let times = 2; times > 0; times--) assert.deepEqual(await counts(), [300, 299, 120])
+      await his.patch('00004', { total: 0, title: 'Roof' })
+      assert.deepEqual(await counts(), [300, 298, 121])
+      const earlier = await ann.transact(async (tx) => {
+        await tx.get(mine, '00000')
+        await his.delete('00008')
+        assert.equal(await his.where({ status: 'open' }).count(), 299)
+        return tx.count(mine.where({ status: 'open' }))
+      })
+      assert.deepEqual([earlier, await counts()], [300, [299, 297, 121]])
+    },
+    { beginsAsOlder },
+  )
 
 clusterTest('a slow query does not hold up its client’s later ones', async ({ clients: [ann] }) => {
   const mine = await loaded(ann, 1_500)

@@ -72,7 +72,15 @@ export function digestsOf(engine: EngineReader, store: MvccStore, space: SpaceId
     store.leases.visitKeys(id, undefined, 1_000_000, (key) => (leases = crc32(key, leases)))
   })
   const indexes = JSON.stringify([
-    store.indexes().map(({ id, phase, entryCount }) => [id, phase, entryCount]),
+    store
+      .indexes()
+      .map(({ id, phase, entryCount, segments }) => [
+        id,
+        phase,
+        entryCount,
+        segments?.generation,
+        segments?.conversion?.entryCount,
+      ]),
     store.tableGuards.all(),
   ])
   return { keys, leases, indexes, records: recordsOf(engine, space) }

@@ -4,7 +4,7 @@ import { connectClient, type BackupSession, type Client } from '../../client/ind
 import { clusterTest, type ClusterTest, type ClusterTestOptions } from '../../cluster/member/scenario.testkit.ts'
 import { backUp, BackupDirectory, openRestore } from '../../lab/index.ts'
 import { sendS3Request } from '../../lab/scenarios/s3-client.ts'
-import { failure, MAX_SUPPORTED_LEVEL, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { failure, FLOOR_LEVEL, MAX_SUPPORTED_LEVEL, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { BackupContext, SaveReport } from '../backup/index.ts'
 import type { ObjectsSource, Restore } from './index.ts'
 
@@ -32,7 +32,8 @@ export function operatorTest(
   settings: ClusterTestOptions = {},
 ): void {
   clusterTest(name, { servers: 1, ...settings }, async (it) => {
-    await it.until('it is ready', () => it.cluster.leader()?.running?.status().level === MAX_SUPPORTED_LEVEL)
+    const level = settings.server?.beginsAsOlder === true ? FLOOR_LEVEL : MAX_SUPPORTED_LEVEL
+    await it.until('it is ready', () => it.cluster.leader()?.running?.status().level === level)
     const { world } = it.simulation.process('operator')
     const options = { endpoints: it.cluster.endpoints }
     const [address = ''] = options.endpoints

@@ -1,4 +1,4 @@
-/** A split and a restore that begin while a text index still has the postings of a deleted tenant. */
+/** A split and a restore that begin while a legacy text index still has the postings of a deleted tenant. */
 import assert from 'node:assert/strict'
 import { connectClient, type TableCalls } from '../../client/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
@@ -16,7 +16,8 @@ const MATCHES = [
   [1, 1, 0],
 ]
 /** Each of the three records that remain has the empty word, its words, and one term for its whole text. */
-const ENTRIES = 11
+const ENTRIES = { inBlocks: 11, inSegments: 3 } as const
+const BEFORE_SEGMENTS = { server: { beginsAsOlder: true } } as const
 
 const notesOf = (space: Space, tenant: string) =>
   space.table<{ text: string }>('notes', { perTenant: true, search: ['text'] }).of(tenant)
@@ -42,42 +43,50 @@ async function beginSweep({ it }: Operator, space: Space): Promise<void> {
   assert.ok((await entriesOf(space)) > 20 * RECORDS, 'the sweep is over')
 }
 
-async function assertSwept({ it }: Operator, space: Space): Promise<void> {
+async function assertSwept({ it }: Operator, space: Space, entries: number): Promise<void> {
   assert.deepEqual(await matchesOf(space), MATCHES)
   await it.simulation.sleep(10_000)
-  assert.deepEqual([await matchesOf(space), await entriesOf(space), it.cluster.problems], [MATCHES, ENTRIES, []])
+  assert.deepEqual([await matchesOf(space), await entriesOf(space), it.cluster.problems], [MATCHES, entries, []])
 }
 
 for (const [shard, key] of [
   ['child', '~c/'],
   ['parent', '~p/'],
 ] as const)
-  operatorTest(`a split during a sweep leaves no stale posting, with the tenant in the ${shard}`, async (operator) => {
-    const { spaces } = operator.client
-    await spaces.createSharded('app')
-    const app = operator.client.space('app', { kind: 'sharded' })
-    await beginSweep(operator, app)
-    await spaces.split('app', key)
-    do assert.deepEqual(await matchesOf(app), MATCHES)
-    while ((await spaces.list()).some((space) => space.shard?.parent !== undefined))
-    await assertSwept(operator, app)
-  })
+  operatorTest(
+    `a split during a sweep leaves no stale posting, with the tenant in the ${shard}`,
+    async (operator) => {
+      const { spaces } = operator.client
+      await spaces.createSharded('app')
+      const app = operator.client.space('app', { kind: 'sharded' })
+      await beginSweep(operator, app)
+      await spaces.split('app', key)
+      do assert.deepEqual(await matchesOf(app), MATCHES)
+      while ((await spaces.list()).some((space) => space.shard?.parent !== undefined))
+      await assertSwept(operator, app, ENTRIES.inBlocks)
+    },
+    BEFORE_SEGMENTS,
+  )
 
 for (const [how, name] of [
   ['with its revisions', 'app'],
   ['by value', 'default'],
 ] as const)
-  operatorTest(`a space that is saved during a sweep is restored ${how}, without stale postings`, async (operator) => {
-    const { it, client, save, open, lines } = operator
-    await client.spaces.create('app')
-    await beginSweep(operator, client.space(name))
-    const opened = await open(await save())
-    assert.ok((await entriesOf(client.space(name))) > 20 * RECORDS, 'the sweep is over')
-    const fresh = createSimCluster(it.simulation, 1, {}, [], 2)
-    await it.until('it has a leader', () => fresh.leader() !== undefined)
-    const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
-    await restored.maintenance.finishUpgrade()
-    await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, name)
-    assert.equal(lines.join().includes('by value'), how === 'by value')
-    await assertSwept(operator, restored.space(name))
-  })
+  operatorTest(
+    `a space that is saved during a sweep is restored ${how}, without stale postings`,
+    async (operator) => {
+      const { it, client, save, open, lines } = operator
+      await client.spaces.create('app')
+      await beginSweep(operator, client.space(name))
+      const opened = await open(await save())
+      assert.ok((await entriesOf(client.space(name))) > 20 * RECORDS, 'the sweep is over')
+      const fresh = createSimCluster(it.simulation, 1, {}, [], 2)
+      await it.until('it has a leader', () => fresh.leader() !== undefined)
+      const restored = connectClient(opened.world, { endpoints: fresh.endpoints })
+      await restored.maintenance.finishUpgrade()
+      await restoreOneSpace({ ...opened, client: restored, addresses: fresh.endpoints, objects: undefined }, name)
+      assert.equal(lines.join().includes('by value'), how === 'by value')
+      await assertSwept(operator, restored.space(name), ENTRIES.inSegments)
+    },
+    BEFORE_SEGMENTS,
+  )

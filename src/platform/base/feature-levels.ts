@@ -26,6 +26,8 @@ const REPLAYED = {
 const FEATURES = {
   /** The guards of tables, the tombstones of tenants, and steps of an index's build that skip other tables. */
   guardedTables: 54,
+  /** Indexes in sorted segments, and the command that converts them. */
+  indexSegments: 55,
 } as const
 
 /**

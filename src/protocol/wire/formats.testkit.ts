@@ -9,6 +9,7 @@ import {
   INDEX_COMPARES,
   INDEX_COUNT_GUARDS,
   INDEX_RECORDS,
+  STORED_INDEXES,
   INDEX_UNIQUE_COMPARES,
   INDEX_SEARCH_COMPARES,
   TABLE_GUARDS,
@@ -21,6 +22,7 @@ import {
   INDEX_SEARCH_COMPARE,
   INDEX_UNIQUE_COMPARE,
 } from './index-service.ts'
+import { STORED_INDEX } from './stored-index.ts'
 import { TABLE_GUARD } from './table-guard.ts'
 import { SKIP_COMMAND } from './archive.ts'
 import { DROP_RESPONSES } from './sweep-command.ts'
@@ -460,6 +462,7 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('search compare', INDEX_SEARCH_COMPARE.encode, INDEX_SEARCH_COMPARE.decode, INDEX_SEARCH_COMPARES),
   ...samplesOf('index unique compare', INDEX_UNIQUE_COMPARE.encode, INDEX_UNIQUE_COMPARE.decode, INDEX_UNIQUE_COMPARES),
   ...samplesOf('index', INDEX_RECORD.encode, INDEX_RECORD.decode, INDEX_RECORDS),
+  ...samplesOf('stored index', STORED_INDEX.encode, STORED_INDEX.decode, STORED_INDEXES),
   ...samplesOf('skip', SKIP_COMMAND.encode, SKIP_COMMAND.decode, { one: { revision: 1_000_000_007 } }),
   ...samplesOf('timer', TIMER_RECORD.encode, TIMER_RECORD.decode, {
     one: { task: 'pins', key: '7', timer: { dueMs: 9_000, durationMs: 4_000, note: 'a' } },

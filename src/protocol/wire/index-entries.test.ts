@@ -163,13 +163,16 @@ test('admission estimates a small record generously from its length, and parses 
   const record = { status: 'open', total: 7, notes: notes.join(' '), tags: notes }
   const parse = t.mock.method(JSON, 'parse')
   const estimate = (field: string, padding: string = ''): readonly [ratio: number, isParsed: boolean] => {
-    const indexes = [layoutOfIndex({ prefix: utf8(''), fields: ['[each 1]notes/', field] })]
+    const layout = layoutOfIndex({ prefix: utf8(''), fields: ['[each 1]notes/', field] })
+    const indexes = [
+      { ...layout, legacyText: field.endsWith('notes') ? { words: 6_000, characters: 200_000 } : undefined },
+    ]
     const value = utf8(JSON.stringify({ ...record, padding }))
     const { sizeBytes } = costOfEntries(indexes, key, value)
     parse.mock.resetCalls()
     return [estimateEntries(indexes, key, value) / sizeBytes, parse.mock.callCount() > 0]
   }
-  for (const field of ['status', 'total', '[words][v2]notes']) {
+  for (const field of ['status', 'total', '[words][v2]notes', '[words][v2]notes,status']) {
     const [ratio, isParsed] = estimate(field)
     assert.ok(ratio >= 1 && ratio < 15 && !isParsed, `${field}: ${ratio}`)
     assert.deepEqual(estimate(field, ' '.repeat(3_000)), [1, true])

@@ -10,6 +10,7 @@ import type {
   IndexSearchCompare,
 } from './index-service.ts'
 import type { PeerFrame } from './peer-types.ts'
+import type { StoredIndex } from './stored-index.ts'
 
 const INDEX = { prefix: Uint8Array.of(116, 47), fields: ['tags[]', 'total.cents'] }
 const INDEX_SIZES = { id: 1, definition: INDEX, hasGarbage: false, entryCount: 2, sizeBytes: 60 }
@@ -24,6 +25,7 @@ export const INDEX_COMMANDS: Readonly<Record<string, IndexCommand | GuardCommand
   build: { type: 'build', definition: INDEX },
   drop: { type: 'drop', definition: INDEX },
   step: { type: 'step', definition: INDEX, hasRoom: true },
+  convert: { type: 'convert', definition: INDEX, hasRoom: true },
   upgrade: { type: 'upgrade', definition: INDEX },
   constrain: { type: 'constrain', definition: INDEX },
   withOptions: { type: 'create', definition: { ...INDEX, fields: ['[lower]email', 'plan[default="free"]'] } },
@@ -75,6 +77,18 @@ export const INDEX_RECORDS: Readonly<Record<string, IndexRecord>> = {
     ...INDEX_SIZES,
     phase: { type: 'ready' },
     totals: { oddCount: 1, unreadableCount: 2, uncountedFrom: 't/3', stampedAfter: 7 },
+  },
+}
+
+export const STORED_INDEXES: Readonly<Record<string, StoredIndex>> = {
+  'in segments': { ...INDEX_SIZES, phase: { type: 'ready' }, segments: { generation: 2, conversion: undefined } },
+  converting: {
+    ...INDEX_SIZES,
+    phase: { type: 'ready' },
+    segments: {
+      generation: 1,
+      conversion: { nextKey: 't/3', entryCount: 2, sizeBytes: 40, oddCount: 1, unreadableCount: 3 },
+    },
   },
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { parseField } from './index-fields.ts'
-import { MAX_INDEXED_TEXT, parseSearch, wordElementsOf } from './words-elements.ts'
+import { parseSearch, wordElementsOf } from './words-elements.ts'
 import { FOLD_WIDTH, FOLDED_CODES, FOLDS, RUN_CLASSES, RUN_STARTS } from './words-table.ts'
 import { visitWords } from './words.ts'
 
@@ -68,13 +68,16 @@ test('the last word of a search is a prefix, and it has at most 32', () => {
   assert.equal(searchOf(many.slice(0, 32).join(' ')), `${many.slice(0, 32).join(' ')}*`)
 })
 
-test('a record has a bounded number of words, from a bounded length of text', () => {
+test('a record has all its words, unless a limit bounds them and the length of its text', () => {
   const texts = parseField('[words]a,b')?.words ?? assert.fail()
   assert.deepEqual(wordElementsOf({ a: ['É', 7, ['no']], b: 'e я' }, texts), ['\x07\0', '\x07e\0', '\x07\xd1\x8f\0'])
   const many = Array.from({ length: 3_000 }, (_, at) => `w${at}`).join(' ')
-  assert.equal(wordElementsOf({ a: many, b: 'more' }, texts).length, 1 + MAX_INDEXED_TEXT[1].words)
-  const long = { a: ' '.repeat(MAX_INDEXED_TEXT[1].characters - 3), b: 'in out' }
-  assert.deepEqual(wordElementsOf(long, texts), ['\x07\0', '\x07in\0'])
+  const limit = { words: 2_000, characters: 100_000 }
+  assert.equal(wordElementsOf({ a: many, b: 'more' }, texts).length, 3_002)
+  assert.equal(wordElementsOf({ a: many, b: 'more' }, texts, limit).length, 1 + limit.words)
+  const long = { a: ' '.repeat(limit.characters - 3), b: 'in out' }
+  assert.deepEqual(wordElementsOf(long, texts), ['\x07\0', '\x07in\0', '\x07out\0'])
+  assert.deepEqual(wordElementsOf(long, texts, limit), ['\x07\0', '\x07in\0'])
 })
 
 test('a field of words has one spelling', () => {

@@ -35,6 +35,7 @@ import { readCompaction, writeCompaction, type CompactionState } from './compact
 import { applyMirroredRevision } from './etcd-mirror.ts'
 import { oldestPin } from './history-pins.ts'
 import { applyIndexCommand } from './indexes/index-commands.ts'
+import type { SegmentLimits } from './index-segments/limits.ts'
 import { isConstrained } from './indexes/unique-values.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
@@ -141,6 +142,8 @@ export type StoreOptions = {
   readonly maxIndexed?: number
   /** Test override: maximum key-value pairs per batch that a shard split transfers. */
   readonly maxPairsPerTransfer?: number
+  /** Test override: the sizes of the segments of indexes. */
+  readonly segmentLimits?: SegmentLimits
 }
 
 /** Everything that the store of a space keeps in memory. The keys themselves are in the engine. */
@@ -308,9 +311,9 @@ function* deleteTenantBatch(
   state: StoreState,
   operation: Extract<MvccOperation, { type: 'txn' }>,
 ): Work<Result<ApplyResponse>> {
-  state.indexes.isDeletingTenant = true
+  state.indexes.legacy.isDeletingTenant = true
   const result = yield* runEtcdTxn(state, operation)
-  state.indexes.isDeletingTenant = false
+  state.indexes.legacy.isDeletingTenant = false
   return result
 }
 

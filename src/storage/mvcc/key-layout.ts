@@ -18,8 +18,9 @@
  *     time:     main u64                                        -> see revision-metadata.ts
  *     user:     main u64                                        -> the same
  *     holder:   lease id u64                                    -> name of the client holding the lease
- *     index:    id u32                                          -> a secondary index, see protocol/wire/index-service.ts
- *     entry:    index id u32, see indexes/stored-entries.ts     -> nothing, the user key, or a posting block
+ *     index:    id u32                                          -> a secondary index, see protocol/wire/stored-index.ts
+ *     entry:    index id u32, a legacy entry                    -> see legacy-indexes/legacy-entries.ts
+ *               index id u32, 0xff, generation u32, the rest    -> see index-segments/manifests.ts
  *     stamps:   index id u32, page u8                           -> see legacy-indexes/change-stamps.ts
  *     table:    a table's escaped name                          -> see protocol/wire/table-guard.ts
  *
@@ -325,6 +326,15 @@ export function readyKey(space: SpaceId, queue: number, list: number, restBytes:
 export function indexKey(space: SpaceId, kind: 'index' | 'entry' | 'stamps', id: number): Uint8Array {
   const record = head(space, KIND[kind], HEAD_BYTES + 4)
   writeU32(record, HEAD_BYTES, id)
+  return record
+}
+
+/** The start of the engine keys of an index's segments. They follow all its legacy entries. */
+export function segmentsKey(space: SpaceId, id: number, generation: number): Uint8Array {
+  const record = head(space, KIND.entry, HEAD_BYTES + 9)
+  writeU32(record, HEAD_BYTES, id)
+  record[HEAD_BYTES + 4] = 0xff
+  writeU32(record, HEAD_BYTES + 5, generation)
   return record
 }
 

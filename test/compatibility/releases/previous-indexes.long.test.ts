@@ -1,4 +1,4 @@
-/** The previous release's indexes and clients answer throughout a rolling upgrade, and its store sets the cost of a write. */
+/** The previous release's indexes and clients answer throughout a rolling upgrade and its rollback, and its store sets the cost of a write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
@@ -79,12 +79,14 @@ test(`indexes and clients of ${version} answer during and after an upgrade`, { s
     for (const { inbox } of [older, newer]) assert.equal((await inbox.page({ count: true })).count, added)
   }
   await assertAnswers()
-  for (const i of [0, 1, 2]) {
-    await servers.stop(i)
-    servers.start(i)
-    await servers.healthy(i)
-    await assertAnswers()
-  }
+  // Until the level rises, the servers keep entries that the previous release can read.
+  for (const options of [{}, { program }, {}])
+    for (const i of [0, 1, 2]) {
+      await servers.stop(i)
+      servers.start(i, options)
+      await servers.healthy(i)
+      await assertAnswers()
+    }
 
   await until(async () =>
     newer.client.maintenance.finishUpgrade().then(

@@ -45,7 +45,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     bug: 'a write maintains the key that the build reads next',
     edits: [
       {
-        file: 'src/storage/mvcc/indexes/field-indexes.ts',
+        file: 'src/storage/mvcc/indexes/field-index.ts',
         text: 'key < phase.nextKey',
         replacement: 'key <= phase.nextKey',
       },
@@ -89,7 +89,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     bug: 'a change leaves the old entry of its record',
     edits: [
       {
-        file: 'src/storage/mvcc/indexes/field-indexes.ts',
+        file: 'src/storage/mvcc/legacy-indexes/legacy-entries.ts',
         text: 'const entry of removed',
         replacement: 'const entry of []',
       },

@@ -27,7 +27,7 @@ const FILL = {
   file: `${SEARCH}/search.long.test.ts`,
   name: 'best fills a short result from the rarest words, within the filters',
 }
-const COUNT = { ...FILL, name: 'a count of a search conflicts with a record that gains or loses a word' }
+const COUNT = { ...FILL, name: 'a count of a search conflicts with a record that gains or loses a word, in blocks' }
 
 export const SEARCH_MUTANTS: readonly Mutant[] = [
   {

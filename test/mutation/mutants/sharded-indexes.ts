@@ -86,8 +86,8 @@ const SIMULATED: readonly Mutant[] = [
     edits: [
       {
         file: SPLITS,
-        text: 'indexes.all().map((index) => INDEX_RECORD',
-        replacement: "indexes.all().filter(({ phase }) => phase.type !== 'dropped').map((index) => INDEX_RECORD",
+        text: 'indexes.all().map((index) => STORED_INDEX',
+        replacement: "indexes.all().filter(({ phase }) => phase.type !== 'dropped').map((index) => STORED_INDEX",
       },
     ],
     check: 'index-definitions',

@@ -11,7 +11,10 @@ const DECLARING = { file: TABLES, name: 'concurrent first uses lose no part of a
 const COMMITS = { file: TABLES, name: 'operations of tables commit with others, or fail the whole transaction' }
 const SCAN = { file: QUERIES, name: 'a scan and what it includes read one revision' }
 const CONFLICTS = { file: QUERIES, name: 'a transaction conflicts with a change in the range that it has examined' }
-const COUNTS = { file: QUERIES, name: 'a repeated count follows every change, and a transaction’s earlier revision' }
+const COUNTS = {
+  file: QUERIES,
+  name: 'a repeated count follows every change, and a transaction’s earlier revision, by stamps',
+}
 const SUMS = { file: QUERIES, name: 'sums are exact whatever their order, or refused' }
 const DELETION = {
   file: `${CLIENT}/clusters.long.test.ts`,
@@ -39,7 +42,13 @@ export const TABLE_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-postings-counted-twice',
     bug: 'a rollback counts the postings that the deletion had left, so replicas disagree',
-    edits: [{ file: `${INDEXES}/field-indexes.ts`, text: 'blocks?.has(entry) === true', replacement: 'false' }],
+    edits: [
+      {
+        file: 'src/storage/mvcc/legacy-indexes/legacy-entries.ts',
+        text: 'blocks?.has(entry) === true',
+        replacement: 'false',
+      },
+    ],
     test: REVIVALS,
   },
   {

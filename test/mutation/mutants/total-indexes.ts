@@ -74,7 +74,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
     bug: 'a write counts a record that the count after an upgrade has yet to reach',
     edits: [
       {
-        file: `${STORAGE}/field-indexes.ts`,
+        file: `${STORAGE}/field-index.ts`,
         text: 'key < totals.uncountedFrom',
         replacement: 'key <= totals.uncountedFrom',
       },
@@ -114,7 +114,7 @@ export const TOTAL_INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: 'index-stamps-rolled-back-write',
     bug: 'a write that was rolled back sets stamps, on some replicas only',
-    edits: [{ file: `${STORAGE}/field-indexes.ts`, text: 'this.stamps.abort()', replacement: '' }],
+    edits: [{ file: `${STORAGE}/field-indexes.ts`, text: 'this.legacy.stamps.abort()', replacement: '' }],
     test: GUARDS,
   },
   {

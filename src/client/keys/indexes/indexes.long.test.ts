@@ -336,7 +336,7 @@ clusterTest(
   async ({ simulation, clients: [ann] }) => {
     const notes = ann.with({ prefix: 'n/' })
     const note = { words: Array.from({ length: 100 }, (_, i) => i), title: 'x'.repeat(100) }
-    await ann.writeMany(Array.from({ length: 400 }, (_, n) => notes.op.put(`${n}`, note)))
+    await ann.writeMany(Array.from({ length: 400 }, (_, n) => notes.op.put(`${n}`, { ...note, title: n + note.title })))
     await assert.rejects(notes.index(['words[]', 'title']).build(), { code: 'index-unavailable', message: /no room/ })
     await simulation.sleep(5_000)
     await notes.put('more', note)

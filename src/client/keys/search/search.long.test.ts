@@ -61,8 +61,8 @@ clusterTest('no text fails a write or the index', async ({ clients: [ann] }) => 
   ])
   await articles.put('k'.repeat(1_800), { title: 'key', body: many, n: 4 })
   const counts = {
-    w5998: 2,
-    'w5999 many': 0,
+    w49999: 2,
+    'w49999 many': 1,
     ['x'.repeat(1_000_000)]: 1,
     text: 1,
     '机 last': 1,
@@ -73,7 +73,7 @@ clusterTest('no text fails a write or the index', async ({ clients: [ann] }) => 
   for (const [text, count] of Object.entries(counts))
     assert.equal(await all.search(text).count(), count, text.slice(0, 20))
   const [status] = await ann.indexes()
-  assert.deepEqual([status?.state, status?.oddRecords], ['ready', 1])
+  assert.deepEqual([status?.state, status?.oddRecords], ['ready', 0])
 })
 
 clusterTest('mistakes with words and search are refused', async ({ clients: [ann] }) => {
@@ -116,25 +116,28 @@ clusterTest('a schema may default a filter and trim a text, but not add words', 
   await assert.rejects(notes.put('2', { title: 'Other' } as never), /defaults or changes body/)
 })
 
-clusterTest(
-  'a count of a search conflicts with a record that gains or loses a word',
-  async ({ clients: [ann, bob] }) => {
-    const { articles, all } = await deskOf(ann, [['one'], ['two']])
-    const theirs = bob.with<Article>({ prefix: 'acme/articles/' })
-    const countsBeside = async (title: string): Promise<readonly number[]> => {
-      const counts: number[] = []
-      await ann.transact(async (tx) => {
-        if (counts.push(await tx.count(all.search('one'))) === 1) await theirs.put('1', { title, status: 'open', n: 1 })
-        tx.do(articles.op.delete('unrelated'))
-      })
-      return counts
-    }
-    assert.deepEqual(
-      [await countsBeside('one'), await countsBeside('one more'), await countsBeside('two')],
-      [[1, 2], [2], [2, 1]],
-    )
-  },
-)
+for (const beginsAsOlder of [false, true])
+  clusterTest(
+    `a count of a search conflicts with a record that gains or loses a word, in ${beginsAsOlder ? 'blocks' : 'segments'}`,
+    async ({ clients: [ann, bob] }) => {
+      const { articles, all } = await deskOf(ann, [['one'], ['two']])
+      const theirs = bob.with<Article>({ prefix: 'acme/articles/' })
+      const countsBeside = async (title: string): Promise<readonly number[]> => {
+        const counts: number[] = []
+        await ann.transact(async (tx) => {
+          if (counts.push(await tx.count(all.search('one'))) === 1)
+            await theirs.put('1', { title, status: 'open', n: 1 })
+          tx.do(articles.op.delete('unrelated'))
+        })
+        return counts
+      }
+      assert.deepEqual(
+        [await countsBeside('one'), await countsBeside('one more'), await countsBeside('two')],
+        [[1, 2], [2], [2, 1]],
+      )
+    },
+    { beginsAsOlder },
+  )
 
 clusterTest('a search covers one partition or all shards of a sharded space', async ({ clients: [ann] }) => {
   await ann.spaces.createSharded('desks', { splits: ['m/'] })

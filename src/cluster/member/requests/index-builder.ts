@@ -1,11 +1,11 @@
 /**
- * The leader builds and upgrades indexes, and removes the entries of dropped ones, one bounded log command at a time. The progress is
+ * The leader builds, upgrades and converts indexes, and removes the entries of dropped ones, one bounded log command at a time. The progress is
  * replicated state, so the next leader resumes.
  */
 import { LEVELS, ok } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
-import { INDEX_COMMAND, type IndexCommand, type IndexRecord } from '../../../protocol/wire/index.ts'
-import { needsSteps, needsUpgrade, type Replica } from '../../../replication/replica/index.ts'
+import { INDEX_COMMAND, type IndexCommand, type StoredIndex } from '../../../protocol/wire/index.ts'
+import { needsConversion, needsSteps, needsUpgrade, type Replica } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
 
 const POLL_MS = 250
@@ -28,8 +28,10 @@ export function startIndexBuilder(
   let task: Task | undefined
   let stepCount = 0
 
-  const unfinished = (): readonly IndexRecord[] => {
-    const indexes = replica.store.indexes().filter((index) => needsSteps(index) || needsUpgrade(index))
+  const unfinished = (): readonly StoredIndex[] => {
+    const indexes = replica.store
+      .indexes()
+      .filter((index) => needsSteps(index) || needsUpgrade(index) || needsConversion(index))
     return indexes.length > 0 && replica.status().role === 'leader' ? indexes : []
   }
 
@@ -51,11 +53,19 @@ export function startIndexBuilder(
     const outdated = indexes.find(needsUpgrade)
     if (outdated !== undefined) return propose({ type: 'upgrade', definition: outdated.definition })
     const unbuilt = indexes.filter(needsSteps)
-    // Round-robin, so that a small index does not wait for a large one.
-    const index = unbuilt[stepCount++ % unbuilt.length]
-    if (index === undefined) return ended(ok(), LEVEL_POLL_MS)
-    const seeks = levels.current >= LEVELS.guardedTables && ({ seeks: true } as const)
-    return checkRoom((hasRoom) => propose({ type: 'step', definition: index.definition, hasRoom, ...seeks }))
+    const hasSegments = levels.current >= LEVELS.indexSegments
+    // One at a time, because an index takes the room of both its structures meanwhile.
+    const converted = hasSegments ? indexes.find((index) => !needsSteps(index)) : undefined
+    if (unbuilt.length === 0 && converted === undefined) return ended(ok(), LEVEL_POLL_MS)
+    return checkRoom((hasRoom) => {
+      const due = converted !== undefined && hasRoom ? [...unbuilt, converted] : unbuilt
+      // Round-robin, so that a small index does not wait for a large one.
+      const definition = due[stepCount++ % due.length]?.definition
+      if (definition === undefined) return ended(ok(), LEVEL_POLL_MS)
+      if (hasSegments) return propose({ type: 'convert', definition, hasRoom })
+      const seeks = levels.current >= LEVELS.guardedTables && ({ seeks: true } as const)
+      return propose({ type: 'step', definition, hasRoom, ...seeks })
+    })
   }
 
   const start = (): void => {

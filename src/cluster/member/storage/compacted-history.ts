@@ -1,4 +1,4 @@
-/** Lets a defragmentation wait for the removal of compacted history, which it would otherwise copy to the new file. */
+/** Lets a defragmentation wait for the removal of compacted history and of the indexes' dead entries, which it would otherwise copy to the new file. */
 import type { Clock } from '../../../platform/world/index.ts'
 import type { ReplicaErasure } from '../../../protocol/wire/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
@@ -18,6 +18,7 @@ export function whenCompactedHistoryRemoved(clock: Clock, replicas: readonly Rep
     done()
   }
   const timer = clock.setTimer(MAX_WAIT_MS, finish)
+  for (const { store } of replicas) store.indexMaintenance.beginPurge()
   // Also if nothing is left to remove: until the next checkpoint, a removal is only in memory.
   for (const replica of replicas)
     replica.whenOldVersionsRemoved(replica.store.compactedRevision, () => {
@@ -32,10 +33,11 @@ export function replicaErasures({ groups, metadata }: MemberState): readonly Rep
     .filter(({ number }) => groups.has(number))
     .map(({ name, number }) => {
       const store = groups.get(number)?.store
+      const removed = store && Math.min(store.oldVersionsRemovedTo(), store.indexMaintenance.purgedRevision())
       return {
         space: name,
         compactedRevision: Math.max(0, store?.compactedRevision ?? 0),
-        removedRevision: Math.max(0, store?.oldVersionsRemovedTo() ?? 0),
+        removedRevision: Math.max(0, removed ?? 0),
       }
     })
 }

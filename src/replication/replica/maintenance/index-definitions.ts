@@ -15,8 +15,9 @@ export function sampleDefinitions(
   appliedIndex: LogIndex,
   checksum: World['checksum'],
 ): DefinitionsSample {
-  const described = store.indexes().map(({ id, definition, phase, totals }) => {
-    return `${id} ${nameOfIndex(definition)} ${phase.type}${totals === undefined ? '' : ' upgraded'}`
+  const described = store.indexes().map(({ id, definition, phase, totals, segments }) => {
+    const generation = segments === undefined ? '' : ` ${segments.generation}`
+    return `${id} ${nameOfIndex(definition)} ${phase.type}${totals === undefined ? '' : ' upgraded'}${generation}`
   })
   return { appliedIndex, hash: checksum(utf8(described.join())), store, changeCount: store.indexChangeCount() }
 }

@@ -14,6 +14,7 @@ function removedAtMs(pinnedUntilMs: number): number | undefined {
     })
   const store = {
     hasOldVersions: () => removedMs === undefined,
+    indexMaintenance: { hasWork: () => false },
     hasPinnedVersions: () => nowMs < pinnedUntilMs,
     removeOldVersions: () => (removedMs = nowMs) >= 0,
   }

@@ -1,5 +1,5 @@
 /**
- * Schedules the removal of compacted versions in time slices between client requests.
+ * Schedules the removal of compacted versions, and the merges of indexes, in time slices between client requests.
  *
  * Guarantees: (1) a slice takes a few milliseconds; (2) while clients write, removal pauses after each slice to keep
  * write latency low; (3) removal finishes however busy the server is.
@@ -49,11 +49,12 @@ export type VersionGcContext = {
 export interface VersionGcScheduler {
   /** Throttles garbage collection in favour of client writes. Call when log entries are applied. */
   onWrite(): void
+  hasWork(): boolean
   /** Whether garbage collection is due a time slice even though committed entries are waiting. */
   isDue(): boolean
   /** Removes compacted key versions for one time slice, unless throttled. Schedules another turn if more are left. */
   slice(): void
-  /** Calls back once the versions compacted at `revision` are durably removed, or when the replica closes. */
+  /** Calls back once the versions compacted at `revision` are durably removed, and no purge of indexes runs, or when the replica closes. */
   whenRemoved(revision: number, callback: () => void): void
   /** Runs the `whenRemoved` callbacks that are due. Call after a snapshot install. */
   notifyWaiters(): void
@@ -85,7 +86,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
   }
 
   const notify = (): void => {
-    if (waiting.length === 0) return
+    if (waiting.length === 0 || store().indexMaintenance.isPurging()) return
     const removed = store().oldVersionsRemovedTo()
     const done = waiting.filter(({ revision }) => revision <= removed)
     if (done.length === 0) return
@@ -95,7 +96,10 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     })
   }
 
+  const hasWork = (): boolean => store().hasOldVersions() || store().indexMaintenance.hasWork()
+
   return {
+    hasWork,
     notifyWaiters: notify,
     onWrite() {
       slicesOfEntries++
@@ -105,11 +109,11 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
       slicesOfEntries >= SLICES_OF_ENTRIES &&
       pauseTimer === undefined &&
       ifWhole() !== undefined &&
-      store().hasOldVersions() &&
+      hasWork() &&
       !isHeld() &&
       !isNeeded(),
     slice() {
-      if (!store().hasOldVersions() || pauseTimer !== undefined || isHeld()) return
+      if (!hasWork() || pauseTimer !== undefined || isHeld()) return
       const whole = ifWhole()
       if (whole === undefined) return
       if (isNeeded()) return wake()
@@ -117,10 +121,13 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
       slicesOfEntries = 0
       const startMs = nowMs()
       engine.applyBatch(group, appliedIndex, (writer) => {
-        workSlice(nowMs, SLICE, () => whole.store.removeOldVersions(RECORDS_PER_STEP, writer))
+        if (whole.store.hasOldVersions())
+          workSlice(nowMs, SLICE, () => whole.store.removeOldVersions(RECORDS_PER_STEP, writer))
+        const { indexMaintenance } = whole.store
+        if (indexMaintenance.hasWork()) workSlice(nowMs, SLICE, () => indexMaintenance.step(writer))
       })
       notify()
-      if (!store().hasOldVersions()) return
+      if (!hasWork()) return
       const endMs = nowMs()
       if (endMs - writtenMs > CLIENTS_WRITE_MS) return wake()
       pauseFor(Math.min(MAX_PAUSE_MS, Math.max(1, (endMs - startMs) * PAUSE_FACTOR)))
@@ -128,6 +135,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     whenRemoved(revision, callback) {
       if (isClosed) return callback()
       waiting = [...waiting, { revision, callback }]
+      if (store().indexMaintenance.isPurging()) wake()
       notify()
     },
     close() {

@@ -2,9 +2,9 @@
  * The keys that have been written after a read's revision. Entries have no history, so a scan derives theirs from the
  * records. All scans of one read share this walk of the space's changes.
  */
-import { concatBytes, latin1 } from '../../../platform/base/index.ts'
+import { concatBytes, latin1, type SpaceId } from '../../../platform/base/index.ts'
+import type { EngineReader } from '../../engine/index.ts'
 import { revisionKey } from '../key-layout.ts'
-import type { FieldIndexes } from './field-indexes.ts'
 
 /** More than a chunk of entries, so that a scan catches up with the writers. */
 export const CHANGES_PER_STEP = 1_024
@@ -13,6 +13,12 @@ const MAX_CHANGED_KEYS = 50_000
 export const HELD_STRING_BYTES = 80
 const NO_KEYS: readonly string[] = []
 
+export type ChangingStore = {
+  readonly reader: EngineReader
+  readonly space: SpaceId
+  readonly host: { readonly revision: () => number }
+}
+
 /** What one scan sees of the changes. */
 export type ScanChanges = { readonly all: ChangedKeys; readonly group: string }
 
@@ -20,7 +26,7 @@ export class ChangedKeys {
   /** The changes of any key that it has read. */
   walkedCount = 0
   sizeBytes = 0
-  readonly #indexes: FieldIndexes
+  readonly #store: ChangingStore
   readonly #revision: number
   readonly #groupOf: (key: string) => string | undefined
   readonly #known = new Set<string>()
@@ -28,8 +34,8 @@ export class ChangedKeys {
   #nextChange: Uint8Array | undefined
 
   /** `groupOf` names the scans that a key concerns, or is undefined if the read ignores it. */
-  constructor(indexes: FieldIndexes, revision: number, groupOf: (key: string) => string | undefined) {
-    this.#indexes = indexes
+  constructor(store: ChangingStore, revision: number, groupOf: (key: string) => string | undefined) {
+    this.#store = store
     this.#revision = revision
     this.#groupOf = groupOf
   }
@@ -45,7 +51,7 @@ export class ChangedKeys {
 
   /** Reads the next changes. */
   catchUp(): 'current' | 'behind' | 'too-many' {
-    const { reader, space, host } = this.#indexes
+    const { reader, space, host } = this.#store
     if (this.#revision === host.revision()) return 'current'
     const start = this.#nextChange ?? revisionKey(space, this.#revision + 1, 0)
     const cursor = reader.scan(start, revisionKey(space, host.revision() + 1, 0))

@@ -14,15 +14,12 @@ import {
 import type { Work } from '../time-slice.ts'
 import { storedKey } from '../version-encoding.ts'
 import { liveVersion, versionInterval, visitLive } from '../versions.ts'
-import {
-  covers,
-  ENTRIES_AND_MARKERS,
-  PARSED_BYTES_PER_STEP,
-  stalePartitionOf,
-  type FieldIndex,
-  type FieldIndexes,
-} from './field-indexes.ts'
+import { covers, ENTRIES_AND_MARKERS, PARSED_BYTES_PER_STEP, servingSegments, type FieldIndex } from './field-index.ts'
+import type { FieldIndexes } from './field-indexes.ts'
+import { stalePartitionOf } from '../legacy-indexes/legacy-entries.ts'
 import { fieldsBeforeWords } from './search-join.ts'
+import { hasWords, termsOf } from '../index-segments/record-changes.ts'
+import { hasWrongTerms } from '../index-segments/term-check.ts'
 import { contributionOf, parseVersion } from './stored-entries.ts'
 import { suspectKeys } from '../legacy-indexes/suspect-keys.ts'
 
@@ -35,6 +32,7 @@ export function* checkIndexes(indexes: FieldIndexes): Work<string | undefined> {
   for (const index of indexes.all()) {
     if (yield* lacksEntry(indexes, index)) return `${describeIndex(index.definition)} lacks an entry`
     if (yield* hasWrongEntry(indexes, index)) return `${describeIndex(index.definition)} has a wrong entry`
+    if (yield* hasWrongWords(indexes, index)) return `${describeIndex(index.definition)} has wrong words`
   }
   return undefined
 }
@@ -77,8 +75,8 @@ function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean>
     const version = parseVersion(liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST))
     return covers(index, key) && !indexes.hasMoved(key) ? contributionOf(index, key, version).stored.length : 0
   }
-  const isText = wordsOfIndex(index) !== undefined && isMaintained(index)
-  const suspects = isText ? yield* suspectKeys(indexes, index, countOf) : undefined
+  const hasBlocks = index.blocks !== undefined && isMaintained(index)
+  const suspects = hasBlocks ? yield* suspectKeys(indexes, index, countOf) : undefined
   if (suspects?.size === 0) return false
   for (let rest = ENTRIES_AND_MARKERS; isMaintained(index);) {
     const entries = indexes.readEntries(index, rest, ENTRIES_PER_SLICE)
@@ -102,4 +100,19 @@ function* hasWrongEntry(indexes: FieldIndexes, index: FieldIndex): Work<boolean>
     yield
   }
   return false
+}
+
+function* hasWrongWords(indexes: FieldIndexes, index: FieldIndex): Work<boolean> {
+  const set = servingSegments(index)
+  if (set === undefined || wordsOfIndex(index) === undefined) return false
+  const expected = (entry: string): readonly string[] | undefined => {
+    if (!hasWords(entry)) return []
+    const key = indexes.keyOf(index, entry)
+    const stored = indexes.hasMoved(key)
+      ? undefined
+      : liveVersion(indexes.reader, indexes.space, fromLatin1(key), NEWEST)
+    const record = parseVersion(stored)?.record
+    return record && termsOf(index, key, record)
+  }
+  return yield* hasWrongTerms(set, () => servingSegments(index) === set, expected)
 }

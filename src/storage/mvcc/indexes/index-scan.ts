@@ -22,11 +22,16 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { liveVersion, peekLiveVersion } from '../versions.ts'
 import { ChangedKeys, CHANGES_PER_STEP, HELD_STRING_BYTES, type ScanChanges } from './changed-keys.ts'
-import { mayHaveOdd, stalePartitionOf, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
+import { mayHaveOdd, servingSegments, type FieldIndex } from './field-index.ts'
+import type { FieldIndexes } from './field-indexes.ts'
+import { stalePartitionOf } from '../legacy-indexes/legacy-entries.ts'
 import { mayHaveEntry } from './permitted-entries.ts'
 import { LeapfrogJoin } from '../legacy-indexes/leapfrog-join.ts'
 import { fieldsBeforeWords, type JoinedEntries, type SearchedInterval } from './search-join.ts'
 import { mayBeRevived } from '../legacy-indexes/stale-postings.ts'
+import { matchingEntries } from '../index-segments/record-changes.ts'
+import { SegmentSearch } from '../index-segments/segment-search.ts'
+import type { SegmentSet } from '../index-segments/segment-set.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
 const MAX_PARSED_BYTES = 1_048_576
@@ -43,7 +48,9 @@ type Pass = {
   stored: EntryInterval
   overflow: EntryInterval
   /** In a search, it takes the place of `stored`. */
-  readonly join: LeapfrogJoin | undefined
+  readonly join: SegmentSearch | LeapfrogJoin | undefined
+  /** Undefined if it reads legacy entries. */
+  readonly segments: SegmentSet | undefined
   readonly derivedKeys: Set<string>
   /** The entries of those keys in the window. */
   waiting: string[]
@@ -112,6 +119,8 @@ export class IndexScan {
   /** The next entries, about `limit` or none. The index must be ready, and no write may be partly applied. */
   next(limit: number): Result<readonly string[]> {
     this.parsedBytes = 0
+    // The index has been converted or rebuilt, and what the pass has read is being removed.
+    if (this.#pass.segments !== servingSegments(this.#index)) this.#pass = this.#beginPass(this.#pass.window)
     const caughtUp = this.#catchUp()
     if (!caughtUp.ok) return caughtUp
     if (!caughtUp.value || !this.#readOverflow()) return ok([])
@@ -171,6 +180,7 @@ export class IndexScan {
       stored: storedInterval(window),
       overflow: overflowInterval(this.#index, window),
       join: this.#terms.length === 0 || isEmpty(window) ? undefined : this.#beginJoin(),
+      segments: servingSegments(this.#index),
       derivedKeys: new Set(),
       waiting: [],
       waitingBytes: 0,
@@ -178,7 +188,7 @@ export class IndexScan {
     }
   }
 
-  #beginJoin(): LeapfrogJoin {
+  #beginJoin(): SegmentSearch | LeapfrogJoin {
     const readEntries = (interval: EntryInterval, limit: number, reverse: boolean): readonly string[] => {
       this.readCount++
       return this.#indexes.readEntries(this.#index, interval, limit, reverse)
@@ -188,6 +198,8 @@ export class IndexScan {
       const isMatch = this.#entriesOfKey(keyOfEntry(this.#index, entry)).length > 0
       return { isMatch, sizeBytes: this.parsedBytes - parsedBefore }
     }
+    const segments = servingSegments(this.#index)
+    if (segments !== undefined) return new SegmentSearch(segments, this.#terms, check, this.#reverse)
     const before = fieldsBeforeWords(this.#index, this.#interval.from)
     return new LeapfrogJoin({ readEntries, check }, before, this.#terms, this.#reverse)
   }
@@ -281,7 +293,10 @@ export class IndexScan {
     this.parsedBytes += stored?.length ?? 0
     const record = parseVersion(stored)?.record
     if (record === undefined) return []
-    const encoded = encodeRecord(this.#index, key, record)
+    const { legacyText } = this.#index
+    if (legacyText === undefined)
+      return matchingEntries(this.#index, key, record, { ...this.#interval, terms: this.#terms })
+    const encoded = encodeRecord(this.#index, key, record, legacyText)
     return hasTerms(encoded.elements, this.#terms) ? encodedWithin(encoded, this.#interval) : []
   }
 

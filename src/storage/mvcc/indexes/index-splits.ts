@@ -5,10 +5,11 @@
  * Each replica removes the moved keys at its own pace, so nothing here reads them. The limits decide the replicated state.
  */
 import { invariant, latin1 } from '../../../platform/base/index.ts'
-import { INDEX_RECORD, type IndexRecord, type KeyInterval } from '../../../protocol/wire/index.ts'
+import { STORED_INDEX, type IndexRecord, type KeyInterval } from '../../../protocol/wire/index.ts'
 import type { EngineWriter } from '../../engine/index.ts'
 import type { Slice } from '../time-slice.ts'
-import { ENTRIES_AND_MARKERS, NO_TOTALS, UNBUILT, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
+import { ENTRIES_AND_MARKERS, isSegmented, NO_TOTALS, UNBUILT, type FieldIndex } from './field-index.ts'
+import type { FieldIndexes } from './field-indexes.ts'
 import { withStateOnly } from './permitted-entries.ts'
 
 const TRIMMED_PER_STEP = 1_000
@@ -29,6 +30,8 @@ export function beginTrimming(indexes: FieldIndexes, writer: EngineWriter): void
     const { phase } = index
     const isBuiltToEnd = phase.type === 'building' && indexes.hasMoved(phase.nextKey)
     if (phase.type !== 'ready' && !isBuiltToEnd) continue
+    // Only the entries that answer are trimmed.
+    if (index.segments?.conversion !== undefined) indexes.beginConversion(index)
     index.trimFrom = ''
     index.totals &&= { ...NO_TOTALS, stampedAfter: index.totals.stampedAfter, uncountedFrom: '' }
     indexes.setPhase(writer, index, { type: 'ready' })
@@ -44,7 +47,7 @@ export function trimStep(indexes: FieldIndexes, index: FieldIndex, from: string,
 }
 
 export const inheritedRecords = (indexes: FieldIndexes): readonly Uint8Array[] =>
-  indexes.all().map((index) => INDEX_RECORD.encode(withStateOnly(index)))
+  indexes.all().map((index) => STORED_INDEX.encode({ ...withStateOnly(index), segments: index.segments }))
 
 /** Makes a child's indexes follow its parent's. Without keys, a new index is ready at once. */
 export function inherit(
@@ -55,7 +58,7 @@ export function inherit(
   writer: EngineWriter,
 ): void {
   const ofParent = records.map((stored) => {
-    const record = INDEX_RECORD.decode(stored)
+    const record = STORED_INDEX.decode(stored)
     invariant(record.ok, 'inherited-index-decodes')
     return record.value
   })
@@ -63,11 +66,16 @@ export function inherit(
   for (const { definition, phase } of ofParent)
     if (phase.type === 'dropped' && indexes.find(definition)?.phase.type !== 'dropped')
       declare({ definition, phase }, ofParent)
-  for (const { definition, phase } of ofParent) {
+  for (const inherited of ofParent) {
+    const { definition, phase } = inherited
     const own = indexes.find(definition)?.phase.type
     const isRestarted = own === 'dropped' || (own === 'failed' && phase.type !== 'failed')
     if (phase.type === 'dropped' || (own !== undefined && !isRestarted)) continue
     declare({ definition, phase: own === undefined && !hasKeys ? { type: 'ready' } : UNBUILT }, ofParent)
+    const added = own === undefined && isSegmented(inherited) ? indexes.find(definition) : undefined
+    if (added === undefined) continue
+    indexes.emptyIntoSegments(writer, added)
+    indexes.setPhase(writer, added, added.phase)
   }
   for (const { definition, isUnique } of ofParent) {
     const own = indexes.find(definition)

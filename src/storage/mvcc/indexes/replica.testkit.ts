@@ -11,8 +11,10 @@ import {
   type RequestOp,
 } from '../../../protocol/etcd/index.ts'
 import type { EntryInterval, IndexCommand, IndexDefinition, IndexRecord } from '../../../protocol/wire/index.ts'
-import { indexedKeys } from '../../../protocol/wire/index.ts'
-import { kindInterval, needsSteps, openStore, type MvccOperation, type MvccStore, type RangeCursor } from '../index.ts'
+import { indexedKeys, type KeyInterval } from '../../../protocol/wire/index.ts'
+import { kindInterval, needsConversion, needsSteps, openStore } from '../index.ts'
+import type { MvccOperation, MvccStore, RangeCursor, StoreOptions } from '../index.ts'
+import type { IndexRead } from './index-reads.ts'
 
 export type QueryShape = {
   limit: number
@@ -32,17 +34,23 @@ const NEVER = {
 export class IndexedReplica {
   readonly definition: IndexDefinition
   readonly engine: ReturnType<typeof createOrderedEngine> = createOrderedEngine()
-  store: MvccStore = openStore(this.engine, SPACE)
+  readonly #options: StoreOptions
+  store: MvccStore
 
-  constructor(definition: IndexDefinition) {
+  constructor(definition: IndexDefinition, options: StoreOptions = {}) {
     this.definition = definition
+    this.#options = options
+    this.store = openStore(this.engine, SPACE, options)
   }
 
   /** `between` runs after each time slice, and returns whether the server crashes there. Undefined if it fails. */
-  apply(operation: MvccOperation, between: () => boolean = () => false): Uint8Array | undefined {
+  apply(operation: MvccOperation, between: () => boolean = () => false, steps?: number): Uint8Array | undefined {
     const { writer } = this.engine
     for (;;) {
-      const result = this.store.applySlice(operation, { writer, left: operation.type === 'index' ? 400 : 60 })
+      const result = this.store.applySlice(operation, {
+        writer,
+        left: steps ?? (operation.type === 'index' ? 400 : 60),
+      })
       this.store.saveCount(writer)
       if (result !== undefined) return result.ok ? result.value.body : undefined
       if (between()) this.restart()
@@ -51,13 +59,18 @@ export class IndexedReplica {
 
   restart(): void {
     do {
-      this.store = openStore(this.engine, SPACE)
+      this.store = openStore(this.engine, SPACE, this.#options)
       this.store.takeBackLeftovers({ writer: this.engine.writer, left: 30 })
     } while (this.store.hasLeftovers())
   }
 
   write(operations: readonly RequestOp[], between?: () => boolean): boolean {
     return this.apply({ type: 'txn', request: txnRequest([], operations) }, between) !== undefined
+  }
+
+  /** In one engine batch. */
+  writeAtOnce(operations: readonly RequestOp[]): void {
+    assert.ok(this.apply({ type: 'txn', request: txnRequest([], operations) }, undefined, Infinity))
   }
 
   change(type: IndexCommand['type'], between?: () => boolean): void {
@@ -71,25 +84,41 @@ export class IndexedReplica {
     return this.store.indexes()[0] ?? assert.fail()
   }
 
-  query({ from, to }: EntryInterval, shape: QueryShape): RangeCursor {
+  /** Builds the index in segments, or converts it. */
+  settleInSegments(): IndexRecord {
+    for (const type of ['build', 'upgrade'] as const) this.change(type)
+    while (this.store.indexes().some((index) => needsSteps(index) || needsConversion(index))) this.change('convert')
+    return this.store.indexes()[0] ?? assert.fail()
+  }
+
+  /** Finishes the merges, and removes the garbage. */
+  maintain(): void {
+    while (!this.store.indexMaintenance.step(this.engine.writer));
+  }
+
+  query(interval: EntryInterval, shape: QueryShape): RangeCursor {
+    return this.store.read(this.requestOf(interval, shape))
+  }
+
+  requestOf({ from, to }: EntryInterval, shape: QueryShape): IndexRead {
     const keys = { ...this.definition, ...indexedKeys(this.definition.prefix) }
     const interval = { from: fromLatin1(from), to: fromLatin1(to) }
-    return this.store.read({
-      indexCall: 'query',
-      ...keys,
-      ...interval,
-      ...shape,
-      terms: (shape.terms ?? []).map(fromLatin1),
-      withIncomplete: false,
-    })
+    const terms = (shape.terms ?? []).map(fromLatin1)
+    return { indexCall: 'query', ...keys, ...interval, ...shape, terms, withIncomplete: false }
   }
 
   /** Whether a logged transaction with these encoded compares succeeds. Undefined if it is refused. */
   holds(...encoded: readonly Uint8Array[]): boolean | undefined {
-    const keys = indexedKeys(this.definition.prefix)
+    return this.succeeds(this.comparing(encoded, indexedKeys(this.definition.prefix)))
+  }
+
+  comparing(encoded: readonly Uint8Array[], keys: KeyInterval): MvccOperation {
     const compareOf = (index: Uint8Array): Compare => ({ ...NEVER, ...keys, index })
-    const compares = encoded.map(compareOf)
-    const body = this.apply({ type: 'txn', request: txnRequest(compares, []) })
+    return { type: 'txn', request: txnRequest(encoded.map(compareOf), []) }
+  }
+
+  succeeds(operation: MvccOperation, between?: () => boolean, steps?: number): boolean | undefined {
+    const body = this.apply(operation, between, steps)
     const response = body && TXN_RESPONSE.decode(body)
     return response?.ok === true ? response.value.succeeded : undefined
   }

@@ -1,27 +1,29 @@
 /**
- * How the engine keeps a record's entries. Most are its keys as they are. The others are indirect: their value is the
+ * How the store keeps a record's entries. Most are stored as they are. The others are indirect: the store also has their
  * record's key, and a scan derives the whole entries from the record. These formats are persisted and frozen.
  *
  *   cut:       the first 1,900 bytes of a longer entry, then the version's revision
  *   overflow:  0xfe, the fields before an oversized array (at most 1,800 bytes), then the version's revision
  *
- * The revision (main and sub) makes the engine key unique without a hash. A cut entry sorts correctly against all
+ * The revision (main and sub) makes the entry unique without a hash. A cut entry sorts correctly against all
  * entries but the cut ones with the same first bytes.
  *
- * A text index has no cut entries, and packs all but its overflow entries into blocks: see posting-blocks.ts.
+ * A text index has no cut entries.
  */
-import { latin1 } from '../../../platform/base/index.ts'
-import type { EncodedRecord, EntryInterval, IndexLayout, IndexRecord } from '../../../protocol/wire/index.ts'
+import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import type { EncodedRecord, EntryInterval, IndexLayout, IndexRecord, TextLimit } from '../../../protocol/wire/index.ts'
 import {
   encodeRecord,
   entriesOfEncoded,
   leadingFields,
   MAX_ENTRY_BYTES,
+  NO_WORDS,
   parseIndexedRecord,
   partitionFieldCount,
   scopedKeyOf,
   successor,
 } from '../../../protocol/wire/index.ts'
+import type { EngineReader } from '../../engine/index.ts'
 import { recordReaderOf } from '../tables/record-projection.ts'
 import { isTombstone, STORED_HEADER_BYTES, storedValue } from '../version-encoding.ts'
 
@@ -64,15 +66,16 @@ export function projectionFor({ paths }: IndexLayout): (stored: Uint8Array) => P
   }
 }
 
+/** Only a legacy text index has an entry for each word. */
 export function contributionOf(
-  index: IndexLayout & Pick<IndexRecord, 'totals'>,
+  index: IndexLayout & Pick<IndexRecord, 'totals'> & { readonly legacyText?: TextLimit | undefined },
   key: string,
   version: ParsedVersion | undefined,
   withWords: boolean = true,
 ): Contribution {
   if (version === undefined || (index.scope !== undefined && scopedKeyOf(index, key) === undefined)) return NOTHING
   if (version.record === undefined) return UNREADABLE
-  const encoded = encodeRecord(index, key, version.record, withWords)
+  const encoded = encodeRecord(index, key, version.record, (withWords && index.legacyText) || NO_WORDS)
   const { oddity } = encoded
   if (oddity === undefined) return { stored: entriesOfEncoded(encoded), encoded, oddity, isUnreadable: false }
   if (index.totals === undefined) return { ...NOTHING, oddity }
@@ -100,6 +103,29 @@ export function storedInterval({ from, to }: EntryInterval): EntryInterval {
     from: from.slice(0, MAX_ENTRY_BYTES),
     to: end.length > MAX_ENTRY_BYTES ? successor(end.slice(0, MAX_ENTRY_BYTES)) : end,
   }
+}
+
+/** The part of an interval before the overflow entries. */
+export const directInterval = ({ from, to }: EntryInterval): EntryInterval => ({
+  from,
+  to: to < OVERFLOW ? to : OVERFLOW,
+})
+
+/** What follows `head` in the first engine keys for which that lies in the interval, or in the last ones in descending order. */
+export function readKeys(
+  reader: EngineReader,
+  head: string,
+  { from, to }: EntryInterval,
+  limit: number,
+  reverse: boolean,
+): string[] {
+  const rests: string[] = []
+  if (from >= to) return rests
+  const options = { keysOnly: true, reverse, expected: limit }
+  const cursor = reader.scan(fromLatin1(head + from), fromLatin1(head + to), options)
+  while (rests.length < limit && cursor.next()) rests.push(latin1(cursor.key, cursor.key.length, head.length))
+  cursor.close()
+  return rests
 }
 
 /** The overflow entries of the records that may have an entry in the interval. */

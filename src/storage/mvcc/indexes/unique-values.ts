@@ -19,7 +19,8 @@ import {
 } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
 import { liveVersion } from '../versions.ts'
-import { PARSED_BYTES_PER_STEP, type FieldIndex, type FieldIndexes } from './field-indexes.ts'
+import { PARSED_BYTES_PER_STEP, type FieldIndex } from './field-index.ts'
+import type { FieldIndexes } from './field-indexes.ts'
 import { overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
 /** The write in progress. */

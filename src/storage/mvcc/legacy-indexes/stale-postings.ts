@@ -12,7 +12,8 @@ import { EMPTY_WORD, headOfPartition, keyOfEntry, successor } from '../../../pro
 import type { Slice } from '../time-slice.ts'
 import { storedMain } from '../version-encoding.ts'
 import { liveVersion } from '../versions.ts'
-import { PARSED_BYTES_PER_STEP, type FieldIndex, type FieldIndexes } from '../indexes/field-indexes.ts'
+import { PARSED_BYTES_PER_STEP, type FieldIndex } from '../indexes/field-index.ts'
+import type { FieldIndexes } from '../indexes/field-indexes.ts'
 import { fieldsBeforeWords } from '../indexes/search-join.ts'
 import { contributionOf, parseVersion } from '../indexes/stored-entries.ts'
 
@@ -57,6 +58,6 @@ export function sweepStep(indexes: FieldIndexes, index: FieldIndex, slice: Slice
   for (const entry of removed) indexes.removeEntry(slice, index, entry)
   const next = entries[examined]
   const rest = next === undefined ? [] : [{ ...stale, sweepFrom: next.slice(head.length) }]
-  indexes.setStale(index, index.stale?.flatMap((other) => (other === stale ? rest : [other])) ?? [])
+  indexes.legacy.setStale(index, index.stale?.flatMap((other) => (other === stale ? rest : [other])) ?? [])
   indexes.save(slice.writer)
 }

@@ -5,7 +5,8 @@
 import { crc32c, fromLatin1 } from '../../../platform/base/index.ts'
 import { entriesAfter } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
-import { ENTRIES_AND_MARKERS, type FieldIndex, type FieldIndexes } from '../indexes/field-indexes.ts'
+import { ENTRIES_AND_MARKERS, type FieldIndex } from '../indexes/field-index.ts'
+import type { FieldIndexes } from '../indexes/field-indexes.ts'
 
 /** The keys whose hash leaves this remainder. */
 type KeyClass = { readonly modulus: number; readonly remainder: number }
