@@ -162,8 +162,6 @@ async function measure(cluster: Cluster, client: Client, database: Sqlite, recor
           await pause(50)
         }
         await deleting
-        // The leader then sweeps the tenant's postings.
-        while ((await client.indexes()).some(({ entries }) => entries > 0)) await pause(50)
       },
       sqlite: () =>
         database.exec("DELETE FROM invoices WHERE tenant = 'acme'; DELETE FROM customers WHERE tenant = 'acme'"),
