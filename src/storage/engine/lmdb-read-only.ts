@@ -21,6 +21,17 @@ function readKey(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return key
 }
 
+const GALLOP = { first: 128, factor: 8 } as const
+
+/**
+ * A galloping search, because the library's count has no limit. The library skips an offset natively, but also beyond
+ * the end of the range, so asking for `most` at once would make every small count walk that many keys.
+ */
+export function exceeds(most: number, hasMoreThan: (count: number) => boolean): boolean {
+  for (let count: number = GALLOP.first; count < most; count *= GALLOP.factor) if (!hasMoreThan(count)) return false
+  return hasMoreThan(most)
+}
+
 export function openReadOnlyLmdb(checksum: World['checksum'], path: string): ReadOnlyStore {
   // Without `readOnly`, `openDB` would wait for the write lock.
   const options = { ...BINARY, path, noSubdir: true, readOnly: true, maxDbs: SLOTS + 1, pageSize: PAGE_BYTES }
@@ -52,9 +63,8 @@ export function openReadOnlyLmdb(checksum: World['checksum'], path: string): Rea
     },
     count(slot, start, end, most) {
       const from = use(slot)
-      // The library's count has no limit, but it skips an offset without visiting the keys.
-      if (most !== undefined && [...from.getKeys({ start, end, offset: most, limit: 1 })].length > 0) return undefined
-      return from.getKeysCount({ start, end })
+      const hasMoreThan = (offset: number): boolean => [...from.getKeys({ start, end, offset, limit: 1 })].length > 0
+      return most !== undefined && exceeds(most, hasMoreThan) ? undefined : from.getKeysCount({ start, end })
     },
     release() {
       if (isReading) root.resetReadTxn()
