@@ -1,9 +1,13 @@
-/** Random records, writes and queries against SQLite's answers. Each table has the same records, and other indexes. */
+/**
+ * Random records, writes and queries against SQLite's answers. Each table has the same records, and other indexes. The
+ * server's cache of columns is cold at first, then warm, is emptied twice, and for one seed holds only a few tables.
+ */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkCases, type Dice, type Reach } from '../../platform/base/cases.testkit.ts'
 import { gt, gte, lt, lte, oneOf, startsWith, type PerTenantTable, type TableQuery } from '../index.ts'
 import { runScene, type Scene } from '../simulated.testkit.ts'
+import { cacheMetricsOf } from './column-cache.testkit.ts'
 
 type Row = Record<string, unknown>
 type Scalar = string | number | null
@@ -21,6 +25,8 @@ const sqlite = (await import(MODULE).catch(() => undefined)) as
   | { DatabaseSync: new (path: string) => Database }
   | undefined
 
+const TINY_CACHE = { tuning: { tableCacheBytes: 80_000 } } as const
+const IDLE_MS = 320_000
 const TENANTS = ['a', 'ab', 'b']
 const LONG = 'x'.repeat(2_000)
 const STRINGS = ['', 'a', 'A', 'ab', 'b', 'é', '😀', '\uffff', `${LONG}1`, `${LONG}0`]
@@ -147,7 +153,15 @@ function drawWrite(dice: Dice, database: Database, tenant: string) {
   return (table: PerTenantTable<Row>) => (record ? table.of(tenant).op.put(id, record) : table.of(tenant).op.delete(id))
 }
 
-async function checkCase(dice: Dice, reach: Reach, { clients: [ann] }: Scene, database: Database): Promise<void> {
+async function noteCache(scene: Scene, reach: Reach, round: number): Promise<void> {
+  const { bytes, hits, builtRecords, refusals } = await cacheMetricsOf(scene)
+  if (round === 15 && builtRecords > 0 && bytes === 0) reach('evicted cache')
+  if (hits > 1_000) reach('warm cache')
+  if (refusals > 0) reach('tiny cache')
+}
+
+async function checkCase(dice: Dice, reach: Reach, scene: Scene, database: Database): Promise<void> {
+  const [ann] = scene.clients
   database.prepare('CREATE TABLE records (tenant, id, json, PRIMARY KEY (tenant, id))').all()
   const isSharded = dice.seed % 3 === 0
   if (isSharded) await ann.spaces.createSharded('app', { splits: ['~ab/'] })
@@ -166,6 +180,9 @@ async function checkCase(dice: Dice, reach: Reach, { clients: [ann] }: Scene, da
 
   for (let round = 0; round < 40; round++) {
     await write(dice.pick(...TENANTS))
+    if (round === 15) await scene.simulation.sleep(IDLE_MS)
+    if (round === 30 && !isSharded) await ann.compact((await ann.put('other', '')).revision)
+    await noteCache(scene, reach, round)
     const question = drawQuestion(dice)
     const { tenant } = question
     const [limit, by] = [dice.pick(2, 7, 100), dice.subset(['a', 'deep.c'], 0.4)]
@@ -203,9 +220,20 @@ test(
   'queries agree with SQLite, with and without each index',
   { skip: !sqlite && 'this Node.js has no node:sqlite' },
   async () => {
-    const reaches = ['index, ordered', 'index, sorted', 'ids, ordered', 'ids, sorted']
+    const reaches = [
+      'index, ordered',
+      'index, sorted',
+      'ids, ordered',
+      'ids, sorted',
+      'warm cache',
+      'evicted cache',
+      'tiny cache',
+    ]
     await checkCases({ word: 'sqlite-model', count: 3, reaches }, async (dice, reach) =>
-      runScene(async (scene) => sqlite && checkCase(dice, reach, scene, new sqlite.DatabaseSync(':memory:'))),
+      runScene(
+        async (scene) => sqlite && checkCase(dice, reach, scene, new sqlite.DatabaseSync(':memory:')),
+        dice.seed % 4 === 2 ? TINY_CACHE : {},
+      ),
     )
   },
 )

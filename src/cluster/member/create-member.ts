@@ -4,6 +4,7 @@ import { FLOOR_LEVEL, toHex, type MemberId } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { memoryBudgetOf } from './memory-budget.ts'
+import { TableCacheTimer } from './table-cache-timer.ts'
 import { createReadMemory } from './requests/read-scheduler.ts'
 import { Traffic } from './requests/traffic.ts'
 import { createMemberClocks } from './members/clocks.ts'
@@ -130,6 +131,7 @@ type InitialState = Pick<
   | 'startedMs'
   | 'traffic'
   | 'readMemory'
+  | 'tableCache'
   | 'storageGuard'
   | 'logAllowances'
   | 'rejectedHandshakes'
@@ -150,6 +152,10 @@ const initialState = (
   startedMs: world.clock.monotonicMs(),
   traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
   readMemory: createReadMemory(memoryBudgetOf(options, world)),
+  tableCache: new TableCacheTimer(
+    world.clock,
+    options.tuning?.tableCacheBytes ?? memoryBudgetOf(options, world).tableCacheBytes,
+  ),
   storageGuard: new StorageGuard({ world, storage, onEvent }, tasks),
   logAllowances: new Map(),
   rejectedHandshakes: 0,
@@ -280,6 +286,7 @@ export function closeMember(member: MemberState): void {
   // Stop background tasks before the Raft groups, or the tasks would retry the proposals that a closing group rejects.
   tasks.close()
   member.storageGuard.close()
+  member.tableCache.close()
   member.dataServer?.close()
   member.feedSource.close()
   leaderless.close()

@@ -28,6 +28,7 @@ import type { GracefulShutdown } from './groups/graceful-shutdown.ts'
 import type { StorageGuard } from './storage/storage-guard.ts'
 import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
+import type { TableCacheTimer } from './table-cache-timer.ts'
 import type { ReadMemory } from './requests/read-scheduler.ts'
 import type { ServerTraffic } from './requests/traffic.ts'
 import type { MemberOptions, ServerEvent } from './types.ts'
@@ -68,6 +69,7 @@ export type MemberState = MemberContext & {
   readonly storageGuard: StorageGuard
   readonly traffic: ServerTraffic
   readonly readMemory: ReadMemory
+  readonly tableCache: TableCacheTimer
   /** See `ReplicaOptions`. */
   readonly logAllowances: Map<GroupId, number>
   readonly eventHistory: EventHistory

@@ -25,6 +25,8 @@ export type MemoryBudget = {
   readonly heldReadBytes: number
   /** The partial result of one query of a table. */
   readonly maxSelectBytes: number
+  /** The columns that queries of tables cache, in all spaces. */
+  readonly tableCacheBytes: number
   /** Of an embedded server's thread. */
   readonly youngGenerationBytes: number
   /** Undefined leaves V8's limit, because the in-memory engine keeps all data on the heap. */
@@ -48,6 +50,7 @@ export function memoryBudgetOf(
     cacheBytes: scaled(MAX_CACHE_BYTES),
     heldReadBytes: Math.min(MAX_HELD_READ_BYTES, heapBytes / 4),
     maxSelectBytes: (3 * heapBytes) / 8,
+    tableCacheBytes: Math.min(heapBytes / 8, memoryBytes / 16),
     youngGenerationBytes: Math.max(YOUNG_GENERATION_BYTES.least, scaled(YOUNG_GENERATION_BYTES.most)),
     oldGenerationBytes: options.engine === 'memory' ? undefined : heapBytes,
   }

@@ -6,7 +6,7 @@ import { MAX_SUPPORTED_LEVEL, Metrics, type Failure, type MemberId, type Metric 
 import type { Engine } from '../../storage/engine/index.ts'
 import type { Links } from '../../replication/transport/index.ts'
 import type { WriteAheadLog } from '../../storage/wal/index.ts'
-import type { ReplicaStats, ReplicaStatus } from '../../replication/replica/index.ts'
+import type { CacheBudget, ReplicaStats, ReplicaStatus } from '../../replication/replica/index.ts'
 import type { KeyRequests } from './requests/key-requests.ts'
 import type { TaskStatus } from '../../platform/tasks/index.ts'
 import type { Leaderless } from './groups/leaderless.ts'
@@ -26,6 +26,7 @@ export type Measurements = {
   readonly notJoined: readonly string[]
   readonly reads: ReturnType<KeyRequests['stats']>
   readonly quotaBytes: number
+  readonly tableCache: Pick<CacheBudget, 'usedBytes' | 'limitBytes' | 'totals'>
   readonly log: ReturnType<WriteAheadLog['stats']>
   readonly engine: ReturnType<Engine['stats']>
   readonly lacksRoomForSnapshot: boolean
@@ -50,6 +51,7 @@ export function measureServer(member: MemberState, server: ServerStatus, { chang
     refused: rejectedPeers,
     notJoined: member.discovery.notJoined(),
     quotaBytes: quotaOf(options.quotaBytes),
+    tableCache: member.tableCache.budget,
     log: storage.log.stats(),
     engine: storage.engine.stats(),
     lacksRoomForSnapshot: member.groups.lackRoomForSnapshot(),
@@ -74,6 +76,7 @@ export function dataServerMetrics(measured: ServerMeasurements): readonly Metric
   addLevels(metrics, measured)
   addTime(metrics, measured)
   addDisk(metrics, measured)
+  addTableCache(metrics, measured)
   addPeers(metrics, measured)
   addNotJoined(metrics, measured)
   addKeys(metrics, measured)
@@ -87,6 +90,7 @@ export function serverMetrics(measured: Measurements): readonly Metric[] {
   addTime(metrics, measured)
   addDisk(metrics, measured)
   addStore(metrics, measured)
+  addTableCache(metrics, measured)
   addPeers(metrics, measured)
   addNotJoined(metrics, measured)
   addKeys(metrics, measured)
@@ -231,6 +235,16 @@ function addStore(metrics: Metrics, { server, stats, compactedRevision, reads }:
   metrics.counter('etcd_debugging_lease_granted_total', 'Leases granted.', stats.leasesGranted)
   metrics.counter('etcd_debugging_lease_revoked_total', 'Leases revoked or expired.', stats.leasesRevoked)
   metrics.gauge('skein_alarms', 'Active alarms.', stats.alarms)
+}
+
+function addTableCache(metrics: Metrics, { tableCache }: ServerMeasurements): void {
+  const { hits, misses, builtRecords, refusals } = tableCache.totals
+  metrics.gauge('skein_table_cache_bytes', 'Memory of the cached columns of tables.', tableCache.usedBytes)
+  metrics.gauge('skein_table_cache_limit_bytes', 'Memory that those columns may take.', tableCache.limitBytes)
+  metrics.counter('skein_table_cache_hits_total', 'Reads of a tenant’s table that columns have answered.', hits)
+  metrics.counter('skein_table_cache_misses_total', 'Such reads that had to read records instead.', misses)
+  metrics.counter('skein_table_cache_built_records_total', 'Records that were read into columns.', builtRecords)
+  metrics.counter('skein_table_cache_refusals_total', 'Tables whose columns did not fit.', refusals)
 }
 
 function addTasks(metrics: Metrics, tasks: readonly TaskStatus[]): void {

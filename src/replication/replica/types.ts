@@ -13,6 +13,7 @@ import type { Engine, EngineReader, EngineSnapshot, Share } from '../../storage/
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { LeaseTimes } from './leases/lease-requests.ts'
 import type {
+  CacheBudget,
   HashKind,
   JobOutcomes,
   KeysHash,
@@ -99,6 +100,8 @@ export type ReplicaOptions = {
   readonly admitExpiry?: (store: () => StoreView | undefined, expiry: Expiry, done: (plan: ExpiryPlan) => void) => void
   /** The memory of each of the store's read caches. */
   readonly cacheBytes?: number
+  /** The memory of the columns that queries of tables cache. The replicas share it. */
+  readonly tableCacheBudget?: CacheBudget
   /** The free space of the log's disk. Unless it is known, the log is not held beyond that size for a snapshot. */
   readonly freeDiskBytes?: () => number | undefined
   /** How far each group of this server lets the log exceed that size. The replicas share and update it. */

@@ -41,6 +41,7 @@ import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { beforeHistoryMs, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
+import type { CacheBudget } from './columns/cache-budget.ts'
 import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import type { IndexedQueue } from './queue/index.ts'
 import {
@@ -136,6 +137,8 @@ export type StoreOptions = {
   readonly hasNarrowUser?: (prefix: Uint8Array) => boolean
   /** The memory of each read cache. It may differ between replicas. */
   readonly cacheBytes?: number | undefined
+  /** Shared by the spaces of a server. Without it, queries of tables read records. */
+  readonly tableCacheBudget?: CacheBudget | undefined
   /** Replaces MAX_PAIRS_PER_WRITE in tests. It must be equal on all replicas, or their states differ. */
   readonly maxPairsPerWrite?: number
   /** Overrides `MAX_INDEXED` in tests. Must be equal on all replicas. */

@@ -18,7 +18,7 @@ export type MetricFamily = {
 const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Spaces and queues', /^skein_(space|queue|failure)_/],
   ['Object storage and backups', /^skein_(files|backup)_/],
-  ['Storage', /^skein_(log|engine|disk)_|^etcd_(disk|mvcc_db|server_quota)_/],
+  ['Storage', /^skein_(log|engine|disk|table_cache)_|^etcd_(disk|mvcc_db|server_quota)_/],
   ['Keys, watches and leases', /^etcd_(debugging|mvcc)_|^skein_(leases|alarms)$/],
   ['Clients and TLS', /^grpc_|^etcd_network_client_|^skein_(port|tls)_/],
   ['Peers', /^etcd_network_|^skein_(peers?|link)_/],

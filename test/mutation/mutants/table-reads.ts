@@ -129,7 +129,7 @@ export const TABLE_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/protocol/wire/table-groups.ts',
-        text: 'this.#groups.size * this.#heapBytesPerGroup',
+        text: 'this.groups.size * this.#heapBytesPerGroup',
         replacement: 'this.#groups.size * Math.min(VALUE_BYTES, this.#heapBytesPerGroup)',
       },
     ],

@@ -16,7 +16,10 @@ type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnati
 const LEADER_LOST_STEP = 1 / 2
 
 export function replicaOptions(
-  member: Pick<MemberState, 'world' | 'options' | 'settings' | 'storage' | 'logAllowances' | 'storageGuard' | 'levels'>,
+  member: Pick<
+    MemberState,
+    'world' | 'options' | 'settings' | 'storage' | 'logAllowances' | 'storageGuard' | 'levels' | 'tableCache'
+  >,
   group: GroupOptions,
 ): ReplicaOptions {
   const { world, options, settings, storage, logAllowances } = member
@@ -27,6 +30,7 @@ export function replicaOptions(
     ...group,
     raft: { electionTimeoutMs, heartbeatIntervalMs, ...LIMITS.raft, maxTailBytes },
     cacheBytes,
+    tableCacheBudget: member.tableCache.budget,
     spareCopyDelayMs,
     leaderLostStepMs: electionTimeoutMs * LEADER_LOST_STEP,
     ...LIMITS.replica,

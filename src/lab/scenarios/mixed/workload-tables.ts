@@ -102,6 +102,8 @@ async function migrate(client: Client, { stage, tally }: TablesState, timeoutMs:
 const TEMPLATE: ScenarioTemplate<TablesState, readonly [stage: Stage]> = {
   name: 'tables',
   summary: 'tenants change, query and migrate a table, and are deleted',
+  // Such a cache holds the columns of one tenant, so queries mix them with records.
+  server: (seed) => (seed % 3 === 0 ? { tuning: { tableCacheBytes: 16_384 } } : {}),
   begin: (stage) => ({
     stage,
     tally: { openings: 0, transfers: 0, reports: 0, comparisons: 0, migrations: 0, deletions: 0, refusals: 0 },

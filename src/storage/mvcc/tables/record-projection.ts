@@ -6,7 +6,7 @@
  * which so remains the definition of a record.
  */
 import { latin1, text, utf8 } from '../../../platform/base/index.ts'
-import { parseIndexedRecord } from '../../../protocol/wire/index.ts'
+import { parseIndexedRecord, type FieldPath } from '../../../protocol/wire/index.ts'
 
 /** Like `parseIndexedRecord` of `bytes[from, end)`, but the result may lack the fields that were not asked for. */
 export type RecordReader = (bytes: Uint8Array, from: number, end: number) => object | undefined
@@ -40,6 +40,10 @@ const LITERALS: readonly Uint8Array[] = ['true', 'false', 'null'].map(utf8)
 const UNICODE_ESCAPE = code('u')
 const ESCAPES: ReadonlySet<number | undefined> = new Set(utf8('"\\/bfnrt'))
 const HEX_DIGITS: ReadonlySet<number | undefined> = new Set(utf8('0123456789abcdefABCDEF'))
+
+/** With the keys that have a dot, and so look like a path. */
+export const topLevelNamesOf = (paths: readonly FieldPath[]): readonly string[] =>
+  paths.flatMap(({ steps }) => steps.map((_step, at) => steps.slice(0, at + 1).join('.')))
 
 export function recordReaderOf(names: readonly string[]): RecordReader {
   const wanted = [...new Set(names)].map((name) => ({ name, bytes: utf8(name) }))
