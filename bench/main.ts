@@ -21,6 +21,7 @@ import { benchSites } from './sites.ts'
 import { benchSearch } from './search/index.ts'
 import { benchShardedIndexes } from './sharded-indexes.ts'
 import { benchRecords } from './records.ts'
+import { benchReports } from './reports/index.ts'
 import { benchTables } from './tables.ts'
 import { benchSizing } from './sizing/index.ts'
 import { benchSleepers } from './steps/sleepers.ts'
@@ -68,6 +69,8 @@ tables [RECORDS]
     CPU time of a table's loading, reports, lists and deletion, against SQLite. Needs Node.js 24.
 records [RECORDS]
     CPU time and bytes of loads, builds of indexes and a tenant's deletion, embedded, against SQLite. Needs Node.js 24.
+reports [large | wide | medium | small | million]... [--cache=MIB]
+    CPU time of an opened table's reports, pages and counts, against SQLite and DuckDB. Needs Node.js 24.
 sharded-indexes [RECORDS]
     CPU time of a page within one partition key, and of one across all, at 1 and 100 shards.
 index-build [RECORDS]
@@ -123,6 +126,7 @@ else if (what === 'search') await benchSearch(Number(count ?? (isSmoke ? 500 : 2
 else if (what === 'reads') await benchReads(Number(count ?? (isSmoke ? 1_000 : 20_000)), isSmoke)
 else if (what === 'tables') await benchTables(Number(count ?? (isSmoke ? 1_000 : 100_000)))
 else if (what === 'records') await benchRecords(Number(count ?? (isSmoke ? 500 : 20_000)))
+else if (what === 'reports') await benchReports(count === undefined ? [] : [count, ...more], options, isSmoke)
 else if (what === 'sharded-indexes') await benchShardedIndexes(Number(count ?? (isSmoke ? 1_000 : 50_000)), isSmoke)
 else if (what === 'index-build') await benchIndexBuild(Number(count ?? (isSmoke ? 10_000 : 1_000_000)))
 else if (what === 'growth') await benchGrowth(Number(count ?? (isSmoke ? 2_000 : 150_000)))
