@@ -95,6 +95,29 @@ for (const space of ['default', 'orders'])
     },
   )
 
+machinesTest(
+  'a report builds a small table in this thread alone, and leaves a large one to the server',
+  async (machines) => {
+    const { client } = await startOne(machines)
+    const sales = client.table<{ kind: number; cents: number }>('sales', { perTenant: true, indexes: [['kind']] })
+    const sizes = { plain: 2_200, indexed: 2_200, large: 12_500 }
+    await sales.of('none').count()
+    for (const [tenant, length] of Object.entries(sizes))
+      await client.writeMany(Array.from({ length }, (_, n) => sales.of(tenant).op.put(`${n}`, { kind: 1, cents: 1 })))
+    await makeLocal(machines, async () => client.get('key'))
+    const sumAndLocalReads = async (query: Pick<ReturnType<typeof sales.of>, 'aggregate'>): Promise<unknown> => {
+      const before = machines.localReads
+      const [group] = await query.aggregate({ sum: ['cents'] })
+      return [group?.sum.cents, machines.localReads - before]
+    }
+    assert.deepEqual(await sumAndLocalReads(sales.of('plain')), [2_200, 1])
+    assert.deepEqual(await sumAndLocalReads(sales.of('indexed').where({ kind: 1 })), [2_200, 1])
+    assert.deepEqual(await sumAndLocalReads(sales.of('large')), [12_500, 0])
+    await sales.of('plain').put('0', { kind: 1, cents: 101 })
+    assert.deepEqual(await sumAndLocalReads(sales.of('plain')), [2_300, 1])
+  },
+)
+
 machinesTest('errors and long reads come from the server', async (machines) => {
   const { client } = await startOne(machines)
   const { revision } = await client.put('key', 'old')

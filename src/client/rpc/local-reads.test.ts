@@ -17,6 +17,7 @@ const STORE = {
   prepare: (_path: string, message: Uint8Array) => ({
     consistency: message === SERIALIZABLE.message ? 'serializable' : 'linearizable',
     run: () => EMPTY,
+    mayRetry: () => false,
   }),
 }
 const HOST = {

@@ -61,7 +61,10 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Page', `${count(MAX_PAGE_RECORDS)} records and ${bytes(SELECT_LIMITS.pageBytes)}`],
     ['Aggregate', `${count(SELECT_LIMITS.groups)} groups and ${bytes(SELECT_LIMITS.groupBytes)}`],
     ['Memory of one query', `3/16 of \`memoryBytes\`, and at least ${bytes(LEAST_MEMORY.maxSelectBytes)}`],
-    ['Cached columns of a server', '1/16 of `memoryBytes`, and without that option at most 250 MiB'],
+    [
+      'Cached columns of a server',
+      '1/16 of `memoryBytes`, and without that option at most 250 MiB. An embedding thread has a quarter as much',
+    ],
     ['Records that a query in a transaction examines', count(MAX_COMPARED_ENTRIES)],
   ],
   'Clusters and spaces': [

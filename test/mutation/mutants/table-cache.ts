@@ -11,6 +11,7 @@ const COMPACTION = directed('a compaction past the feed empties the cache, and a
 const FAILING = directed('a value that fails a query sends it to the records, while that record exists')
 const TOO_LARGE = directed('a table that does not fit is scanned without further builds, until its refusal expires')
 const EVICTION = directed('tables in use are not evicted for others, unused ones are, and idle ones are freed')
+const UNDO = directed('a read that has seen a mixed state is undone, and spares the tables that it has not changed')
 const MODEL = { file: `${FOLDER}/model.long.test.ts`, name: 'the cache changes no answer' }
 
 const mutant = (
@@ -84,6 +85,18 @@ export const TABLE_CACHE_MUTANTS: readonly Mutant[] = [
     'a path through an array matches nothing, instead of being refused',
     [`${FOLDER}/column.ts`, 'path !== undefined && isBeyondReach', 'path?.isArray === true && isBeyondReach'],
     FAILING,
+  ),
+  mutant(
+    'columns-keep-a-torn-read',
+    'columns keep what a local read has seen while its memory was reused',
+    [CACHE, 'of log.entries) if (entry.table !== undefined)', 'of log.entries) if (entry.table === undefined)'],
+    UNDO,
+  ),
+  mutant(
+    'feed-keeps-a-torn-read',
+    'columns miss the changes that a torn read has skipped',
+    [CACHE, 'this.#revision = log.revision', 'this.#revision += 0 * log.revision'],
+    UNDO,
   ),
   mutant(
     'cache-decides-a-refusal',

@@ -15,6 +15,8 @@ export type ReadGrant = {
   readonly memberId: MemberId
   readonly readable: KeyRanges
   readonly hasUsers: boolean
+  /** The budget of the reader's thread for the columns of tables, in all spaces. */
+  readonly tableCacheBytes: number
 }
 
 /** `onEnd` is called when the share ends, if this call has begun it. Then it has the id `shareId`. */

@@ -16,6 +16,8 @@ type Shared = Pick<ReadGrant, 'shareId' | 'readCount'> & { readonly share: Share
 /** With fewer reads in a period, writes are no longer repeated in shared memory, and that is freed. */
 const MIN_READS = 8
 const PERIOD_MS = 10_000
+/** Of the size of the server's table cache. The reader caches only small tables. */
+const READER_CACHE_SHARE = 1 / 4
 
 const ZERO = Uint8Array.of(0)
 
@@ -42,7 +44,7 @@ function watchPermissions(replica: Replica, home: Metadata): () => boolean {
 }
 
 export function createReadGrants(
-  { world, self }: MemberState,
+  { world, self, tableCache }: MemberState,
   { replica, space, clusterId }: ServedSpace,
   home: Metadata,
   users: Users,
@@ -82,6 +84,7 @@ export function createReadGrants(
     if (shared === undefined) return undefined
     const { share, ...rest } = shared
     const hasUsers = replica.auth.isEnabled || home.auth.isEnabled
-    return { ...rest, location: share.location, space, clusterId, memberId: self, readable, hasUsers }
+    const tableCacheBytes = READER_CACHE_SHARE * tableCache.budget.limitBytes
+    return { ...rest, location: share.location, space, clusterId, memberId: self, readable, hasUsers, tableCacheBytes }
   }
 }

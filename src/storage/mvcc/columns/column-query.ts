@@ -54,6 +54,8 @@ export class ColumnQuery {
   readonly #countsEntries: boolean
   readonly #shape: string
   #groups: ColumnGroups | undefined
+  /** Whether it waits for a build, or for changes. */
+  #isPreparing = false
 
   /** Undefined if columns cannot serve the plan. `fields` are all those of the query. */
   static of(
@@ -93,7 +95,9 @@ export class ColumnQuery {
     if (known !== undefined && this.#isIndexFaster(known)) return undefined
     let result: ColumnResult | 'dropped' | undefined = 'dropped'
     for (let attempt = 0; result === 'dropped' && attempt < MAX_ATTEMPTS; attempt++) {
+      this.#isPreparing = true
       const table = yield* cache.tableAt(this.#source, prefix, this.#fields, this.#allowanceFor(prefix))
+      this.#isPreparing = false
       result = table?.isRegularAt(this.#source.revision, this.#fields) === true ? yield* this.#scan(table) : undefined
     }
     this.#groups = undefined
@@ -105,6 +109,16 @@ export class ColumnQuery {
   /** Call after the index has led to so many records or entries. */
   noteDemand(prefix: string, count: number): void {
     this.#cache.noteDemand(prefix, this.#shape, count)
+  }
+
+  /** Call if the query is given up as too long. Returns whether the cache may make another attempt shorter. */
+  onAbandoned(prefix: string): boolean {
+    const cache = this.#cache
+    if (this.#isPreparing) return true
+    const isNew = this.#plan.index !== undefined && cache.demandOf(prefix, this.#shape) < Infinity
+    if (!isNew || cache.peek(prefix, this.#fields) !== undefined || cache.refuses(prefix, this.#fields)) return false
+    cache.noteDemand(prefix, this.#shape, Infinity)
+    return cache.demandOf(prefix, this.#shape) === Infinity
   }
 
   /** Without an index, a build reads no more than the query would. */

@@ -1,18 +1,19 @@
 /**
  * Random queries with a cache against the same without one. They interleave in small time slices with each other, with
- * writes, compactions and evictions, and read older revisions.
+ * writes, compactions and evictions, and read older revisions. A local reader asks them too, and some of its reads are torn.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkCases, type Dice, type Reach } from '../../../platform/base/cases.testkit.ts'
-import { text, withLabChecks, type Result } from '../../../platform/base/index.ts'
+import { ok, text, withLabChecks, type Result } from '../../../platform/base/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import type { Select, SelectCondition, SelectGoal, SelectSummary } from '../../../protocol/wire/index.ts'
 import { encodeComparable, SELECT_RESPONSE, successor } from '../../../protocol/wire/index.ts'
-import type { RangeCursor } from '../index.ts'
+import type { EngineReader } from '../../engine/index.ts'
+import { CacheBudget, SharedReads, type RangeCursor } from '../index.ts'
 import type { SelectRead } from '../tables/select-cursor.ts'
 import { IDLE_PERIODS } from './cache-budget.ts'
-import { CachedReplica, changeOf, outcomeOf, requestOf } from './cached-replica.testkit.ts'
+import { CachedReplica, changeOf, outcomeOf, requestOf, SPACE } from './cached-replica.testkit.ts'
 import { canonicalAnswer } from './cross-check.ts'
 
 type Shape = { readonly idCount: number; readonly oddChance: number }
@@ -108,6 +109,30 @@ function answerOf({ select }: SelectRead, outcome: Result<Uint8Array>): string {
   return JSON.stringify([canonicalAnswer(outcome, false), guards, select.goal.type === 'rows' && examined])
 }
 
+/** Returns a function that reads as the application's thread does. A torn read misses records and changes, and is undone. */
+function localReaderOf(dice: Dice, { engine, store }: CachedReplica): (request: SelectRead) => Uint8Array | undefined {
+  let isTorn = false
+  const isLost = (): boolean => isTorn && dice.chance(0.5)
+  const reader: EngineReader = {
+    get: (key) => (isLost() ? undefined : engine.get(key)),
+    scan: (start, end, options) => engine.scan(start, isLost() ? start : end, options),
+  }
+  const state = { revision: 0, compactedRevision: 0, isWhole: true, indexVersion: 0 }
+  const reads = new SharedReads(reader, SPACE, state, new CacheBudget(2 ** 30))
+  return (request) => {
+    Object.assign(state, { revision: store.revision, compactedRevision: store.compactedRevision })
+    isTorn = dice.chance(0.1)
+    let answer: ReturnType<SharedReads['read']>
+    try {
+      answer = reads.read(request)
+    } catch (error) {
+      if (!isTorn) throw error
+    }
+    if (isTorn) reads.forget()
+    return isTorn || answer === 'unfinished' ? undefined : answer?.body
+  }
+}
+
 function checkCase(dice: Dice, reach: Reach): void {
   const shape = { idCount: SIZES[dice.seed % SIZES.length] as number, oddChance: dice.pick(0, 0, 0.01) }
   const replica = new CachedReplica(dice.pick(2 ** 30, 2 ** 30, 30_000 + 150 * shape.idCount))
@@ -115,6 +140,7 @@ function checkCase(dice: Dice, reach: Reach): void {
   for (let left = 3 * shape.idCount; left > 0; left -= 100) write(dice, replica, shape, 100)
   const repeated = dice.list(4, 4, () => drawSelect(dice, shape))
   const open: OpenQuery[] = []
+  const readLocally = localReaderOf(dice, replica)
   for (let turns = shape.idCount > 1_000 ? 300 : 1_500; turns > 0; turns--) {
     const { revision: newest, compactedRevision } = replica.store
     const older = Math.max(1, compactedRevision + 1, newest - dice.between(0, 6))
@@ -126,11 +152,12 @@ function checkCase(dice: Dice, reach: Reach): void {
       const select = dice.chance(0.5) ? dice.pick(...repeated) : drawSelect(dice, shape)
       const revision = dice.pick(newest, newest, Math.min(older, newest))
       const request = requestOf(select, dice.pick('~', '~a/~t/', '~a/~t/', '~b/~t/'), revision)
-      open.push({
-        request,
-        cursor: replica.store.read(request),
-        expected: answerOf(request, replica.uncached(request)),
-      })
+      const expected = answerOf(request, replica.uncached(request))
+      open.push({ request, cursor: replica.store.read(request), expected })
+      const local = readLocally(request)
+      if (local === undefined) continue
+      reach('local')
+      assert.equal(answerOf(request, ok(local)), expected, JSON.stringify(request.select))
     } else if (open.length > 0) {
       const at = dice.between(0, open.length - 1)
       const { request, cursor, expected } = open[at] as OpenQuery
@@ -152,6 +179,6 @@ function checkCase(dice: Dice, reach: Reach): void {
 }
 
 test('the cache changes no answer', async () => {
-  const reaches = ['count', 'groups', 'rows', 'guarded', 'older', 'refusal']
+  const reaches = ['count', 'groups', 'rows', 'guarded', 'older', 'refusal', 'local']
   await checkCases({ word: 'columns/model', count: 8, reaches }, checkCase)
 })

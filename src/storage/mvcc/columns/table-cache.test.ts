@@ -1,12 +1,13 @@
 /** Each invariant of `table-cache.ts`, and the budget. `model.long.test.ts` combines them at random. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { text } from '../../../platform/base/index.ts'
+import { ok, text } from '../../../platform/base/index.ts'
 import { encodeComparable, SELECT_RESPONSE, type Select } from '../../../protocol/wire/index.ts'
-import type { RangeCursor } from '../index.ts'
+import type { EngineReader } from '../../engine/index.ts'
+import { CacheBudget, SharedReads, type RangeCursor } from '../index.ts'
 import type { SelectRead } from '../tables/select-cursor.ts'
 import { IDLE_PERIODS } from './cache-budget.ts'
-import { CachedReplica, changeOf, outcomeOf, requestOf } from './cached-replica.testkit.ts'
+import { CachedReplica, changeOf, outcomeOf, requestOf, SPACE } from './cached-replica.testkit.ts'
 import { canonicalAnswer } from './cross-check.ts'
 
 const sumOf = (field: string, by: readonly string[] = []): Partial<Select> => ({
@@ -158,6 +159,38 @@ test('a value that fails a query sends it to the records, while that record exis
     replica.write([changeOf('~a/~t/odd', undefined)])
     assert.equal(ask(replica, request)[0], true)
   }
+})
+
+test('a read that has seen a mixed state is undone, and spares the tables that it has not changed', () => {
+  const replica = filled(50)
+  replica.fill(50, (v) => ({ v }), 'b')
+  const { engine, store } = replica
+  let isTorn = false
+  const reader: EngineReader = {
+    get: (key) => (isTorn ? undefined : engine.get(key)),
+    scan: (start, end, options) => engine.scan(start, isTorn ? start : end, options),
+  }
+  const state = { revision: 0, compactedRevision: -1, isWhole: true, indexVersion: 0 }
+  const budget = new CacheBudget(2 ** 20)
+  const reads = new SharedReads(reader, SPACE, state, budget)
+  const read = (request: SelectRead, tears: boolean = false): number => {
+    const { builtRecords } = budget.totals
+    state.revision = store.revision
+    isTorn = tears
+    const answer = reads.read(request)
+    assert.ok(typeof answer === 'object')
+    if (tears) reads.forget()
+    else assert.equal(canonicalAnswer(ok(answer.body), true), canonicalAnswer(replica.uncached(request), true))
+    return budget.totals.builtRecords - builtRecords
+  }
+  const other = requestOf(sumOf('v'), '~b/~t/')
+  read(SUM, true)
+  assert.deepEqual([read(SUM), read(other)], [50, 50])
+  replica.write([changeOf('~a/~t/10001', { v: 1_000 })])
+  read(SUM, true)
+  assert.deepEqual([read(other), read(SUM, true), read(SUM), read(other)], [0, 0, 50, 0])
+  reads.close()
+  assert.equal(budget.usedBytes, 0)
 })
 
 test('the same fields are reported as missing with columns as without', () => {

@@ -10,6 +10,7 @@
  * 4. A build belongs to its table, so any query continues it. One that has an index builds only as far as it has read.
  * 5. A table with more ended slots than live ones is built again.
  * 6. A value that fails a query sends it to the records, so errors have one source.
+ * 7. A read that may have seen a mixed state is undone.
  */
 import { concatBytes, latin1 } from '../../../platform/base/index.ts'
 import { TABLES_PREFIX } from '../../../protocol/wire/index.ts'
@@ -35,6 +36,13 @@ type CacheEntry = Resident & {
   ownBytes: number
 }
 
+/** What the current read has changed, and where the feed was before it. */
+type UndoLog = {
+  readonly entries: Set<CacheEntry>
+  readonly revision: number
+  readonly nextChange: Uint8Array | undefined
+}
+
 const TILDE = TABLES_PREFIX.charCodeAt(0)
 const ZERO = Uint8Array.of(0)
 const CHANGES_PER_STEP = 4
@@ -56,9 +64,39 @@ export class TableCache {
   /** The tables have been told all changes up to this revision, and those of the next before `#nextChange`. */
   #revision = 0
   #nextChange: Uint8Array | undefined
+  readonly #maxRecords: number
+  #undoLog: UndoLog | undefined
 
-  constructor(budget: CacheBudget) {
+  /** `maxRecords` bounds one table. */
+  constructor(budget: CacheBudget, maxRecords: number = Infinity) {
     this.budget = budget
+    this.#maxRecords = maxRecords
+  }
+
+  /** Call before a read that may need `undoRead`. It must not interleave with others. */
+  beginRead(): void {
+    this.#undoLog = { entries: new Set(), revision: this.#revision, nextChange: this.#nextChange }
+  }
+
+  /** Drops the tables that the read has changed. The others may have missed changes, so the feed goes back. */
+  undoRead(): void {
+    const log = this.#undoLog
+    if (log === undefined) return
+    this.#undoLog = undefined
+    for (const entry of log.entries) if (entry.table !== undefined) this.#dropTable(entry)
+    this.#revision = log.revision
+    this.#nextChange = log.nextChange
+  }
+
+  clear(): void {
+    for (const entry of this.#entries.values()) this.budget.evict(entry)
+  }
+
+  /** Whether columns of these fields have lately not fitted. */
+  refuses(prefix: string, fields: readonly string[]): boolean {
+    const applies = (refusal: Refusal): boolean =>
+      refusal.untilPeriod > this.budget.period && refusal.fields.every((field) => fields.includes(field))
+    return this.#entries.get(prefix)?.refusals.some(applies) === true
   }
 
   /** The table with these fields as it is, perhaps behind the feed. */
@@ -110,6 +148,7 @@ export class TableCache {
       if (revision < table.baseRevision) return undefined
       this.budget.markUsed(entry)
       if (table.phase === 'built' && table.isCurrentAt(revision)) return table
+      this.#undoLog?.entries.add(entry)
       const lengthBefore = table.ids.length
       if (table.phase === 'built') table.catchUp(source)
       else if (table.baseRevision < versions.compactedRevision) this.#dropTable(entry)
@@ -161,6 +200,7 @@ export class TableCache {
     const prefixLength = key.indexOf('/', key.indexOf('/') + 1) + 1
     const entry = this.#entries.get(key.slice(0, prefixLength))
     if (entry?.table === undefined) return
+    this.#undoLog?.entries.add(entry)
     entry.table.onChange(latin1(change, change.length, 1 + prefixLength), revision)
     if (entry.table.isStale() || !this.#recount(entry)) this.#dropTable(entry)
   }
@@ -177,15 +217,14 @@ export class TableCache {
     if (this.#revision !== revision || this.#nextChange !== undefined) return false
     const entry = this.#use(prefix)
     if (entry === undefined) return false
-    const { table: known, refusals } = entry
+    const { table: known } = entry
     if (known !== undefined && known.ids.length >= totalSlots) return false
     const all = [...new Set([...asked, ...(known?.columns.keys() ?? [])])]
     const fields = all.length > MAX.fields ? asked : all
-    const isRefused = (refusal: Refusal): boolean =>
-      refusal.untilPeriod > this.budget.period && refusal.fields.every((field) => fields.includes(field))
-    if (refusals.some(isRefused)) return false
+    if (this.refuses(prefix, fields)) return false
     if (known === undefined && !this.budget.makeRoom(MIN_ROOM * this.budget.limitBytes)) return false
     this.#release(entry)
+    this.#undoLog?.entries.add(entry)
     entry.table = new ColumnTable(prefix, fields, revision)
     this.#tableCount++
     this.#onGrown(entry, entry.table, 0)
@@ -194,8 +233,12 @@ export class TableCache {
 
   #onGrown(entry: CacheEntry, table: ColumnTable, addedSlots: number): void {
     this.budget.totals.builtRecords += addedSlots
-    if (table.ids.length <= MAX.slots && this.#recount(entry)) return
-    const refusal = { fields: [...table.columns.keys()], untilPeriod: this.budget.period + IDLE_PERIODS }
+    const isTooLong = table.ids.length > MAX.slots || table.ids.length - table.endedCount > this.#maxRecords
+    if (!isTooLong && this.#recount(entry)) return
+    const refusal = {
+      fields: isTooLong ? [] : [...table.columns.keys()],
+      untilPeriod: this.budget.period + IDLE_PERIODS,
+    }
     this.budget.totals.refusals++
     entry.refusals = [refusal, ...entry.refusals].slice(0, MAX.refusals)
     this.#dropTable(entry)
