@@ -85,32 +85,47 @@ function nextNumber(number: number, direction: 1 | -1): number {
   return double.getFloat64(0)
 }
 
+/** A number matches if it is in the set, or without one if it is within the bounds. */
+type NumberTest = { readonly least: number; readonly greatest: number; readonly set?: ReadonlySet<number> }
+type CompiledCondition = { readonly matches: (encoding: string) => boolean; numbers?: NumberTest }
+
+const NO_NUMBER: NumberTest = { least: Number.NaN, greatest: Number.NaN }
+/** A query across tenants has a filter for each, and a `oneOf` may have thousands of values. */
+const compiledConditions = new WeakMap<SelectCondition, CompiledCondition>()
+
+function numberTestOf(condition: SelectCondition, matches: (encoding: string) => boolean): NumberTest {
+  const isMatch = (number: number): boolean => matches(encodeComparable(number))
+  if (condition.type === 'range') {
+    const [from, to] = [pivotOf(condition.from), pivotOf(condition.to)]
+    return { least: isMatch(from) ? from : nextNumber(from, 1), greatest: isMatch(to) ? to : nextNumber(to, -1) }
+  }
+  const numbers = condition.values.map(pivotOf).filter(isMatch)
+  if (numbers.length > 1) return { ...NO_NUMBER, set: new Set(numbers) }
+  const only = numbers[0] ?? Number.NaN
+  return { least: only, greatest: only }
+}
+
 export class ColumnFilter {
   readonly #column: Column
   readonly #matches: (encoding: string) => boolean
   /** By code. */
   readonly #verdicts: Uint8Array
-  /** A number matches if it is within these two, or else in the set. */
-  readonly #least: number = Number.NaN
-  readonly #greatest: number = Number.NaN
+  readonly #least: number
+  readonly #greatest: number
   readonly #numbers: ReadonlySet<number> | undefined
 
   /** It serves the slots that the column has now. */
   constructor(column: Column, condition: SelectCondition) {
+    const compiled: CompiledCondition = compiledConditions.get(condition) ?? { matches: encodingMatcherOf(condition) }
+    compiledConditions.set(condition, compiled)
+    const test =
+      column.numbers.length === 0 ? NO_NUMBER : (compiled.numbers ??= numberTestOf(condition, compiled.matches))
     this.#column = column
-    this.#matches = encodingMatcherOf(condition)
+    this.#matches = compiled.matches
     this.#verdicts = new Uint8Array(column.codeCount)
-    if (column.numbers.length === 0) return
-    const isMatch = (number: number): boolean => this.#matches(encodeComparable(number))
-    if (condition.type === 'range') {
-      const [from, to] = [pivotOf(condition.from), pivotOf(condition.to)]
-      this.#least = isMatch(from) ? from : nextNumber(from, 1)
-      this.#greatest = isMatch(to) ? to : nextNumber(to, -1)
-      return
-    }
-    const numbers = condition.values.map(pivotOf).filter(isMatch)
-    if (numbers.length > 1) this.#numbers = new Set(numbers)
-    else this.#least = this.#greatest = numbers[0] ?? Number.NaN
+    this.#least = test.least
+    this.#greatest = test.greatest
+    this.#numbers = test.set
   }
 
   /** Keeps the matches among the selected slots, and returns their number. */

@@ -9,6 +9,7 @@ import type { SelectRead } from '../tables/select-cursor.ts'
 import { IDLE_PERIODS } from './cache-budget.ts'
 import { CachedReplica, changeOf, outcomeOf, requestOf, SPACE } from './cached-replica.testkit.ts'
 import { canonicalAnswer } from './cross-check.ts'
+import { VECTOR_SLOTS } from './selection.ts'
 
 const sumOf = (field: string, by: readonly string[] = []): Partial<Select> => ({
   goal: { type: 'groups', by, sum: [field], min: [], max: [] },
@@ -262,4 +263,80 @@ test('tables in use are not evicted for others, unused ones are, and idle ones a
   assert.deepEqual(ask(replica, requestOf(sumOf('v'), '~g/~t/')), [true, 50])
   pass(replica, IDLE_PERIODS + 1)
   assert.deepEqual([replica.budget.usedBytes, replica.budget.isEmpty], [0, true])
+})
+
+test('a small query does not read a long feed of few revisions', () => {
+  const replica = filled(5)
+  ask(replica)
+  replica.fill(6_000, () => ({}), 'b')
+  assert.deepEqual(ask(replica), [true, 5])
+  // Short backlogs do not add up.
+  for (let round = 0; round < 2; round++) {
+    replica.fill(3_000, () => ({}), 'b')
+    assert.deepEqual(ask(replica), [true, 0])
+  }
+})
+
+test('a query across tenants compiles a condition once', () => {
+  const replica = new CachedReplica()
+  const readsWith = (tenants: readonly string[]): number => {
+    for (const tenant of tenants) replica.fill(3, (v) => ({ v }), tenant)
+    let reads = 0
+    const condition = {
+      type: 'values',
+      field: 'v',
+      get values(): readonly string[] {
+        reads++
+        return [1, 2].map(encodeComparable)
+      },
+    } as const
+    outcomeOf(replica.store.read(requestOf({ conditions: [condition] }, '~')))
+    return reads
+  }
+  assert.equal(readsWith(['a']), readsWith(['b', 'c', 'd']))
+  assert.equal(replica.budget.totals.hits, 5)
+})
+
+test('a feed that pauses within a revision hides none of its changes, and forgets its position at a restart', () => {
+  const replica = filled(100)
+  const pauseInFeed = (v: number): void => {
+    replica.fill(40, () => ({ v }))
+    replica.store.read(SUM).step(10)
+  }
+  ask(replica)
+  pauseInFeed(1_000)
+  assert.deepEqual(ask(replica), [true, 40])
+  pass(replica, IDLE_PERIODS + 1)
+  ask(replica)
+  pauseInFeed(2_000)
+  pass(replica, IDLE_PERIODS + 1)
+  assert.deepEqual(ask(replica), [true, 100])
+})
+
+test('a record that is created again stays deleted at the revisions between', () => {
+  const replica = filled(20)
+  ask(replica)
+  replica.write([changeOf('~a/~t/10007', undefined)])
+  const { revision } = replica.store
+  replica.write([changeOf('~a/~t/10007', { v: 100 })])
+  ask(replica)
+  assert.deepEqual(ask(replica, { ...SUM, revision }), [true, 0])
+})
+
+test('top-k meets the ties of its last row in later vectors', () => {
+  const replica = new CachedReplica()
+  replica.fill(VECTOR_SLOTS + 10, (n) => ({ v: 1, w: -n }))
+  const fields = ['v', 'w'].map((field) => ({ field, isDescending: false }))
+  const order = { fields, isKeyDescending: false }
+  const request = requestOf({ goal: { type: 'rows', order, after: undefined, limit: 3, sortedLimit: 3 } })
+  assert.equal(ask(replica, request)[0], true)
+})
+
+test('a table in use is never freed as idle', () => {
+  const replica = filled(20)
+  ask(replica)
+  for (let left = IDLE_PERIODS + 2; left > 0; left--) {
+    pass(replica, 1)
+    assert.deepEqual(ask(replica), [true, 0])
+  }
 })

@@ -46,7 +46,7 @@ type UndoLog = {
 const TILDE = TABLES_PREFIX.charCodeAt(0)
 const ZERO = Uint8Array.of(0)
 const CHANGES_PER_STEP = 4
-/** A backlog of more revisions is skipped, unless reading it costs less than building the tables again. */
+/** A backlog of more changes is skipped, unless reading it costs less than building the tables again. */
 const MIN_SKIPPED_BACKLOG = 4_096
 /** Of one table. A Map holds at most 2^24 values. */
 const MAX = { slots: 2 ** 23, fields: 32, demands: 16, refusals: 8 } as const
@@ -64,6 +64,8 @@ export class TableCache {
   /** The tables have been told all changes up to this revision, and those of the next before `#nextChange`. */
   #revision = 0
   #nextChange: Uint8Array | undefined
+  /** The changes that the feed has read since it last reached a query's revision. */
+  #backlogRead = 0
   readonly #maxRecords: number
   #undoLog: UndoLog | undefined
 
@@ -165,7 +167,8 @@ export class TableCache {
   #followFeed({ versions: { reader, space, compactedRevision }, revision, budget }: CachedSource): void {
     // A split and a restore skip revisions, and compact too.
     const hasGap = this.#revision < compactedRevision
-    const backlog = revision - this.#revision
+    // One revision may have any number of changes.
+    const backlog = this.#backlogRead + revision - this.#revision
     const isFarBehind = backlog > MIN_SKIPPED_BACKLOG && backlog > CHANGES_PER_STEP * this.#slotCount()
     if (hasGap || isFarBehind) return this.#restartAt(revision)
     const start = this.#nextChange ?? revisionKey(space, this.#revision + 1, 0)
@@ -175,6 +178,7 @@ export class TableCache {
     while (isAtEnd && cursor.next()) {
       const { key: position, value: change } = cursor
       const changedAt = revisionMain(position)
+      this.#backlogRead++
       if (change[1] === TILDE) this.#onChange(change, changedAt)
       if ((budget.left -= 1 / CHANGES_PER_STEP) > 0) continue
       isAtEnd = false
@@ -183,6 +187,7 @@ export class TableCache {
     }
     cursor.close()
     if (!isAtEnd) return undefined
+    this.#backlogRead = 0
     this.#revision = revision
     this.#nextChange = undefined
     return undefined
@@ -206,6 +211,7 @@ export class TableCache {
   }
 
   #restartAt(revision: number): void {
+    this.#backlogRead = 0
     if (this.#tableCount > 0) for (const entry of this.#entries.values()) this.#dropTable(entry)
     this.#revision = revision
     this.#nextChange = undefined
