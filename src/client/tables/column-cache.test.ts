@@ -62,3 +62,23 @@ clusterTest('cached columns show nothing of a deleted tenant, or to a user witho
   await assert.rejects(salesOf(user).acrossTenants().count(), { code: 'permission-denied' })
   user.close()
 })
+
+clusterTest('a report counts each tenant once, while a split moves one whose columns are cached', async (scene) => {
+  const [ann] = scene.clients
+  await ann.spaces.createSharded('app', { splits: [] })
+  const sales = ann.space('app', { kind: 'sharded' }).table<Sale>('sales', { perTenant: true })
+  for (const tenant of ['a', 'z']) await sales.of(tenant).insertMany(SALES)
+  let cents = 0
+  const changeAndCheck = async (): Promise<void> => {
+    cents += 1_000
+    for (const tenant of ['a', 'z']) await sales.of(tenant).put('0', { cents, tags: [] })
+    const expected = ['a', 'z'].map((tenant) => ({ tenant, count: 20, sum: { cents: 190 + cents } }))
+    assert.deepEqual(await sales.acrossTenants().aggregate({ by: ['tenant'], sum: ['cents'] }), expected)
+  }
+  await changeAndCheck()
+  await ann.spaces.split('app', '~m/')
+  while ((await ann.spaces.list()).some(({ shard }) => shard?.parent !== undefined)) await changeAndCheck()
+  const { hits } = await cacheMetricsOf(scene)
+  await changeAndCheck()
+  assert.equal((await cacheMetricsOf(scene)).hits, hits + 2)
+})
