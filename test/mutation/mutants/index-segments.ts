@@ -168,4 +168,80 @@ export const INDEX_SEGMENT_MUTANTS: readonly Mutant[] = [
     ],
     test: ofConversion('a legacy index keeps its limit of words, and segments have every word'),
   },
+  {
+    name: 'segment-indirect-key-stays',
+    bug: 'a removed indirect entry keeps its engine key',
+    edits: [
+      {
+        file: `${SEGMENTS}/segment-set.ts`,
+        text: 'if (isIndirect(entry)) writer.remove(fromLatin1(this.prefix + INDIRECT + entry))',
+        replacement: '',
+      },
+    ],
+    test: ofSegments(
+      'an index without records keeps only its last id: no page, dead bitmap or key of an indirect entry',
+    ),
+  },
+  {
+    name: 'segment-groups-stop-at-sixteen',
+    bug: 'a read over many groups stops after its first page',
+    edits: [
+      {
+        file: `${SEGMENTS}/segment-set.ts`,
+        text: 'if (groups.length < GROUPS_PER_READ) return',
+        replacement: 'if (groups.length <= GROUPS_PER_READ) return',
+      },
+    ],
+    test: ofSegments('a read finds the entries of more groups than it lists at once, in both directions'),
+  },
+  {
+    name: 'segment-dead-pages-stay',
+    bug: 'a dropped segment leaves its dead bitmap',
+    edits: [
+      {
+        file: `${SEGMENTS}/manifests.ts`,
+        text: 'dataPages + (deadCount > recentlyDead.length ? deadPages : 0)',
+        replacement: 'dataPages',
+      },
+    ],
+    test: ofSegments(
+      'an index without records keeps only its last id: no page, dead bitmap or key of an indirect entry',
+    ),
+  },
+  {
+    name: 'segment-reader-keeps-old-bitmap',
+    bug: 'a local reader keeps a dead bitmap that the writer has rewritten',
+    edits: [
+      {
+        file: `${SEGMENTS}/segment.ts`,
+        text: 'this.deadCount < storedCount || this.deadCount > deadCount',
+        replacement: 'this.deadCount > deadCount',
+      },
+    ],
+    test: ofSegments('a local reader loads a dead bitmap again once the writer has rewritten it'),
+  },
+  {
+    name: 'segment-merged-postings-unsorted',
+    bug: 'a merge writes gaps of unsorted numbers',
+    edits: [
+      {
+        file: `${SEGMENTS}/merge.ts`,
+        text: 'if (!isSorted && !writer.isDense(count))',
+        replacement: 'if (!isSorted && writer.isDense(count))',
+      },
+    ],
+    test: ofSegments('a merge sorts the postings of a rare word from segments that interleave'),
+  },
+  {
+    name: 'segment-search-checks-large-record',
+    bug: 'a search for a prefix tokenizes a large record, and other calls wait',
+    edits: [
+      {
+        file: `${SEGMENTS}/segment-search.ts`,
+        text: 'this.#check(entry, MAX_CHECKED_BYTES)',
+        replacement: 'this.#check(entry, Infinity)',
+      },
+    ],
+    test: ofSegments('a search for a prefix never tokenizes a large record'),
+  },
 ]

@@ -12,7 +12,7 @@ import type { IndexCommand, IndexDefinition } from '../../../protocol/wire/index
 import { EMPTY_WORD, encodeField, headOfPartition, INDEX_COMPARE } from '../../../protocol/wire/index.ts'
 import { INDEX_COUNT_GUARD, INDEX_RESPONSE, INDEX_SEARCH_COMPARE } from '../../../protocol/wire/index.ts'
 import { indexedKeys, prefixTerm, STORED_INDEX, successor, wordElement } from '../../../protocol/wire/index.ts'
-import { isSegmented, SharedReads, spaceInterval, type MvccOperation } from '../index.ts'
+import { CacheBudget, isSegmented, SharedReads, spaceInterval, type MvccOperation } from '../index.ts'
 import { IndexedReplica } from '../indexes/replica.testkit.ts'
 import type { SearchedInterval } from '../indexes/search-join.ts'
 import { TINY_LIMITS } from './segments.testkit.ts'
@@ -253,10 +253,11 @@ class Run {
       compactedRevision: -1,
       isWhole: true,
     }
-    if (this.#local?.store !== store) this.#local = { store, reads: new SharedReads(engine, SPACE, published) }
+    if (this.#local?.store !== store)
+      this.#local = { store, reads: new SharedReads(engine, SPACE, published, new CacheBudget(0)) }
     const { request, expected } = this.#drawRead(store.revision)
     const answer = this.#local.reads.read(request)
-    if (answer === undefined) return
+    if (typeof answer !== 'object') return
     assert.deepEqual(answerOf(answer.body), expected)
     this.#reach('local read')
   }

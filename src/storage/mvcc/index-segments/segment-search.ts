@@ -18,13 +18,18 @@ type Matching =
   | { readonly type: 'running'; readonly steps: Steps<Matches> }
   | { readonly type: 'done'; readonly matches: Matches }
 
-/** Reads the record of an entry. */
-export type CheckRecord = (entry: string) => { readonly isMatch: boolean; readonly sizeBytes: number }
+/** Reads the record of an entry. Undefined if that is larger than `maxBytes`. */
+export type CheckRecord = (
+  entry: string,
+  maxBytes: number,
+) => { readonly isMatch: boolean; readonly sizeBytes: number } | undefined
 
 /** What finding a term's list costs, compared with a byte of it. */
 const TERM_WORK = 16
 /** Of one call. They take about as long as its step of the bitmaps. */
 const CHECKED = { records: 12, bytes: 8_192 } as const
+/** The tokenizer cannot pause, so a search that reaches a larger record waits for its bitmaps. */
+const MAX_CHECKED_BYTES = 32_768
 
 /** The entries that have, for each term, one that begins with it. */
 export function* matchTerms(segment: Segment, terms: readonly string[], stepWork: number): Steps<Matches> {
@@ -58,19 +63,21 @@ export class SegmentSearch {
   readonly #reverse: boolean
   /** By the id of the segment. The matches of one never change, since they include its dead entries. */
   #matchings = new Map<number, Matching>()
+  #mayCheckRecords: boolean
 
   constructor(set: SegmentSet, terms: readonly string[], check: CheckRecord, reverse: boolean) {
     this.#set = set
     this.#terms = terms
     this.#check = check
     this.#reverse = reverse
+    this.#mayCheckRecords = terms.some(isPrefixTerm)
   }
 
   /** Up to `limit` matches, and the part of the window that it has not examined. */
   next(window: EntryInterval, limit: number): JoinedEntries {
     const direct = directInterval(window)
     if (!this.#matchSegments(direct))
-      return this.#terms.some(isPrefixTerm) ? this.#checkRecords(window, limit) : { entries: [], rest: window }
+      return this.#mayCheckRecords ? this.#checkRecords(window, limit) : { entries: [], rest: window }
     const entries = this.#set.read(direct, limit, this.#reverse, (segment) => {
       const matching = this.#matchings.get(segment.id)
       return matching?.type === 'done' ? matching.matches : runToEnd(matchTerms(segment, this.#terms, Infinity))
@@ -107,9 +114,13 @@ export class SegmentSearch {
     let [rest, bytesLeft]: [EntryInterval, number] = [window, CHECKED.bytes]
     for (const entry of candidates) {
       if (entries.length === limit || bytesLeft <= 0) return { entries, rest }
-      const { isMatch, sizeBytes } = this.#check(entry)
-      if (isMatch) entries.push(entry)
-      bytesLeft -= sizeBytes
+      const checked = this.#check(entry, MAX_CHECKED_BYTES)
+      if (checked === undefined) {
+        this.#mayCheckRecords = false
+        return { entries, rest }
+      }
+      if (checked.isMatch) entries.push(entry)
+      bytesLeft -= checked.sizeBytes
       rest = entriesAfter(rest, entry, this.#reverse)
     }
     return { entries, rest: candidates.length < CHECKED.records ? NO_ENTRIES : rest }

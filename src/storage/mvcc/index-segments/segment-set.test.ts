@@ -5,8 +5,8 @@ import { test } from 'node:test'
 import { deleteOp, putOp } from '../../../../test/support/mvcc-requests.ts'
 import { EMPTY, fromLatin1, latin1, spaceId, utf8 } from '../../../platform/base/index.ts'
 import { encodeField, INDEX_COUNT_GUARD, INDEX_RESPONSE, INDEX_SEARCH_COMPARE } from '../../../protocol/wire/index.ts'
-import { indexedKeys, prefixTerm, successor, wordElement } from '../../../protocol/wire/index.ts'
-import { SharedReads } from '../index.ts'
+import { ALL_ENTRIES, indexedKeys, prefixTerm, successor, wordElement } from '../../../protocol/wire/index.ts'
+import { CacheBudget, SharedReads } from '../index.ts'
 import { IndexedReplica } from '../indexes/replica.testkit.ts'
 import { SEGMENT_LIMITS, type SegmentLimits } from './limits.ts'
 import { EVERY_RECORD, found, isStored, keyOf, numbersOf, numbersUpTo } from './segments.testkit.ts'
@@ -171,13 +171,15 @@ test('writers pay for merges, so that a page reads few segments without idle tim
 test('a local reader never mistakes a new segment for one that it has cached', () => {
   const replica = emptyReplica()
   const published = { revision: 0, compactedRevision: -1, isWhole: true, indexVersion: 0 }
-  const reads = new SharedReads(replica.engine, spaceId(1), published)
+  const reads = new SharedReads(replica.engine, spaceId(1), published, new CacheBudget(0))
   const request = replica.requestOf(EVERY_RECORD, { limit: 9, reverse: false, withCount: false, revision: 0 })
   for (const first of [0, 40]) {
     const numbers = numbersUpTo(5).map((n) => first + n)
     replica.writeAtOnce(numbers.map((n) => putText(n, `${textOf(n)} ${'more '.repeat(first)}`)))
     published.revision = replica.store.revision
-    const response = INDEX_RESPONSE.decode(reads.read(request)?.body ?? assert.fail())
+    const answer = reads.read(request)
+    assert.ok(typeof answer === 'object')
+    const response = INDEX_RESPONSE.decode(answer.body)
     assert.deepEqual(response.ok && response.value.kvs.map(({ key }) => latin1(key)).toSorted(), numbers.map(keyOf))
     replica.writeAtOnce(numbers.map((n) => deleteOp(keyOf(n))))
   }
@@ -207,4 +209,67 @@ test('the check finds a wrong word in a segment', () => {
     replica.engine.writer.put(key, fromLatin1(latin1(replica.engine.get(key) ?? EMPTY).replace('ebra', 'ebrb')))
   replica.restart()
   assert.match(replica.problem() ?? '', /has wrong words/)
+})
+
+test('a read finds the entries of more groups than it lists at once, in both directions', () => {
+  const replica = emptyReplica(SEGMENT_LIMITS, { prefix: utf8('d/'), fields: ['rank', '[words][v2]text'] })
+  replica.writeAtOnce(numbersUpTo(40).map((n) => putOp(keyOf(n), JSON.stringify({ rank: n, text: 'all' }))))
+  for (const reverse of [false, true]) {
+    const cursor = replica.query(ALL_ENTRIES, { limit: 99, reverse, withCount: false, revision: 0 })
+    // A large step asks for all entries in one read.
+    assert.ok(cursor.step(1_000))
+    assert.deepEqual(numbersOf(cursor), numbersUpTo(40))
+  }
+})
+
+test('an index without records keeps only its last id: no page, dead bitmap or key of an indirect entry', () => {
+  const replica = beforeMerge()
+  replica.write([putOp(keyOf(40), JSON.stringify({ rank: 'x'.repeat(2_000) }))])
+  for (const n of numbersUpTo(41)) replica.write([deleteOp(keyOf(n))])
+  replica.maintain()
+  assert.equal(replica.entries().length, 1)
+})
+
+test('a merge sorts the postings of a rare word from segments that interleave', () => {
+  const replica = emptyReplica({ ...TINY_LIMITS, inlineBytes: 100 })
+  for (const part of [3, 2, 1, 0]) {
+    const numbers = numbersUpTo(40).map((n) => 4 * n + part)
+    replica.writeAtOnce(numbers.map((n) => putText(n, n % 13 === 0 ? 'rare' : 'usual')))
+  }
+  replica.maintain()
+  assert.deepEqual(
+    found(replica, 'rare'),
+    numbersUpTo(13).map((n) => 13 * n),
+  )
+})
+
+test('a local reader loads a dead bitmap again once the writer has rewritten it', () => {
+  const replica = emptyReplica()
+  replica.writeAtOnce(numbersUpTo(30).map((n) => putText(n, textOf(n))))
+  const published = { revision: 0, compactedRevision: -1, isWhole: true, indexVersion: 0 }
+  const reads = new SharedReads(replica.engine, spaceId(1), published, new CacheBudget(0))
+  const request = replica.requestOf(EVERY_RECORD, { limit: 0, reverse: false, withCount: true, revision: 0 })
+  const countAfterDeleting = (numbers: readonly number[]): number | undefined => {
+    replica.writeAtOnce(numbers.map((n) => deleteOp(keyOf(n))))
+    published.revision = replica.store.revision
+    const answer = reads.read(request)
+    assert.ok(typeof answer === 'object')
+    const response = INDEX_RESPONSE.decode(answer.body)
+    return response.ok ? response.value.count : undefined
+  }
+  assert.deepEqual([countAfterDeleting([0]), countAfterDeleting([1, 2, 3])], [29, 26])
+})
+
+test('a search for a prefix never tokenizes a large record', (t) => {
+  const replica = emptyReplica({ ...SEGMENT_LIMITS, stepWork: 100 })
+  const large =
+    numbersUpTo(100)
+      .map((n) => `w${n}`)
+      .join(' ') + ' '.repeat(40_000)
+  replica.writeAtOnce([putText(0, 'wide'), putText(1, large), putText(2, 'other'), putText(3, 'west')])
+  const parse = t.mock.method(JSON, 'parse')
+  const shape = { limit: 9, reverse: false, withCount: false, revision: 0, terms: [prefixTerm('w')] }
+  assert.deepEqual(numbersOf(replica.query(EVERY_RECORD, shape)), [0, 1, 3])
+  const lengths = parse.mock.calls.map(({ arguments: [json] }) => json.length)
+  assert.ok(lengths.length > 0 && Math.max(...lengths) < large.length, lengths.join())
 })

@@ -30,7 +30,7 @@ import { LeapfrogJoin } from '../legacy-indexes/leapfrog-join.ts'
 import { fieldsBeforeWords, type JoinedEntries, type SearchedInterval } from './search-join.ts'
 import { mayBeRevived } from '../legacy-indexes/stale-postings.ts'
 import { matchingEntries } from '../index-segments/record-changes.ts'
-import { SegmentSearch } from '../index-segments/segment-search.ts'
+import { SegmentSearch, type CheckRecord } from '../index-segments/segment-search.ts'
 import type { SegmentSet } from '../index-segments/segment-set.ts'
 import { isIndirect, NO_ENTRIES, overflowInterval, parseVersion, storedInterval } from './stored-entries.ts'
 
@@ -198,8 +198,13 @@ export class IndexScan {
       const isMatch = this.#entriesOfKey(keyOfEntry(this.#index, entry)).length > 0
       return { isMatch, sizeBytes: this.parsedBytes - parsedBefore }
     }
+    const checkIfSmall: CheckRecord = (entry, maxBytes) => {
+      const key = fromLatin1(keyOfEntry(this.#index, entry))
+      const stored = peekLiveVersion(this.#indexes.reader, this.#indexes.space, key, this.#revision)
+      return stored !== undefined && stored.length > maxBytes ? undefined : check(entry)
+    }
     const segments = servingSegments(this.#index)
-    if (segments !== undefined) return new SegmentSearch(segments, this.#terms, check, this.#reverse)
+    if (segments !== undefined) return new SegmentSearch(segments, this.#terms, checkIfSmall, this.#reverse)
     const before = fieldsBeforeWords(this.#index, this.#interval.from)
     return new LeapfrogJoin({ readEntries, check }, before, this.#terms, this.#reverse)
   }
