@@ -100,11 +100,10 @@ test('words are found through arrays and objects, at any depth', () => {
   assert.ok(finds(JSON.parse(`${'['.repeat(20_000)}"deep"${']'.repeat(20_000)}`), 'deep'))
 })
 
-test('other forms displace no word, and the words of a record are bounded', () => {
+test('the last word of a long record counts', () => {
   const codes = (count: number) => Array.from({ length: count }, (_, n) => `code${n}`).join('; ')
-  assert.ok(finds(`${codes(5_999)} last`, 'last'))
-  assert.ok(!finds(`${codes(6_000)} last`, 'last'))
-  assert.ok(!finds(['a '.repeat(100_000), 'last'], 'last'))
+  assert.ok(finds(`${codes(6_000)} last`, 'last'))
+  assert.ok(finds(['a '.repeat(100_000), 'last'], 'last'))
 })
 
 test('a long run of marks is composed in pieces', () => {
