@@ -2,14 +2,21 @@
  * Evaluates a plan over the columns of one tenant at a time. It changes nothing of the query's result, so whenever it
  * gives up, the records can answer instead. It examines what the plan would, so `explain` and refusals are the same too.
  */
-import type { Select, SelectCondition, SelectedGroup } from '../../../protocol/wire/index.ts'
+import type { Select, SelectedGroup } from '../../../protocol/wire/index.ts'
 import { ID_FIELD, MAX_COMPARED_ENTRIES, MAX_PAGE_RECORDS } from '../../../protocol/wire/index.ts'
 import type { Work } from '../time-slice.ts'
 import type { Plan } from '../tables/planner.ts'
 import { ColumnGroups } from './column-groups.ts'
 import type { CachedSource, ColumnTable } from './column-table.ts'
 import { FirstSlots } from './first-slots.ts'
-import { ColumnFilter, firstMissing, selectLive, selectSample, VECTOR_SLOTS } from './selection.ts'
+import {
+  ColumnFilter,
+  firstMissing,
+  selectLive,
+  selectSample,
+  VECTOR_SLOTS,
+  type CompiledCondition,
+} from './selection.ts'
 import type { BuildAllowance, TableCache } from './table-cache.ts'
 
 export type ColumnResult = {
@@ -53,6 +60,8 @@ export class ColumnQuery {
   readonly #fields: readonly string[]
   readonly #countsEntries: boolean
   readonly #shape: string
+  readonly #narrowing: readonly CompiledCondition[]
+  readonly #others: readonly CompiledCondition[]
   #groups: ColumnGroups | undefined
   /** Whether it waits for a build, or for changes. */
   #isPreparing = false
@@ -80,6 +89,8 @@ export class ColumnQuery {
     this.#select = select
     this.#plan = plan
     this.#fields = fields
+    this.#narrowing = plan.narrowing.map((condition) => ({ condition }))
+    this.#others = select.conditions.filter((one) => !plan.narrowing.includes(one)).map((condition) => ({ condition }))
     this.#countsEntries = select.goal.type === 'count' && plan.isExact
     this.#shape = plan.index === undefined ? '' : `${select.goal.type} ${fields.join()}`
   }
@@ -133,20 +144,16 @@ export class ColumnQuery {
 
   #isIndexFaster(table: ColumnTable): boolean {
     if (this.#plan.index === undefined || table.ids.length < SAMPLE.minTableSlots) return false
-    const filters = filtersOf(table, this.#plan.narrowing)
+    const filters = filtersOf(table, this.#narrowing)
     return narrow(filters, selectSample(table, SAMPLE.slots)) < SAMPLE.minHits
   }
 
   *#scan(table: ColumnTable): Work<ColumnResult | 'dropped' | undefined> {
     const { budget, revision } = this.#source
-    const { conditions, goal, isGuarded } = this.#select
-    const { narrowing } = this.#plan
+    const { goal, isGuarded } = this.#select
     const length = table.lengthAt(revision)
-    const planned = filtersOf(table, narrowing)
-    const others = filtersOf(
-      table,
-      conditions.filter((condition) => !narrowing.includes(condition)),
-    )
+    const planned = filtersOf(table, this.#narrowing)
+    const others = filtersOf(table, this.#others)
     const groups = (this.#groups = goal.type === 'groups' ? new ColumnGroups(table, goal) : undefined)
     const first = goal.type === 'rows' ? new FirstSlots(table, goal, goal.sortedLimit + 1) : undefined
     const incomplete = this.#fields.map((field) => table.column(field)).filter(({ hasMissing }) => hasMissing)
@@ -189,8 +196,8 @@ export class ColumnQuery {
   }
 }
 
-const filtersOf = (table: ColumnTable, conditions: readonly SelectCondition[]): readonly ColumnFilter[] =>
-  conditions.map((condition) => new ColumnFilter(table.column(condition.field), condition))
+const filtersOf = (table: ColumnTable, conditions: readonly CompiledCondition[]): readonly ColumnFilter[] =>
+  conditions.map((compiled) => new ColumnFilter(table.column(compiled.condition.field), compiled))
 
 function narrow(filters: readonly ColumnFilter[], selectedCount: number): number {
   let count = selectedCount

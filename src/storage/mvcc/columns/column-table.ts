@@ -124,7 +124,7 @@ export class ColumnTable {
     return granted - steps.left
   }
 
-  /** It must be told each change after the base revision, in order. */
+  /** It must receive each change after the base revision, in order. */
   onChange(id: string, revision: number): void {
     this.#changes.push({ id, revision })
     this.#changeBytes += HEAP_BYTES.change + id.length

@@ -31,7 +31,9 @@ export class FirstSlots {
     const [[first], [value]] = [order.fields, after?.values ?? []]
     if (first === undefined || value === undefined) return
     const rest = first.isDescending ? { from: '', to: `${value}\0` } : { from: value, to: END }
-    this.#fromCursor = new ColumnFilter(table.column(first.field), { type: 'range', field: first.field, ...rest })
+    this.#fromCursor = new ColumnFilter(table.column(first.field), {
+      condition: { type: 'range', field: first.field, ...rest },
+    })
   }
 
   add(selectedCount: number): void {

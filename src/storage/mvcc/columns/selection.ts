@@ -87,11 +87,15 @@ function nextNumber(number: number, direction: 1 | -1): number {
 
 /** A number matches if it is in the set, or without one if it is within the bounds. */
 type NumberTest = { readonly least: number; readonly greatest: number; readonly set?: ReadonlySet<number> }
-type CompiledCondition = { readonly matches: (encoding: string) => boolean; numbers?: NumberTest }
+
+/** A query across tenants has a filter for each, and a `oneOf` may have thousands of values. So its filters share this. */
+export type CompiledCondition = {
+  readonly condition: SelectCondition
+  matches?: (encoding: string) => boolean
+  numbers?: NumberTest
+}
 
 const NO_NUMBER: NumberTest = { least: Number.NaN, greatest: Number.NaN }
-/** A query across tenants has a filter for each, and a `oneOf` may have thousands of values. */
-const compiledConditions = new WeakMap<SelectCondition, CompiledCondition>()
 
 function numberTestOf(condition: SelectCondition, matches: (encoding: string) => boolean): NumberTest {
   const isMatch = (number: number): boolean => matches(encodeComparable(number))
@@ -115,13 +119,12 @@ export class ColumnFilter {
   readonly #numbers: ReadonlySet<number> | undefined
 
   /** It serves the slots that the column has now. */
-  constructor(column: Column, condition: SelectCondition) {
-    const compiled: CompiledCondition = compiledConditions.get(condition) ?? { matches: encodingMatcherOf(condition) }
-    compiledConditions.set(condition, compiled)
+  constructor(column: Column, compiled: CompiledCondition) {
+    const matches = (compiled.matches ??= encodingMatcherOf(compiled.condition))
     const test =
-      column.numbers.length === 0 ? NO_NUMBER : (compiled.numbers ??= numberTestOf(condition, compiled.matches))
+      column.numbers.length === 0 ? NO_NUMBER : (compiled.numbers ??= numberTestOf(compiled.condition, matches))
     this.#column = column
-    this.#matches = compiled.matches
+    this.#matches = matches
     this.#verdicts = new Uint8Array(column.codeCount)
     this.#least = test.least
     this.#greatest = test.greatest

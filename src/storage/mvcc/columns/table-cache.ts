@@ -61,7 +61,7 @@ export class TableCache {
   /** By the prefix of the records. */
   readonly #entries = new Map<string, CacheEntry>()
   #tableCount = 0
-  /** The tables have been told all changes up to this revision, and those of the next before `#nextChange`. */
+  /** The tables have received all changes up to this revision, and those of the next before `#nextChange`. */
   #revision = 0
   #nextChange: Uint8Array | undefined
   /** The changes that the feed has read since it last reached a query's revision. */
@@ -280,7 +280,7 @@ export class TableCache {
     if (!this.#recount(entry)) this.budget.evict(entry)
   }
 
-  /** Queries with an index must earn the next build anew, or heavy writes would make each of them pay for one. */
+  /** Queries with an index must earn each build again, or heavy writes would make each of them pay for one. */
   #dropTable(entry: CacheEntry): void {
     this.#release(entry)
     entry.demands.clear()
