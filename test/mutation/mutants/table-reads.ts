@@ -130,7 +130,7 @@ export const TABLE_READ_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/protocol/wire/table-groups.ts',
         text: 'this.groups.size * this.#heapBytesPerGroup',
-        replacement: 'this.#groups.size * Math.min(VALUE_BYTES, this.#heapBytesPerGroup)',
+        replacement: 'this.groups.size * Math.min(VALUE_BYTES, this.#heapBytesPerGroup)',
       },
     ],
     test: LARGE,
