@@ -73,7 +73,10 @@ clusterTest('a transaction does not cancel a follow-up in place of its run', asy
   await reminders.push('edited', { id: 'a', replace: true, afterActive: true })
   for (const operations of [[cancel('a')], [promote('a'), cancel('a')]])
     await assert.rejects(
-      ann.transact((tx) => tx.do(...operations)),
+      ann
+        .txn()
+        .do(...operations)
+        .commit(),
       { code: 'already-exists', hint: /active: true/ },
     )
   assert.equal(await reminders.cancel('a'), true)
