@@ -55,9 +55,9 @@ export const MODEL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'transact-range-hides-assumed-version',
-    bug: 'a range’s compare of a key replaces that of its assumed state',
+    bug: 'a range’s compare of a key replaces that of its state at another revision',
     edits: edit('client/keys/transact/read-set.ts', '`${read.modRevision} ${latin1(read.key)}`', 'latin1(read.key)'),
-    test: RUN,
+    test: { ...RUN, name: 'a range does not replace the compare of a key that was checked at another revision' },
   },
   {
     name: 'transact-assumed-states-pass-for-snapshot',

@@ -51,6 +51,17 @@ test('a run on a pipelined value reads no other key, once the store has another 
   }
 })
 
+test('a range does not replace the compare of a key that was checked at another revision', async () => {
+  const memory = new MemoryStore()
+  memory.commit({ compares: [], operations: [table.op.put('a', 1)] })
+  const run = runOn(memory, { type: 'assume', keys: new Map(), drained: () => undefined })
+  await run.reads.check(utf8('a'), 'a')
+  memory.commit({ compares: [], operations: [table.op.put('a', 2)] })
+  await run.call(async (tx) => tx.range(table))
+  const compares = run.reads.compares().map((compare) => ({ compare, space }))
+  assert.equal(memory.commit({ compares, operations: [table.op.put('b', 1)] }), undefined)
+})
+
 test('a run commits only where it would have read the same, and has then its net effect', async () => {
   await checkCases({ word, count: 700, reaches: ['commits', 'conflicts', 'invalid', 'void'] }, async (dice, reach) => {
     const memory = new MemoryStore()
