@@ -15,6 +15,8 @@ const MAX_SUM = 1e300
 const CODE_LIMIT = 2 ** 24
 /** The first pairs of a group and a code are also in a list, which is faster than their Map. */
 const MAX_LISTED_PAIRS = 65_536
+/** The groups are copied twice on their way to the result, and the scheduler counts neither copy. Records serve more. */
+const MAX_HEAP_BYTES = 4 * 1_048_576
 const HEAP_BYTES = { perField: 100, perSum: 200 } as const
 
 /** Divides the groups of the earlier fields by one more. It numbers its groups in the order in which it meets them. */
@@ -185,7 +187,7 @@ export class ColumnGroups {
     return this.groupCount * (HEAP_BYTES.perField * fieldCount + HEAP_BYTES.perSum * this.#sums.length)
   }
 
-  /** Adds the selected slots. Returns false if the aggregate may fail, which only the records can explain. */
+  /** Adds the selected slots. Returns false if the groups are too large, or the aggregate may fail, which only records can explain. */
   add(count: number): boolean {
     const counts = this.#counts
     groupAt.fill(0, 0, count)
@@ -199,7 +201,7 @@ export class ColumnGroups {
       counts[group] = (counts[group] as number) + 1
     }
     for (const totals of this.#totals) if (!totals.add(count, counts.length)) return false
-    return counts.length <= SELECT_LIMITS.groups
+    return counts.length <= SELECT_LIMITS.groups && this.heapBytes <= MAX_HEAP_BYTES
   }
 
   /** The table must not have been dropped. */
